@@ -19,7 +19,7 @@ pub trait Source: Send + Sync + 'static {
     /// How a resource looks now. Quick: it is asked often, and reads nothing but memory.
     fn look(&self, id: &ResourceId) -> Look;
 
-    /// The feeds by which it sees, such as one for each kind of object. Each of its resources belongs to one.
+    /// The feeds by which it sees, such as one for each kind of object. Each resource that it judges belongs to one.
     fn feeds(&self) -> Vec<Feed>;
 }
 
@@ -37,6 +37,8 @@ pub trait Listener: Send + Sync {
 pub enum Look {
     /// It is there.
     There(Box<Found>),
+    /// It is there, and a check of its own says how it is. It belongs to no feed.
+    Checked(Box<ResourceSpec>),
     /// There is none: a whole list lacks it.
     Gone,
     /// Nobody can say: it stays as it is.

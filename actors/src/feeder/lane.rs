@@ -98,6 +98,8 @@ impl Lane {
         for id in self.shards.fed_here(self.shard, &self.id) {
             let row = self.shards.here(&id);
             let feed = row.as_ref().and_then(|row| row.spec.check.feed());
+            // Any of the feeds may have asked for what has a check of its own.
+            let feed = feed.or_else(|| new.first().copied());
             if let Some(name) = feed.filter(|name| new.contains(name))
                 && let Some(unseen) = self.seeing.get_mut(name)
             {
@@ -143,7 +145,14 @@ impl Lane {
         let look = self.source.look(&id);
         let feed = match &look {
             Look::There(found) => found.spec.check.feed(),
-            Look::Gone => row.as_ref()?.spec.check.feed(),
+            Look::Checked(spec) => {
+                let is_news = row.is_none_or(|row| *row.spec != **spec);
+                return is_news.then(|| Finding::Checked(spec.clone()));
+            }
+            Look::Gone => match row.as_ref()?.spec.check.feed() {
+                None => return Some(Finding::Gone(id)),
+                feed => feed,
+            },
             Look::Unsure => return None,
         };
         // What a blind feed remembers is not how things are.

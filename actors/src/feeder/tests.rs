@@ -68,6 +68,9 @@ impl Source for Meadow {
 
     fn look(&self, id: &ResourceId) -> Look {
         let Some(sighting) = self.sheep.lock().unwrap().get(id).cloned() else { return Look::Gone };
+        if id.as_str().starts_with("gate:") {
+            return Look::Checked(Box::new(spec(id.as_str(), "127.0.0.1:1")));
+        }
         let spec = ResourceSpec::fed(id.clone(), ResourceType::KubernetesPod, id.as_str(), "pods");
         Look::There(Box::new(Found { spec, sighting, again: None, early: None }))
     }
@@ -142,6 +145,21 @@ async fn a_source_that_begins_again_writes_only_what_is_otherwise() {
     until("what has changed meanwhile is told", is_level).await;
     let after = shards.here(&"pod:1".parse().unwrap()).unwrap();
     assert_eq!(after.revision(), before.revision(), "nothing of it was written again");
+    shards.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_check_that_was_given_up_while_nobody_watched_is_removed() {
+    let (shards, meadow) = (shards().await, Meadow::of(0));
+    meadow.put("gate:north", Sighting::default());
+    meadow.put("gate:south", Sighting::default());
+    let feeding = begin_with(&shards, &meadow);
+    until("both are declared", || fed(&shards).len() == 2).await;
+    drop(feeding);
+    meadow.take("gate:north");
+    let _feeding = begin_with(&shards, &meadow);
+    until("one is gone", || status(&shards, "gate:north").is_none()).await;
+    assert!(shards.here(&"gate:south".parse().unwrap()).unwrap().spec.check.is_probed());
     shards.close().await;
 }
 

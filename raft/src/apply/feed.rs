@@ -72,7 +72,7 @@ fn take_in(
     finding: &Finding,
 ) -> Option<ResourceId> {
     let id = match finding {
-        Finding::Declared(spec, _) => &spec.id,
+        Finding::Declared(spec, _) | Finding::Checked(spec) => &spec.id,
         Finding::Seen(id, _) | Finding::Gone(id) => id,
     };
     let present = context.resource(id).cloned();
@@ -91,6 +91,10 @@ fn take_in(
             if let Some(row) = present {
                 look(context, (*row).clone(), sighting.clone().sanitized());
             }
+        }
+        Finding::Checked(spec) => {
+            let owner = Owner::Source(source.as_str().to_owned());
+            register::declare(context, (**spec).clone(), owner);
         }
         Finding::Gone(_) => remove::remove(context, id),
     }

@@ -27,6 +27,8 @@ pub enum Finding {
     Seen(ResourceId, Sighting),
     /// It is gone.
     Gone(ResourceId),
+    /// It is new, or declared otherwise, and a check of its own says how it is.
+    Checked(Box<ResourceSpec>),
 }
 
 impl Finding {

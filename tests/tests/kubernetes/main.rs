@@ -1,5 +1,6 @@
 //! Kubernetes as the source of resources, on a real control plane with simulated nodes.
 
+mod annotated;
 mod plane;
 mod reports;
 mod rights;

@@ -71,6 +71,16 @@ impl Scene {
         self.row(&format!("{id} will be {status} for {words:?}"), id, will_be).await
     }
 
+    /// Waits until there is no such resource.
+    pub(crate) async fn until_gone(&self, id: &str) -> Result<()> {
+        eventually(&format!("{id} is gone"), PATIENCE, async || {
+            let rows = self.node.client().list("cluster_id=test").await?;
+            ensure!(rows.iter().all(|row| row["resource_id"] != id), "it is there");
+            Ok::<_, anyhow::Error>(())
+        })
+        .await
+    }
+
     async fn row(&self, what: &str, id: &str, is_so: impl Fn(&Value) -> bool) -> Result<()> {
         let client = self.node.client();
         eventually(what, PATIENCE, async || {

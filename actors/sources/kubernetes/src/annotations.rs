@@ -22,7 +22,7 @@ pub(crate) struct Overrides {
     /// `depends-on`: what else it cannot be well without.
     parents: Vec<ResourceId>,
     /// What is wrong with others.
-    unreadable: Vec<String>,
+    pub(crate) unreadable: Vec<String>,
 }
 
 impl Overrides {
@@ -51,9 +51,11 @@ impl Overrides {
                 self.until = Some(time.ok_or_else(no_time)?);
             }
             "depends-on" => self.parents = parents(value, own)?,
+            // `checked` reads these.
+            "check" | "interval" => {}
             _ => {
                 return Err(
-                    "is unknown; there are ignore, maintenance-until and depends-on".to_owned()
+                    "is unknown; there are check, interval, ignore, maintenance-until and depends-on".to_owned()
                 );
             }
         }
@@ -187,7 +189,12 @@ mod tests {
                 "\"b c\": ' ' is not allowed in an id; allowed are A-Z a-z 0-9 . _ : @ -",
             ),
             ("depends-on", "node:prod:n1", "a resource cannot depend on itself"),
-            ("ignored", "true", "is unknown; there are ignore, maintenance-until and depends-on"),
+            ("check", "tcp", "is for Services and Ingresses"),
+            (
+                "ignored",
+                "true",
+                "is unknown; there are check, interval, ignore, maintenance-until and depends-on",
+            ),
         ] {
             let name = format!("bellwether.dev/{name}");
             let mut found = found(&json!({&name: value}));

@@ -8,7 +8,9 @@ use model::{
 };
 use serde::de::DeserializeOwned;
 
-use crate::{Name, Object, World, cluster::Counted, selection::Pods, usage::Amount};
+use crate::{
+    Name, Object, World, checked::Address, cluster::Counted, selection::Pods, usage::Amount,
+};
 
 /// One kind of object: how the API serves it, which of its fields are looked at, and what follows from them.
 ///
@@ -112,6 +114,12 @@ pub(crate) trait Kind:
     fn region<'a>(object: &'a Object<Self>, world: &'a World) -> Option<&'a str> {
         let _ = world;
         object.labels.get("topology.kubernetes.io/region").map(|region| &**region)
+    }
+
+    /// Where a check reaches it, or why none can.
+    fn address(object: &Object<Self>, world: &World) -> Result<Address, &'static str> {
+        let _ = (object, world);
+        Err("is for Services and Ingresses")
     }
 
     /// What is wrong with it by itself, each by a name of `limits.rs`. [`Object::faults`] gives them by the limits that

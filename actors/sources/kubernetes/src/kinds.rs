@@ -10,6 +10,7 @@ use crate::{
     Kind, Name, Object, World,
     autoscalers::Autoscaler,
     claims::{Claim, StorageClass},
+    ingresses::Ingress,
     namespaces::Namespace,
     nodes::Node,
     pods::Pod,
@@ -106,6 +107,7 @@ kinds! {
     // What makes pods stands before these.
     slices: EndpointSlice,
     services: Service,
+    ingresses: Ingress,
     classes: StorageClass,
     claims: Claim,
     autoscalers: Autoscaler,

@@ -6,6 +6,7 @@
 
 mod access;
 mod annotations;
+mod checked;
 mod clock;
 mod cluster;
 mod conditions;
@@ -34,6 +35,7 @@ mod world;
 mod autoscalers;
 mod claims;
 mod events;
+mod ingresses;
 mod namespaces;
 mod nodes;
 mod pods;

@@ -11,7 +11,7 @@ use tokio::sync::{Semaphore, watch};
 use crate::{
     Name, World,
     access::Access,
-    cluster, events,
+    checked, cluster, events,
     kinds::{self, Listed},
     limits::Limits,
     pulse::Pulse,
@@ -55,6 +55,7 @@ impl Cluster {
     pub(crate) fn new(name: &str, access: Access, settings: Settings) -> Self {
         let (mut world, (sessions, _)) = (World::new(name), watch::channel(None));
         world.limits.clone_from(&settings.limits);
+        world.is_inside = matches!(access, Access::Usual) && Access::is_in_pod();
         let world = RwLock::new(world);
         Self { name: name.to_owned(), settings, access, world, sessions, haste: 1 }
     }
@@ -67,7 +68,9 @@ impl Cluster {
     ) {
         let ids: Vec<ResourceId> = {
             let world = self.world.read();
-            changed.into_iter().map(|name| world.id(name)).collect()
+            let with_check =
+                |name: &Name| std::iter::once(name.clone()).chain(checked::name_for(name));
+            changed.into_iter().flat_map(with_check).map(|name| world.id(&name)).collect()
         };
         ids.into_iter().for_each(|id| listener.changed(id));
     }
@@ -138,6 +141,7 @@ mod tests {
         cluster.world.write().put(object::<Service>(&service));
         let told = Told::default();
         cluster.tell_all::<EndpointSlice>(&told);
-        assert_eq!(told.0.into_inner(), ["service:prod:web:shop".parse().unwrap()]);
+        let ids = ["service:prod:web:shop", "service-check:prod:web:shop"];
+        assert_eq!(told.0.into_inner(), ids.map(|id| id.parse::<ResourceId>().unwrap()));
     }
 }

@@ -12,7 +12,7 @@ use model::{Labels, ResourceId, ResourceSpec, ResourceType, WallTime, spec::MAX_
 use crate::{
     Kind, Name, Object,
     annotations::Overrides,
-    clock,
+    checked, clock,
     cluster::{self, Control, Counted, Tally},
     events::Explanations,
     kinds::{self, Listed, Tables},
@@ -33,6 +33,8 @@ pub(crate) struct World {
     cluster: Box<str>,
     /// What people have set.
     pub(crate) limits: Limits,
+    /// Whether this node runs in the cluster, and so reaches its Services.
+    pub(crate) is_inside: bool,
     tables: Tables,
     /// Who refers to an object, by its name.
     referring: BTreeMap<Name, BTreeSet<Name>>,
@@ -141,8 +143,10 @@ impl World {
                 object.remember(former);
             }
         }
-        if name.is_hashed(&self.cluster) {
-            self.hashed.insert(self.id(&name), name.clone());
+        for name in std::iter::once(name.clone()).chain(checked::name_for(&name)) {
+            if name.is_hashed(&self.cluster) {
+                self.hashed.insert(self.id(&name), name);
+            }
         }
         let former = K::table_mut(&mut self.tables).insert(name.clone(), Box::new(object));
         self.changed(&name, former.as_deref())
@@ -157,6 +161,9 @@ impl World {
             self.tally.skip();
         }
         self.hashed.remove(&self.id(name));
+        if let Some(check) = checked::name_for(name) {
+            self.hashed.remove(&self.id(&check));
+        }
         self.explanations.forget(name);
         self.rooms.forget(name);
         self.changed(name, Some(&*former))
@@ -245,7 +252,9 @@ impl World {
     pub(crate) fn look_at(&self, id: &ResourceId, now: WallTime) -> Look {
         let name = self.hashed.get(id).cloned().or_else(|| Name::read(id, &self.cluster));
         match name {
-            Some(name) => kinds::look(self, &name, now),
+            Some(name) => {
+                checked::look(self, &name, now).unwrap_or_else(|| kinds::look(self, &name, now))
+            }
             None if *id == self.id(&Name::cluster()) => cluster::look(self, now),
             None => Look::Unsure,
         }
@@ -265,10 +274,11 @@ impl World {
     /// Nothing if people want it to be no resource.
     fn found<K: Kind>(&self, object: &Object<K>, of: ResourceType, now: WallTime) -> Option<Found> {
         let (name, id) = (&object.name, self.id(&object.name));
-        let overrides = Overrides::read(&object.annotations, &id);
+        let mut overrides = Overrides::read(&object.annotations, &id);
         if overrides.ignored {
             return None;
         }
+        overrides.unreadable.extend(checked::read(object, self).err());
         let fed = (K::SERVED.plural, Some(&*object.uid));
         let mut spec = ResourceSpec::of_object(id, of, name.short(), fed);
         spec.namespace = name.namespace().map(str::to_owned);

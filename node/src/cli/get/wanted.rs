@@ -14,12 +14,13 @@ pub(super) struct Wanted {
 }
 
 /// Each in the singular and in short, with the type and the beginning of the ids.
-const WORDS: [(&str, &str, ResourceType, &str); 12] = [
+const WORDS: [(&str, &str, ResourceType, &str); 13] = [
     ("cluster", "", KubernetesCluster, ""),
     ("node", "no", KubernetesNode, ""),
     ("pod", "po", KubernetesPod, ""),
     ("namespace", "ns", Namespace, ""),
     ("service", "svc", Service, ""),
+    ("ingress", "ing", ResourceType::LoadBalancer, "ingress:"),
     ("deployment", "deploy", Workload, "deployment:"),
     ("statefulset", "sts", Workload, "statefulset:"),
     ("daemonset", "ds", Workload, "daemonset:"),
@@ -33,7 +34,8 @@ impl Wanted {
     /// Types are found in any case, with dashes, and in the plural.
     pub(super) fn named(argument: &str) -> Option<Self> {
         let name = argument.replace('-', "_").to_lowercase();
-        let singular = name.strip_suffix('s').unwrap_or(&name);
+        let ending = if name.ends_with("sses") { "es" } else { "s" };
+        let singular = name.strip_suffix(ending).unwrap_or(&name);
         if let Ok(resource_type) = name.parse().or_else(|_| singular.parse()) {
             return Some(Self { resource_type, prefix: "" });
         }
@@ -86,7 +88,7 @@ mod tests {
             assert_eq!(found.resource_type, Workload);
             assert!(found.has("deployment:prod:web:shop") && !found.has("job:prod:web:shop"));
         }
-        for name in ["ds", "sts", "jobs", "cj", "hpa", "pvc"] {
+        for name in ["ds", "sts", "jobs", "cj", "hpa", "pvc", "ing", "ingress", "ingresses"] {
             assert_ne!(Wanted::named(name).unwrap().prefix, "", "{name}");
         }
     }

@@ -1,5 +1,6 @@
 //! Services: one address for many pods.
 
+mod address;
 mod endpoints;
 mod rows;
 
@@ -8,13 +9,17 @@ use serde::Deserialize;
 
 pub(crate) use self::endpoints::EndpointSlice;
 use self::{endpoints::Endpoints, rows::Behind};
-use crate::{Judgement, Kind, Name, Object, Scope, Served, World, kind::Faults, object::nullable};
+use crate::{
+    Judgement, Kind, Name, Object, Scope, Served, World, checked::Address, kind::Faults,
+    object::nullable,
+};
 
 /// A Service, as far as it is looked at.
 #[derive(Debug, Clone, Default, Deserialize)]
 #[serde(default)]
 pub(crate) struct Service {
     spec: Spec,
+    status: address::Status,
 }
 
 #[derive(Debug, Clone, Default, Deserialize)]
@@ -29,6 +34,8 @@ struct Spec {
     /// The labels of its pods.
     #[serde(deserialize_with = "nullable")]
     selector: Labels,
+    #[serde(deserialize_with = "nullable")]
+    ports: Vec<address::Port>,
 }
 
 /// Where it leads.
@@ -86,6 +93,10 @@ impl Kind for Service {
     fn parents(service: &Object<Self>, world: &World) -> Vec<Name> {
         let makers = world.selection.makers(&service.name, &service.spec.selector);
         makers.map(|(name, _)| name.clone()).collect()
+    }
+
+    fn address(service: &Object<Self>, world: &World) -> Result<Address, &'static str> {
+        address::of(service, world)
     }
 
     fn faults(service: &Object<Self>, world: &World, _now: WallTime) -> Faults {

@@ -1,0 +1,64 @@
+//! Ingresses: names by which the world reaches Services. The API says nothing of their health, so that one is a resource
+//! only if it asks for a check.
+
+use model::{ResourceType, WallTime, sighting::Sighting};
+use serde::Deserialize;
+
+use crate::{
+    Judgement, Kind, Object, Scope, Served, World,
+    checked::{self, Address},
+    object::nullable,
+};
+
+/// An Ingress, as far as it is looked at.
+#[derive(Debug, Clone, Default, Deserialize)]
+#[serde(default)]
+pub(crate) struct Ingress {
+    spec: Spec,
+}
+
+#[derive(Debug, Clone, Default, Deserialize)]
+#[serde(default)]
+struct Spec {
+    #[serde(deserialize_with = "nullable")]
+    rules: Vec<Rule>,
+}
+
+#[derive(Debug, Clone, Default, Deserialize)]
+#[serde(default)]
+struct Rule {
+    host: Box<str>,
+}
+
+impl Ingress {
+    /// The first of its hosts that is no wildcard.
+    fn host(&self) -> Option<&str> {
+        let mut hosts = self.spec.rules.iter().map(|rule| &*rule.host);
+        hosts.find(|host| !host.is_empty() && !host.starts_with('*'))
+    }
+}
+
+impl Kind for Ingress {
+    const SERVED: Served = Served {
+        group: "networking.k8s.io",
+        version: "v1",
+        kind: "Ingress",
+        plural: "ingresses",
+        scope: Scope::Namespaced,
+    };
+    const PREFIX: &'static str = "ingress";
+    const TYPE: Option<ResourceType> = Some(ResourceType::LoadBalancer);
+
+    fn is_resource(ingress: &Object<Self>) -> bool {
+        checked::is_asked_for(ingress)
+    }
+
+    fn address(ingress: &Object<Self>, _world: &World) -> Result<Address, &'static str> {
+        let host = ingress.host().ok_or("needs a rule with a host that is no wildcard")?;
+        Ok(Address { host: host.to_owned(), port: None })
+    }
+
+    fn judge(ingress: &Object<Self>, _world: &World, _now: WallTime) -> Judgement {
+        (Sighting::well(ingress.host().unwrap_or_default()), None)
+    }
+}

@@ -1,0 +1,59 @@
+//! Where a Service is reached by a check.
+
+use serde::Deserialize;
+
+use super::Service;
+use crate::{Object, World, checked::Address, object::nullable};
+
+#[derive(Debug, Clone, Default, Deserialize)]
+#[serde(default)]
+pub(super) struct Port {
+    port: u16,
+    protocol: Protocol,
+}
+
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Deserialize)]
+enum Protocol {
+    #[default]
+    #[serde(rename = "TCP")]
+    Tcp,
+    #[serde(other)]
+    Other,
+}
+
+#[derive(Debug, Clone, Default, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub(super) struct Status {
+    load_balancer: Balancer,
+}
+
+#[derive(Debug, Clone, Default, Deserialize)]
+#[serde(default)]
+struct Balancer {
+    #[serde(deserialize_with = "nullable")]
+    ingress: Vec<Entrance>,
+}
+
+#[derive(Debug, Clone, Default, Deserialize)]
+#[serde(default)]
+struct Entrance {
+    hostname: Option<String>,
+    ip: Option<String>,
+}
+
+/// Outside its cluster the name of a Service leads nowhere, or to a namesake: that would be a false alarm.
+pub(super) fn of(service: &Object<Service>, world: &World) -> Result<Address, &'static str> {
+    let entrance = service.status.load_balancer.ingress.first();
+    let public = entrance.and_then(|entrance| entrance.hostname.as_ref().or(entrance.ip.as_ref()));
+    let host = match (public, service.name.namespace()) {
+        (Some(host), _) => host.clone(),
+        (None, Some(namespace)) if world.is_inside => {
+            format!("{}.{namespace}.svc", service.name.short())
+        }
+        _ => {
+            return Err("from outside its cluster, a Service needs the address of a load balancer");
+        }
+    };
+    let first = service.spec.ports.iter().find(|port| port.protocol == Protocol::Tcp);
+    Ok(Address { host, port: first.map(|port| port.port) })
+}
