@@ -144,7 +144,8 @@ impl Restoring {
                 put(&mut batch, key, &head);
             } else if let Some(id) = node_of(keys, &key) {
                 nodes.insert(id, decode::<NodeRecord>(&key, &value)?);
-            } else {
+            } else if key != keys.single(Kind::Turns) {
+                // Whoever had a turn is no member now, and would never give it back.
                 batch.put(Space::State, key, value);
             }
             if batch.0.len() >= ROWS {

@@ -102,10 +102,7 @@ async fn semantics_12_a_cluster_that_has_lost_all_disks_is_restored_by_any_of_it
     let created = done(&cluster.nodes[2], &["backup", "create", place])?;
     ensure!(created.contains("12 resources"), "{created}");
     report(&cluster.nodes[0].client(), 1, "critical").await?;
-    for node in &mut cluster.nodes {
-        node.kill()?;
-        fs::remove_dir_all(node.data_dir())?;
-    }
+    lose_all_disks(&mut cluster)?;
 
     // Not the one that had founded it.
     let config = cluster.nodes[1].config_file().display().to_string();
@@ -142,7 +139,25 @@ async fn semantics_12_a_cluster_that_has_lost_all_disks_is_restored_by_any_of_it
         ensure!(all.matches(&format!("\"id\":{}", last["id"])).count() == 1, "not yet");
         Ok(())
     })
-    .await
+    .await?;
+
+    // By now each node has a predecessor of its name, which must not bar it.
+    let second = done(&cluster.nodes[2], &["backup", "create", place, "-o", "name"])?;
+    lose_all_disks(&mut cluster)?;
+    done(&cluster.nodes[1], &["backup", "restore", second.trim(), "--config", &config])?;
+    cluster.nodes[1].launch().await?;
+    for n in [0, 2] {
+        cluster.nodes[n].start_process()?;
+    }
+    cluster.formed().await.map(drop)
+}
+
+fn lose_all_disks(cluster: &mut Cluster) -> Result<()> {
+    for node in &mut cluster.nodes {
+        node.kill()?;
+        fs::remove_dir_all(node.data_dir())?;
+    }
+    Ok(())
 }
 
 /// A node that is alone, with something in its configuration.

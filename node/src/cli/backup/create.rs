@@ -53,22 +53,21 @@ pub(super) async fn run(
 ) -> Result<Verdict, CliError> {
     let (store, source) = (store::open(place)?, Source { client, stale });
     let (first, answer) = source.ask(Some(0)).await?;
-    let manifest = Manifest::new(first.version.clone(), first.cluster.clone(), first.shards);
+    let mut manifest = Manifest::new(first.version.clone(), first.cluster.clone(), first.shards);
     let folder = manifest.folder();
-    let saved = save(store.as_ref(), &source, manifest, (first, answer)).await;
-    let manifest = match saved {
-        Ok(manifest) => manifest,
-        Err(error) => {
-            // It would be listed as unfinished, and take room.
-            if store.remove(&folder).await.is_err() {
-                note(&format!(
-                    "the backup is not finished; remove what there is of {}",
-                    store.shown(&folder)
-                ));
-            }
-            return Err(error);
+    // Names have whole seconds. Who may only write to a bucket cannot list it.
+    if store.folders().await.is_ok_and(|folders| folders.contains(&folder)) {
+        let why = format!("{} is there already; try again in a second", store.shown(&folder));
+        return Err(CliError::Failed(why));
+    }
+    if let Err(error) = save(store.as_ref(), &source, &mut manifest, (first, answer)).await {
+        // It would be listed as unfinished, and take room. Without a part of this run, the folder may be another's.
+        if !manifest.files.is_empty() && store.remove(&folder).await.is_err() {
+            let folder = store.shown(&folder);
+            note(&format!("the backup is not finished; remove what there is of {folder}"));
         }
-    };
+        return Err(error);
+    }
     let whole = store.shown(&folder);
     let mut value = json!(manifest);
     value["backup"] = json!(whole);
@@ -84,9 +83,9 @@ pub(super) async fn run(
 async fn save(
     store: &dyn Store,
     source: &Source<'_>,
-    mut manifest: Manifest,
+    manifest: &mut Manifest,
     first: (Described, Response),
-) -> Result<Manifest, CliError> {
+) -> Result<(), CliError> {
     let (folder, shards) = (manifest.folder(), manifest.shards);
     note(&format!("saving cluster {} to {}", manifest.cluster.name, store.shown(&folder)));
     let (mut next, mut told) = (Some(first), Instant::now());
@@ -112,8 +111,7 @@ async fn save(
     manifest.stale = source.stale;
     let mut file = store.create(&path(&folder, manifest::NAME)).await?;
     file.write(manifest.sealed().into()).await?;
-    file.finish().await?;
-    Ok(manifest)
+    file.finish().await
 }
 
 impl Source<'_> {

@@ -12,9 +12,10 @@ use crate::{
 /// The node of this name is the founder. All others that took part are removed and may come back: they have forgotten
 /// nothing of the former life, and join with an empty directory. Who was barred stays barred.
 pub(super) fn begun_anew(
-    nodes: BTreeMap<NodeId, NodeRecord>,
+    mut nodes: BTreeMap<NodeId, NodeRecord>,
     name: &str,
 ) -> BTreeMap<NodeId, NodeRecord> {
+    yield_to_successors(&mut nodes);
     let mut last = nodes.keys().next_back().copied().unwrap_or(FOUNDER);
     let mut anew = BTreeMap::new();
     for (id, node) in nodes {
@@ -35,6 +36,19 @@ pub(super) fn begun_anew(
         anew.insert(id, NodeRecord { standing: NodeStanding::Removed, may_return, ..node });
     }
     anew
+}
+
+/// A node that was replaced would bar its successor once that is removed, too. It gives up the name and the keys that
+/// they share; a key that only it had stays barred.
+fn yield_to_successors(nodes: &mut BTreeMap<NodeId, NodeRecord>) {
+    let (former, members): (Vec<_>, Vec<_>) =
+        nodes.values_mut().partition(|node| node.standing == NodeStanding::Removed);
+    for node in former {
+        node.keys.retain(|key| !members.iter().any(|member| member.keys.contains(key)));
+        if members.iter().any(|member| member.facts.name.eq_ignore_ascii_case(&node.facts.name)) {
+            node.facts.name.push_str(" (replaced)");
+        }
+    }
 }
 
 #[cfg(test)]
