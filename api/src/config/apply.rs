@@ -140,6 +140,8 @@ pub(super) async fn apply(
     check_regions(api, placed.map(|(place, spec)| (format!("/resources/{place}"), spec)))?;
     let present = api.shards().config().await?.value;
     may_replace(&present, &wish)?;
+    // A node that lags would count too few removals.
+    api.shards().caught_up().await?;
     let before = Before::of(api.shards());
     let skipped = api.shards().owned_by_others(&new.resources);
     let (there, found) = (before.count(), before.difference(&new.resources, &skipped));

@@ -95,7 +95,7 @@ pub(crate) async fn roll_back(Asked(api): Asked, mut query: Query) -> Result<Res
     let former = api.shards().config_version(version).await?.ok_or_else(gone)?;
     if former.applied_by.is_none() {
         let detail = format!(
-            "version {version} is that of a node's file, {}: it is in force again once that node reloads it",
+            "version {version} is that of a node's file, {}: to go back to it, apply `resources: []`, then reload that node",
             former.file
         );
         return Err(ApiError::new(Kind::Conflict, detail));

@@ -29,6 +29,9 @@ use crate::kinds::KINDS;
 const OWN: [&str; 9] =
     ["cluster", "node", "listen", "peers", "tls", "auth", "sinks", "secrets", "targets"];
 
+/// The document is one entry of the log, which has to fit into a message between nodes.
+const MOST_MIB: usize = 64;
+
 /// Reads it. `secrets` are the names that checks may use.
 ///
 /// # Errors
@@ -43,7 +46,13 @@ pub(crate) fn read(
     if !problems.is_empty() {
         return Err(problems.into_vec());
     }
-    Ok(AppliedConfig { digest: digest(&document), document: document.to_string(), resources })
+    let text = document.to_string();
+    if text.len() > MOST_MIB << 20 {
+        let detail =
+            format!("has more than {MOST_MIB} MiB once its templates are filled in; declare less");
+        return Err(vec![Problem { pointer: String::new(), detail }]);
+    }
+    Ok(AppliedConfig { digest: digest(&document), document: text, resources })
 }
 
 /// The document with whole resources, and what is wrong with how they are put together.

@@ -144,7 +144,11 @@ impl Groups {
             match answer.reply {
                 Reply::Version(version) => return Ok(Ok((version, true))),
                 Reply::Refused(Refusal::Version(present)) if applied.is_some() => {
-                    return Ok(Err(present));
+                    // It may be this very document, whose first answer was lost.
+                    self.meta().barrier().await.map_err(|_| ProposeError::Unknown(answer.shard))?;
+                    let state = self.meta().replica.state.read();
+                    let own = state.config.as_ref().filter(|stored| is_same(stored, new, applied));
+                    return Ok(own.map(|stored| (stored.version, false)).ok_or(present));
                 }
                 // Somebody else was faster: look again.
                 Reply::Refused(Refusal::Version(_)) => {}
@@ -154,12 +158,15 @@ impl Groups {
     }
 
     pub(crate) fn has_unfinished_config(&self) -> bool {
+        self.meta().role_now().is_leader() && self.is_applied_half_way()
+    }
+
+    fn is_applied_half_way(&self) -> bool {
         let state = self.meta().replica.state.read();
         let applied = state.config.as_ref().filter(|config| config.applied_by.is_some());
         let Some(version) = applied.map(|config| config.version) else { return false };
         drop(state);
-        self.meta().role_now().is_leader()
-            && self.shard_groups().iter().any(|group| !has_adopted(group, version))
+        self.shard_groups().iter().any(|group| !has_adopted(group, version))
     }
 
     pub(crate) fn is_configured_by_people(&self) -> bool {
@@ -167,7 +174,7 @@ impl Groups {
             let state = group.replica.state.read();
             state.resources.values().any(|row| row.identity.owner == Owner::Applied)
         };
-        self.shard_groups().iter().any(is_applied)
+        self.is_applied_half_way() || self.shard_groups().iter().any(is_applied)
     }
 
     pub(crate) fn foreign(&self, resources: &[ResourceSpec]) -> Vec<ResourceId> {

@@ -57,6 +57,16 @@ impl Shards {
         self.groups().load_config(new, applied).await
     }
 
+    /// Returns once this node has all that the shards have acknowledged.
+    ///
+    /// # Errors
+    /// A shard does not answer.
+    pub fn caught_up(&self) -> BoxFuture<'_, Result<(), ReadError>> {
+        let all: Vec<_> =
+            self.groups().shard_groups().iter().map(|group| group.barrier()).collect();
+        Box::pin(async move { futures_util::future::try_join_all(all).await.map(drop) })
+    }
+
     /// Which of these a configuration would leave as they are, because somebody else has declared them.
     #[must_use]
     pub fn owned_by_others(&self, resources: &[ResourceSpec]) -> Vec<ResourceId> {

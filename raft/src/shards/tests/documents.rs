@@ -177,7 +177,7 @@ async fn semantics_19_what_was_applied_half_way_is_known_and_finished() {
     // What the node does that was asked, before it stops.
     let meta = shards.groups().meta();
     meta.propose(Command::Applied(Box::new(step)).into()).await.unwrap();
-    assert!(shards.has_unfinished_config() && !shards.is_configured_by_people());
+    assert!(shards.has_unfinished_config() && shards.is_configured_by_people());
     let finished = shards.apply_config(new, Application { by: "ann", replaces: 1 }).await;
     let finished = finished.unwrap().unwrap();
     assert_eq!((finished.version, finished.changed), (1, false));
