@@ -46,7 +46,16 @@ async fn nodes_are_restarted_one_after_another() -> Result<()> {
     let client = cluster.nodes[0].client();
     let given = cluster.nodes[1].cli(&["cluster", "turn"])?;
     ensure!(given.status.success() && said(&given).contains("n2 may be stopped"), "{given:?}");
-    ensure!(status(&client).await?["turns"]["node_id"].is_u64(), "it is not shown");
+    // Each node shows its own replica, which may be a moment behind.
+    let is_held = async |held: bool| {
+        eventually("the turn is shown", SOON, async || {
+            let turns = &status(&client).await?["turns"];
+            ensure!(turns["node_id"].is_u64() == held, "{turns}");
+            Ok(())
+        })
+        .await
+    };
+    is_held(true).await?;
 
     let next = |wait| ["cluster", "turn", "n3", "--wait", wait];
     let waits = cluster.nodes[0].cli(&next("1s"))?;
@@ -61,7 +70,7 @@ async fn nodes_are_restarted_one_after_another() -> Result<()> {
     ensure!(given.status.success(), "{given:?}");
     let released = cluster.nodes[0].cli(&["cluster", "turn", "n3", "--release"])?;
     ensure!(released.status.success(), "{released:?}");
-    ensure!(status(&client).await?["turns"]["node_id"].is_null(), "it was released");
+    is_held(false).await?;
 
     // Nobody waits for a majority that only restarts may bring back.
     cluster.nodes[1].kill()?;

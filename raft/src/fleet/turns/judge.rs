@@ -43,7 +43,7 @@ impl Judge<'_> {
         };
         let node = held.run.node;
         let is_unused = self.runs_on(&held) && now.since(held.since) > UNUSED;
-        if self.is_back(&held) || is_unused {
+        if self.is_back(&held) || is_unused || self.has_left(&held) {
             return Some(TurnChange::End(node));
         }
         // It was started, and is to be restarted once more before it is level.
@@ -92,11 +92,30 @@ impl Judge<'_> {
             Some(report) if !report.ready => Some(format!("{} is not ready yet", self.name(other))),
             Some(_) => self.lag(other),
         });
-        unfit.or_else(|| {
+        unfit.or_else(|| self.silent_voter(node)).or_else(|| {
             let mut groups = 0..=u64::from(self.shards);
             let lost = groups.find(|group| self.survey.leader_of(*group).is_none())?;
             Some(format!("{} has no leader", GroupName(lost)))
         })
+    }
+
+    /// A removed node counts for majorities until each group has let it go.
+    fn silent_voter(&self, node: NodeId) -> Option<String> {
+        self.groups().find_map(|(name, _, group)| {
+            let mut voters = group.voters.iter().chain(&group.former);
+            let silent =
+                voters.find(|id| **id != node && !self.survey.reports.contains_key(*id))?;
+            Some(format!("{} still votes in {name}", self.name(*silent)))
+        })
+    }
+
+    /// Whether a drained node has stopped: it need never come back.
+    fn has_left(&self, held: &Turn) -> bool {
+        let node = held.run.node;
+        let drains = |(id, record): &(NodeId, NodeRecord)| {
+            *id == node && record.standing == NodeStanding::Draining
+        };
+        self.nodes.iter().any(drains) && !self.votes(node) && !self.runs_on(held)
     }
 
     /// What a node lacks of the group of which it lacks most, if that is more than a moment's worth.

@@ -140,4 +140,14 @@ fn a_drained_node_is_not_waited_for() {
         group.voters.remove(&N2);
     }
     assert_eq!(world.next(&waiting(&[N3]), 1), Some(TurnChange::Give(run(N3))));
+    assert_eq!(world.next(&held(N2), 1), Some(TurnChange::End(N2)), "nor does it keep a turn");
+}
+
+#[test]
+fn a_removed_node_is_waited_for_while_it_votes() {
+    let mut world = World::new();
+    world.nodes[1].1.standing = NodeStanding::Removed;
+    world.stop(N2);
+    assert_eq!(world.next(&waiting(&[N3]), 1), None);
+    assert!(world.judge().reason(&waiting(&[N3]), N3).starts_with("n2 still votes"));
 }
