@@ -27,3 +27,4 @@ mod scheduler;
 mod shard;
 
 pub use node::{Actors, BuildProbe, Settings, StartError};
+pub use pool::Pool;

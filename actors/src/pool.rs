@@ -21,14 +21,15 @@ const SLACK: Duration = Duration::from_secs(1);
 
 /// Probes that run at the same time, of all shards of this node.
 #[derive(Debug, Clone)]
-pub(crate) struct Pool {
+pub struct Pool {
     places: Arc<Semaphore>,
     stalls: Stalls,
 }
 
 impl Pool {
     /// A pool for so many. Needs a runtime around it.
-    pub(crate) fn new(places: usize) -> Self {
+    #[must_use]
+    pub fn new(places: usize) -> Self {
         Self { places: Arc::new(Semaphore::new(places)), stalls: Stalls::watch() }
     }
 
@@ -37,7 +38,7 @@ impl Pool {
     ///
     /// A probe that starts late keeps its whole time-out: cutting it short would blame the target
     /// for our own delay.
-    pub(crate) async fn run(
+    pub async fn run(
         &self,
         probe: Arc<dyn Probe>,
         timeout: Duration,

@@ -10,6 +10,7 @@ use std::{
     time::Duration,
 };
 
+use actors::Pool;
 use checks::Probes;
 use futures_util::future::{BoxFuture, FutureExt};
 use kit::{Finding, Probe};
@@ -21,7 +22,7 @@ use model::{
 };
 use raft::Shards;
 use serde_json::{Value, json};
-use tokio::{sync::Semaphore, time::Instant};
+use tokio::time::Instant;
 
 use super::Own;
 use crate::kinds::KINDS;
@@ -54,6 +55,8 @@ impl InRegion {
 
     async fn ask(&self, deadline: Instant) -> Result<Finding, String> {
         let nodes = self.shards.region(&self.region)?;
+        // A second node gets what is left of the timeout: with much less, it would blame a target that is well.
+        let latest = Instant::now() + deadline.saturating_duration_since(Instant::now()) / 10;
         for _ in &nodes {
             let place = self.first.load(Relaxed);
             let within = deadline.saturating_duration_since(Instant::now());
@@ -61,7 +64,7 @@ impl InRegion {
                 Some(finding) => return Ok(finding),
                 None => self.first.store(place.wrapping_add(1), Relaxed),
             }
-            if Instant::now() >= deadline {
+            if Instant::now() >= latest {
                 break;
             }
         }
@@ -91,25 +94,23 @@ impl Probe for InRegion {
 pub(super) struct Lent {
     probes: Arc<Probes>,
     own: Own,
-    places: Semaphore,
+    pool: Pool,
 }
 
 impl Lent {
     pub(super) fn new(probes: Arc<Probes>, own: Own, places: usize) -> Self {
-        Self { probes, own, places: Semaphore::new(places) }
+        Self { probes, own, pool: Pool::new(places) }
     }
 
     /// Makes a check for another node, if it is one from this region.
     pub(super) async fn examine(&self, document: &Value, deadline: Instant) -> Finding {
-        let missed = |reason, detail: &str| Finding::Missed { reason, detail: clean(detail) };
         let spec = match self.wanted(document) {
             Ok(spec) => spec,
-            Err(why) => return missed(Miss::NoProber, &why),
+            Err(why) => return Finding::Missed { reason: Miss::NoProber, detail: clean(&why) },
         };
-        let Ok(_place) = self.places.try_acquire() else {
-            return missed(Miss::Overload, "the node of its region has too much to do");
-        };
-        self.probes.build(&spec, Origin::Api).run(deadline).await
+        // The pool tells a stall of this node from a slow target.
+        let (probe, now) = (self.probes.build(&spec, Origin::Api), Instant::now());
+        self.pool.run(probe, deadline.saturating_duration_since(now), now + WAY / 5).await
     }
 
     /// Reads the declaration as one of the API, whoever has declared it there.
@@ -162,8 +163,8 @@ mod tests {
         lent().wanted(&json!({ DECLARED: declared }))
     }
 
-    #[test]
-    fn semantics_21_a_node_makes_checks_of_its_region_that_a_client_could_declare() {
+    #[tokio::test]
+    async fn semantics_21_a_node_makes_checks_of_its_region_that_a_client_could_declare() {
         let http = |more: &Value| {
             let mut check = json!({"url": "http://127.0.0.1:1/"});
             check.as_object_mut().unwrap().extend(more.as_object().unwrap().clone());
