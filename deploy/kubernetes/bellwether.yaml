@@ -119,6 +119,9 @@ spec:
   serviceName: bellwether-peers
   # After an outage the first pod waits for a majority, which has to start beside it.
   podManagementPolicy: Parallel
+  updateStrategy:
+    type: RollingUpdate
+    rollingUpdate: { partition: 0 }
   persistentVolumeClaimRetentionPolicy: { whenDeleted: Retain, whenScaled: Retain }
   selector:
     matchLabels:
@@ -268,7 +271,7 @@ spec:
 apiVersion: batch/v1
 kind: Job
 metadata:
-  name: bellwether-declare-87a5f3e5
+  name: bellwether-declare-16ce6296
   namespace: bellwether
   labels:
     app.kubernetes.io/name: bellwether
@@ -277,6 +280,8 @@ metadata:
 spec:
   # The nodes may have to wait for their certificates.
   backoffLimit: 100000
+  # A finished pod would keep the first pod's claim from being deleted.
+  ttlSecondsAfterFinished: 30
   template:
     metadata:
       labels:

@@ -36,8 +36,10 @@ kubernetes:
   name: here
 
 # What else is watched: `resources`, `sources`, `templates` and `defaults`, as in a configuration file. A Job applies
-# them to the whole cluster, and again after each change: what is no longer here is removed.
+# them to the whole cluster, and again with each upgrade: what is not here is removed.
 declarations: {}
+# Whether that may remove more than a tenth. Otherwise the Job fails, and its log says why.
+allowRemovals: false
 
 # Any other section of the configuration, such as `sinks`, `secrets`, `targets` or `auth`. It counts more than what the
 # chart writes.
@@ -56,8 +58,13 @@ persistence:
   # What becomes of the volumes of pods that you scale away. `Delete` also empties all of them if you scale to 0.
   whenScaled: Retain
 
-# How long a pod may wait for its turn to stop, in seconds: one is away at a time.
+# How long a pod may wait for its turn to stop, in seconds: one is away at a time. After that Kubernetes stops it
+# all the same. `helm uninstall` leaves pods running for so long, too.
 turnSeconds: 600
+
+# The one region whose pods an upgrade restarts; all if empty. Try an upgrade there first: an image that never gets
+# ready would otherwise stop a pod in every region.
+rollOnly: ""
 
 # Limits who may connect to the pods, never whom they reach: a monitor without a way out calls everything down.
 networkPolicy:

@@ -10,6 +10,9 @@
 {{- if ne (len $names) (len (uniq $names)) }}
 {{- fail "regions: two have the same name; name each once, and set its replicas" }}
 {{- end }}
+{{- if and .Values.rollOnly (not (has .Values.rollOnly $names)) }}
+{{- fail "rollOnly: there is no such region; name one of regions, or none" }}
+{{- end }}
 {{- if and .Values.certificates.certManager .Values.certificates.secret }}
 {{- fail "certificates: cert-manager makes Secrets of its own; set either certManager or secret" }}
 {{- end }}

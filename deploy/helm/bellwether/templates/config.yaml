@@ -4,7 +4,10 @@
 {{- $sets := include "bellwether.sets" . | fromYamlArray }}
 {{- $peers := list }}
 {{- range $set := $sets }}
-{{- range until (int $.Values.founders) }}
+{{- /* A founder that had nobody to ask would found a second cluster once its volume is lost. */}}
+{{- $asked := $.Values.founders }}
+{{- if eq (len $sets) 1 }}{{ $asked = max $asked (min 3 $set.replicas) }}{{ end }}
+{{- range until (int $asked) }}
 {{- $peers = append $peers (printf "%s-%d.%s-peers.%s.svc:7422" $set.name . $name $.Release.Namespace) }}
 {{- end }}
 {{- end }}

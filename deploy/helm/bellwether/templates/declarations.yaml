@@ -14,6 +14,8 @@
 {{- $first := printf "%s-0" (include "bellwether.sets" . | fromYamlArray | first).name }}
 # The nodes may have to wait for their certificates.
 backoffLimit: 100000
+# A finished pod would keep the first pod's claim from being deleted.
+ttlSecondsAfterFinished: 30
 template:
   metadata:
     labels:
@@ -45,7 +47,8 @@ template:
       - name: declare
         image: {{ include "bellwether.image" . }}
         imagePullPolicy: {{ .Values.image.pullPolicy }}
-        args: [--server, "unix:/var/lib/bellwether", config, apply, /etc/bellwether/declarations.yaml]
+        args: [--server, "unix:/var/lib/bellwether", config, apply, /etc/bellwether/declarations.yaml
+          {{- if .Values.allowRemovals }}, --allow-removals{{ end }}]
         securityContext:
           {{- include "bellwether.containerSecurity" . | nindent 10 }}
         resources: { requests: { cpu: 10m, memory: 32Mi }, limits: { memory: 256Mi } }

@@ -11,6 +11,9 @@ spec:
   serviceName: {{ $name }}-peers
   # After an outage the first pod waits for a majority, which has to start beside it.
   podManagementPolicy: Parallel
+  updateStrategy:
+    type: RollingUpdate
+    rollingUpdate: { partition: {{ if and $.Values.rollOnly (ne $.Values.rollOnly .region) }}{{ .replicas }}{{ else }}0{{ end }} }
   persistentVolumeClaimRetentionPolicy: { whenDeleted: Retain, whenScaled: {{ $.Values.persistence.whenScaled }} }
   selector:
     matchLabels:

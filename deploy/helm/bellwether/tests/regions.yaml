@@ -6,3 +6,5 @@ regions:
 founders: 1
 zones: true
 certificates: { certManager: true }
+rollOnly: ap-1
+allowRemovals: true
