@@ -144,7 +144,7 @@ mod tests {
         let (watched, id) = (watched.await, "cluster:prod".parse().unwrap());
         let seen = |cluster: &Cluster| match cluster.look(&id) {
             Look::There(found) => Some((found.sighting.note, found.sighting.faults.len())),
-            Look::Gone | Look::Unsure => None,
+            Look::Checked(_) | Look::Gone | Look::Unsure => None,
         };
         let well = Some(("Kubernetes v1.35.4".to_owned(), 0));
         watched.until("well", |cluster| seen(cluster) == well).await;

@@ -160,7 +160,7 @@ mod tests {
     fn cpu(cluster: &Cluster) -> Option<f64> {
         match cluster.look(&"node:prod:n1".parse().unwrap()) {
             Look::There(found) => found.sighting.metrics.cpu_usage_percent,
-            Look::Gone | Look::Unsure => None,
+            Look::Checked(_) | Look::Gone | Look::Unsure => None,
         }
     }
 

@@ -106,7 +106,7 @@ async fn watch(
 fn claim(cluster: &Cluster, name: &str) -> Option<Found> {
     match cluster.look(&format!("pvc:prod:web:{name}").parse().unwrap()) {
         Look::There(found) => Some(*found),
-        Look::Gone | Look::Unsure => None,
+        Look::Checked(_) | Look::Gone | Look::Unsure => None,
     }
 }
 
