@@ -89,7 +89,7 @@ pub(crate) struct AppliedView {
 /// changes nothing.
 #[utoipa::path(
     put, path = "/api/v1/config", tag = "cluster", operation_id = "applyConfiguration",
-    request_body = Value,
+    request_body = Object,
     params(
         ("dry_run" = Option<bool>, Query, description = "`true`: says what would be done, and does nothing"),
         ("allow_removals" = Option<bool>, Query, description = "`true`: also removes more than a tenth of the \

@@ -57,7 +57,7 @@ pub(crate) async fn list_configs(Asked(api): Asked, _: NoQuery) -> Result<Respon
 #[utoipa::path(
     post, path = "/api/v1/config/rollback", tag = "cluster", operation_id = "rollBackConfiguration",
     params(
-        ("version" = Option<u64>, Query, description = "Which; if absent, the last one that differs"),
+        ("version" = Option<u64>, Query, description = "Which; if absent, the last one that differs", minimum = 1),
         ("dry_run" = Option<bool>, Query, description = "`true`: says what would be done, and does nothing"),
         ("allow_removals" = Option<bool>, Query, description = "As for `PUT /api/v1/config`"),
         ("replace_file" = Option<bool>, Query, description = "As for `PUT /api/v1/config`"),

@@ -150,7 +150,7 @@ async fn a_rows_description_names_the_fields_that_a_row_has() {
     let description = app.get("/openapi.json").await.json();
     let schema = &description["components"]["schemas"]["InfrastructureResource"];
     let mut fields: BTreeSet<&String> = schema["properties"].as_object().unwrap().keys().collect();
-    for sometimes in ["suppressed_by", "pending", "stale_since", "change"] {
+    for sometimes in ["suppressed_by", "pending", "stale_since", "change", "probe_region"] {
         assert!(fields.remove(&sometimes.to_owned()), "{sometimes} is shown only where it holds");
     }
     let required = schema["required"].as_array().unwrap();

@@ -196,7 +196,7 @@ mod tests {
             "defaults": {"interval": "30s"},
             "templates": {"web": {"type": "ENDPOINT", "labels": {"team": "shop"}}},
             "resources": [
-                {"use": "web", "name": "shop", "http": "http://127.0.0.1:1/"},
+                {"use": "web", "name": "shop", "url": "http://127.0.0.1:1/"},
                 {"type": "HOST", "name": "n1", "check": {"host": {"node": "n1"}}},
             ],
         });

@@ -174,10 +174,10 @@ mod tests {
         assert_eq!(plain.check.kind(), "http");
         // What is asked for is what is stored, all defaults filled in.
         assert_eq!(lent().wanted(&json!({ DECLARED: plain.to_json() })), Ok(plain));
-        assert!(wanted("us-1", &http(&json!({"bearer_token": {"secret": "key"}}))).is_ok());
+        assert!(wanted("us-1", &http(&json!({"bearer_token_secret": "key"}))).is_ok());
         for (region, check, why) in [
             ("eu-1", http(&json!({})), "another region"),
-            ("us-1", http(&json!({"bearer_token": {"secret": "other"}})), "other"),
+            ("us-1", http(&json!({"bearer_token_secret": "other"})), "other"),
             ("us-1", http(&json!({"ca_file": "/etc/passwd"})), "ca_file"),
             ("us-1", json!({"exec": {"command": "rm"}}), "`exec` checks are not made"),
             ("us-1", json!({"host": {"node": "n1"}}), "`host` checks are not made"),
