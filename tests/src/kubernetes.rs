@@ -18,7 +18,7 @@ use anyhow::{Context, Result, ensure};
 use serde_json::{Value, json};
 
 pub use access::User;
-pub use api::Api;
+pub use api::{Api, path};
 pub use part::Part;
 
 use crate::{

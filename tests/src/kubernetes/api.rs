@@ -105,7 +105,9 @@ async fn send(request: RequestBuilder) -> Result<Value> {
     Ok(answer)
 }
 
-fn path(object: &Value) -> Option<String> {
+/// Where the API has an object; nowhere without `apiVersion`, `kind` and a name.
+#[must_use]
+pub fn path(object: &Value) -> Option<String> {
     let version = object["apiVersion"].as_str()?;
     let root = if version.contains('/') { "apis" } else { "api" };
     let (kind, name) = (plural(object["kind"].as_str()?), object["metadata"]["name"].as_str()?);

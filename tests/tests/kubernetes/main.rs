@@ -6,4 +6,5 @@ mod reports;
 mod rights;
 mod scene;
 mod support;
+mod table;
 mod troubles;

@@ -1,0 +1,145 @@
+//! The table of health, row by row, on an API server without controllers: each object has the status that the test
+//! gives it, as the server has validated, completed and sent it.
+//!
+//! How full a volume is comes from a kubelet, and `healthStatus` of a claim from a later Kubernetes. The source's own
+//! tests have those two rows.
+
+mod machines;
+mod workloads;
+
+use std::time::SystemTime;
+
+use anyhow::{Context, Result, ensure};
+use bellwether_tests::{
+    Config, Node,
+    control::{note, skip},
+    eventually,
+    kubernetes::{ControlPlane, Part, User, path},
+};
+use model::WallTime;
+use serde_json::{Value, json};
+
+use crate::support::PATIENCE;
+
+const SPACE: &str = "default";
+
+/// An object, and what is to be said of it.
+struct Row {
+    object: Value,
+    status: Value,
+    is_deleted: bool,
+    expected: Option<Expected>,
+}
+
+struct Expected {
+    health: &'static str,
+    words: &'static str,
+    /// Only the API server sets the time from which it counts.
+    is_pending: bool,
+}
+
+impl Row {
+    fn of(object: Value, status: Value) -> Self {
+        Self { object, status, is_deleted: false, expected: None }
+    }
+
+    /// The same with another value at a path such as `spec.paused`.
+    fn with(mut self, path: &str, value: impl Into<Value>) -> Self {
+        *path.split('.').fold(&mut self.object, |object, key| &mut object[key]) = value.into();
+        self
+    }
+
+    fn deleted(self) -> Self {
+        Self { is_deleted: true, ..self }
+    }
+
+    fn is(self, health: &'static str, words: &'static str) -> Self {
+        Self { expected: Some(Expected { health, words, is_pending: false }), ..self }
+    }
+
+    fn will_be(self, health: &'static str, words: &'static str) -> Self {
+        Self { expected: Some(Expected { health, words, is_pending: true }), ..self }
+    }
+
+    async fn make(&self, plane: &ControlPlane) -> Result<()> {
+        let path = path(&self.object).context("it has no name")?;
+        plane.api().apply(&self.object).await?;
+        if !self.status.is_null() {
+            plane.api().patch(&format!("{path}/status"), &json!({"status": self.status})).await?;
+        }
+        if self.is_deleted {
+            plane.api().delete(&format!("{path}?gracePeriodSeconds=0")).await?;
+        }
+        Ok(())
+    }
+
+    /// How its resource differs from what is expected. No two objects have the same name.
+    fn difference(&self, resources: &[Value]) -> Option<String> {
+        let Expected { health, words, is_pending } = self.expected.as_ref()?;
+        let name = self.object["metadata"]["name"].as_str().unwrap_or_default();
+        let is_its = |id: &str| id.ends_with(&format!(":{name}"));
+        let found = resources.iter().find(|one| one["resource_id"].as_str().is_some_and(is_its));
+        let found = found.unwrap_or(&Value::Null);
+        let says = |one: &Value| {
+            one["health_status"] == *health && one["reason"].to_string().contains(words)
+        };
+        let pending = found["pending"].as_array().map_or(&[][..], Vec::as_slice);
+        let is_so = if *is_pending {
+            pending.iter().any(says)
+        } else {
+            says(found) && (*health != "HEALTHY" || pending.is_empty())
+        };
+        let seen = json!([found["health_status"], found["reason"], pending]);
+        (!is_so).then(|| format!("{name}: {seen}, not {health} with {words:?}"))
+    }
+}
+
+fn object(version: &str, kind: &str, name: &str) -> Value {
+    json!({"apiVersion": version, "kind": kind, "metadata": {"name": name, "namespace": SPACE}})
+}
+
+fn ago(minutes: i64) -> Value {
+    let now = SystemTime::UNIX_EPOCH.elapsed().expect("it is after 1970").as_secs().cast_signed();
+    json!(WallTime((now - minutes * 60) * 1_000))
+}
+
+fn condition(name: &str, status: &str, reason: &str, minutes: i64) -> Value {
+    json!({"type": name, "status": status, "reason": reason, "lastTransitionTime": ago(minutes)})
+}
+
+fn owner(version: &str, kind: &str, name: &str) -> Value {
+    json!([{"apiVersion": version, "kind": kind, "name": name, "uid": name, "controller": true}])
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn every_row_holds_for_an_object_of_a_real_api_server() -> Result<()> {
+    let programs = match ControlPlane::available().await {
+        Ok(programs) => programs,
+        Err(why) => {
+            skip("kubernetes", &why.to_string());
+            return Ok(());
+        }
+    };
+    let plane = ControlPlane::start(programs, &[Part::Store, Part::Server]).await?;
+    let rows: Vec<Row> = machines::rows().chain(workloads::rows()).collect();
+    let mut refused = Vec::new();
+    for row in &rows {
+        refused.extend(row.make(&plane).await.err().map(|why| why.to_string()));
+    }
+    ensure!(refused.is_empty(), "{}", refused.join("\n"));
+    let kubeconfig = plane.kubeconfig(User::Admin, None)?;
+    let source = json!({"kubernetes": {"name": "test", "kubeconfig_file": kubeconfig}});
+    let node = Node::start(&Config::new().extra(&format!("sources: [{source}]"))).await?;
+    eventually("all are as the table says", PATIENCE, async || {
+        let resources = node.client().list("limit=500").await?;
+        let wrong: Vec<String> = rows.iter().filter_map(|row| row.difference(&resources)).collect();
+        ensure!(wrong.is_empty(), "{}", wrong.join("\n"));
+        Ok::<_, anyhow::Error>(())
+    })
+    .await?;
+    note(&format!(
+        "{} objects are judged rightly",
+        rows.iter().flat_map(|row| &row.expected).count()
+    ));
+    Ok(())
+}

@@ -1,0 +1,124 @@
+//! The rows of workloads, and of what belongs to them.
+
+use bellwether_tests::kubernetes::objects::{self, IMAGE, namespace, stateful_set};
+use serde_json::{Value, json};
+
+use super::{Row, SPACE, ago, condition, object, owner};
+
+pub(super) fn rows() -> impl Iterator<Item = Row> {
+    [replicated(), jobs(), services(), claims(), autoscalers(), namespaces()].into_iter().flatten()
+}
+
+fn replicas(ready: u32, conditions: &[Value]) -> Value {
+    json!({"observedGeneration": 1, "replicas": ready, "readyReplicas": ready, "availableReplicas": ready,
+        "conditions": conditions})
+}
+
+fn replicated() -> Vec<Row> {
+    let deployment = |name, (ready, wanted), said| {
+        Row::of(objects::deployment(SPACE, name, wanted), replicas(ready, &[said]))
+    };
+    let lacking = |minutes| condition("Available", "False", "MinimumReplicasUnavailable", minutes);
+    let stuck = || condition("Progressing", "False", "ProgressDeadlineExceeded", 1);
+    let mut refused = condition("ReplicaFailure", "True", "FailedCreate", 3);
+    refused["message"] = "pods \"a\" is forbidden: exceeded quota: small".into();
+    let mut agent = object("apps/v1", "DaemonSet", "agent");
+    for key in ["selector", "template"] {
+        agent["spec"][key] = objects::deployment(SPACE, "agent", 1)["spec"][key].take();
+    }
+    let missing =
+        json!({"observedGeneration": 1, "desiredNumberScheduled": 12, "numberUnavailable": 12});
+    vec![
+        deployment("few", (2, 5), lacking(11)).is("WARNING", "2 of 5 available"),
+        deployment("none", (0, 1), lacking(3)).is("CRITICAL", "0 of 1 available"),
+        deployment("stuck", (1, 1), stuck()).is("WARNING", "rollout stuck"),
+        deployment("paused", (1, 1), stuck()).with("spec.paused", true).is("HEALTHY", "paused"),
+        deployment("refused", (1, 2), refused).is("WARNING", "exceeded quota: small"),
+        Row::of(stateful_set(SPACE, "db", 3), replicas(2, &[])).will_be("WARNING", "2 of 3"),
+        Row::of(agent, missing).will_be("WARNING", "missing on"),
+    ]
+}
+
+fn jobs() -> Vec<Row> {
+    let failed = |name| {
+        let said =
+            ["FailureTarget", "Failed"].map(|it| condition(it, "True", "BackoffLimitExceeded", 1));
+        Row::of(objects::job(SPACE, name, IMAGE), json!({"startTime": ago(2), "conditions": said}))
+    };
+    let cron = |name, minutes| {
+        Row::of(object("batch/v1", "CronJob", name), json!({"lastScheduleTime": ago(minutes)}))
+            .with("spec", json!({"schedule": "0 * * * *", "timeZone": "Etc/UTC"}))
+            .with("spec.jobTemplate.spec", objects::job(SPACE, name, IMAGE)["spec"].take())
+    };
+    vec![
+        failed("report").is("WARNING", "BackoffLimitExceeded"),
+        failed("hourly-1").with("metadata.ownerReferences", owner("batch/v1", "CronJob", "hourly")),
+        cron("hourly", 2).is("WARNING", "last run failed"),
+        cron("late", 180).is("WARNING", "missed"),
+        cron("suspended", 180).with("spec.suspend", true).is("HEALTHY", ""),
+    ]
+}
+
+fn services() -> Vec<Row> {
+    let service = |name| {
+        let spec = json!({"selector": {"app": name}, "ports": [{"port": 80}]});
+        Row::of(object("v1", "Service", name), Value::Null).with("spec", spec)
+    };
+    let slice = |name, conditions: Value| {
+        Row::of(object("discovery.k8s.io/v1", "EndpointSlice", name), Value::Null)
+            .with("metadata.labels", json!({"kubernetes.io/service-name": name}))
+            .with("addressType", "IPv4")
+            .with("endpoints", json!([{"addresses": ["192.0.2.7"], "conditions": conditions}]))
+    };
+    vec![
+        slice("serving", json!({})),
+        service("serving").is("HEALTHY", "1 of 1 ready"),
+        slice("down", json!({"ready": false})),
+        service("down").will_be("CRITICAL", "0 of 1 ready"),
+        service("misspelt").will_be("WARNING", "no pod has the labels"),
+        service("headless").with("spec.clusterIP", "None").is("HEALTHY", "no endpoints"),
+    ]
+}
+
+fn claims() -> Vec<Row> {
+    let claim = |name, phase: &str| {
+        Row::of(object("v1", "PersistentVolumeClaim", name), json!({ "phase": phase }))
+            .with("spec.accessModes", json!(["ReadWriteOnce"]))
+            .with("spec.resources.requests.storage", "1Gi")
+    };
+    let class = json!({"apiVersion": "storage.k8s.io/v1", "kind": "StorageClass", "metadata": {"name": "lazy"},
+        "provisioner": "example.org/disks", "volumeBindingMode": "WaitForFirstConsumer"});
+    vec![
+        Row::of(class, Value::Null),
+        claim("unused", "Pending").with("spec.storageClassName", "lazy").is("HEALTHY", ""),
+        claim("unbound", "Pending").will_be("WARNING", "no volume fits"),
+        claim("lost", "Lost").with("spec.volumeName", "v1").is("CRITICAL", "v1 is gone"),
+    ]
+}
+
+fn autoscalers() -> Vec<Row> {
+    let at_ten = |name, least: u32| {
+        let status =
+            json!({"currentReplicas": 10, "desiredReplicas": 10, "lastScaleTime": ago(16)});
+        let target = json!({"apiVersion": "apps/v1", "kind": "Deployment", "name": "paused"});
+        Row::of(object("autoscaling/v2", "HorizontalPodAutoscaler", name), status).with(
+            "spec",
+            json!({"scaleTargetRef": target, "minReplicas": least, "maxReplicas": 10}),
+        )
+    };
+    vec![
+        at_ten("busy", 1).is("WARNING", "at its maximum, 10"),
+        at_ten("fixed", 10).is("HEALTHY", ""),
+    ]
+}
+
+fn namespaces() -> Vec<Row> {
+    let used_up = json!({"hard": {"pods": "2"}, "used": {"pods": "2"}});
+    vec![
+        Row::of(namespace("ending"), Value::Null).deleted().will_be("WARNING", "being deleted"),
+        Row::of(namespace("full"), Value::Null).is("HEALTHY", "quota small is used up"),
+        Row::of(object("v1", "ResourceQuota", "small"), used_up)
+            .with("metadata.namespace", "full")
+            .with("spec.hard.pods", "2"),
+    ]
+}
