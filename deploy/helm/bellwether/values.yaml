@@ -53,7 +53,7 @@ resources:
 # Each pod's own volume.
 persistence:
   size: 10Gi
-  # The cluster's default class if empty.
+  # The cluster's default class if empty. With regions, it needs `volumeBindingMode: WaitForFirstConsumer`.
   storageClass: ""
   # What becomes of the volumes of pods that you scale away. `Delete` also empties all of them if you scale to 0.
   whenScaled: Retain
