@@ -27,8 +27,14 @@ fn refused(node: &Node, arguments: &[&str], why: &str) -> Result<()> {
     Ok(())
 }
 
-async fn rows(node: &Node) -> Result<Value> {
-    Ok(node.client().get("/api/v1/infrastructure/resources").await?.json())
+/// Without what moves by itself: the end of a slot gives a row a new revision, in the term of that moment.
+async fn rows(node: &Node) -> Result<Vec<Value>> {
+    let mut rows = node.client().list("limit=500").await?;
+    for row in &mut rows {
+        row["revision"].take();
+        row["term"].take();
+    }
+    Ok(rows)
 }
 
 #[tokio::test(flavor = "multi_thread")]
