@@ -61,10 +61,10 @@ export CARGO_TARGET_DIR=${CARGO_TARGET_DIR:-$cache/target}
 ROCKSDB_LIB_DIR=$cache/rocksdb/$(locked_version librocksdb-sys)-2
 export ROCKSDB_LIB_DIR ROCKSDB_STATIC=1
 
-# The folder of a profile's outputs: cargo calls that of `dev` "debug".
+# The folder of a profile's outputs: cargo calls that of `dev` and `test` "debug".
 profile_dir() {
     case $1 in
-        dev) printf '%s/debug\n' "$CARGO_TARGET_DIR" ;;
+        dev | test) printf '%s/debug\n' "$CARGO_TARGET_DIR" ;;
         *) printf '%s/%s\n' "$CARGO_TARGET_DIR" "$1" ;;
     esac
 }
@@ -74,7 +74,7 @@ profile_dir() {
 build() {
     local profile=$1 features=()
     shift
-    [ "$profile" != dev ] || features=(--features bellwether-node/test-util)
+    case $profile in dev | test) features=(--features bellwether-node/test-util) ;; esac
     cargo build --profile "$profile" --workspace "${features[@]}" "$@"
 }
 
