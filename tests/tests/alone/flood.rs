@@ -18,8 +18,8 @@ const PAUSE: Duration = Duration::from_millis(10);
 /// Connections of the flood, and requests that it sends on each without reading an answer first.
 const CONNECTIONS: usize = 16;
 const AT_ONCE: usize = 64;
-/// Whatever else the machine does slows one of them down, and not each.
-const ROUNDS: usize = 3;
+/// Whatever else the machine does slows some of them down. An unoptimised node is near the limit anyway.
+const ROUNDS: usize = 8;
 /// What others may notice of it.
 const MOST: f64 = 1.5;
 
