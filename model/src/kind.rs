@@ -43,6 +43,8 @@ pub trait Check: DeserializeOwned + 'static {
     const SECTION: Option<Section> = None;
     /// Whether it finds resources of its own, so that people declare it below `sources:`.
     const IS_SOURCE: bool = false;
+    /// Whether it answers questions about money.
+    const KNOWS_COST: bool = false;
 
     /// Refuses keys that cannot be used together. A key with a value that was refused itself is `null`.
     fn refuse(document: &Map<String, Value>, found: &mut Findings) {
@@ -91,6 +93,8 @@ pub struct Kind {
     pub section: Option<Section>,
     /// Whether it finds resources of its own, so that people declare it below `sources:`.
     pub is_source: bool,
+    /// Whether it answers questions about money.
+    pub knows_cost: bool,
     refuse: Refuse,
     simplify: fn(&mut Map<String, Value>),
     concerns: fn(Value, &mut Findings),
@@ -110,6 +114,7 @@ impl Kind {
             metrics: C::METRICS,
             section: C::SECTION,
             is_source: C::IS_SOURCE,
+            knows_cost: C::KNOWS_COST,
             refuse: C::refuse,
             simplify: C::simplify,
             concerns: |document, found| {

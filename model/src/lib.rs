@@ -7,6 +7,7 @@
 
 pub mod access;
 pub mod check;
+pub mod cost;
 pub mod coverage;
 pub mod cursor;
 pub mod decode;

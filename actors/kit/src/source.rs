@@ -6,10 +6,13 @@
 //!
 //! Invariant: a source never says that a resource is gone unless it has seen a whole list without it.
 
-use std::time::Duration;
+use std::{sync::Arc, time::Duration};
 
 use futures_util::future::BoxFuture;
-use model::{ResourceId, ResourceSpec, sighting::Sighting};
+use model::{Resource, ResourceId, ResourceSpec, cost, sighting::Sighting};
+
+/// The label by which a machine of a cloud and what runs on it know each other: Kubernetes' provider id, in lower case.
+pub const PROVIDER_ID: &str = "provider_id";
 
 /// Finds and watches the resources of one API.
 pub trait Source: Send + Sync + 'static {
@@ -21,6 +24,21 @@ pub trait Source: Send + Sync + 'static {
 
     /// The feeds by which it sees, such as one for each kind of object. Each resource that it judges belongs to one.
     fn feeds(&self) -> Vec<Feed>;
+
+    /// Takes note of what former starts have left in one shard. It is called once for each shard and start, before
+    /// or while the source watches.
+    fn inherit(&self, rows: &[Arc<Resource>]) {
+        let _ = rows;
+    }
+
+    /// From now on it makes no call that costs money, and only says what they would cost.
+    fn rehearse(&self) {}
+
+    /// Answers a question about money, if it knows of any. It may compute for a while.
+    fn cost(&self, question: &cost::Question) -> Option<cost::Answer> {
+        let _ = question;
+        None
+    }
 }
 
 /// Whoever asks a source.
@@ -56,6 +74,8 @@ pub struct Found {
     pub again: Option<Duration>,
     /// For how long it has yet to be there before it becomes a resource: what comes and goes at once is none.
     pub early: Option<Duration>,
+    /// The [`PROVIDER_ID`] of the machine that it runs on. If another source has found that one, this depends on it.
+    pub machine: Option<String>,
 }
 
 /// One way in which a source sees.

@@ -6,8 +6,12 @@ use std::{
     time::Duration,
 };
 
-use kit::source::{Feed, Look, Sight, Source};
-use model::{Owner, Resource, ResourceId, ShardId, sighting::Sighting, spec::FEED_INTERVAL};
+use kit::source::{Feed, Found, Look, PROVIDER_ID, Sight, Source};
+use model::{
+    Owner, Resource, ResourceId, ResourceType, ShardId,
+    sighting::Sighting,
+    spec::{FEED_INTERVAL, MAX_PARENTS},
+};
 use raft::{FeedSight, Feeding, Finding, Shards};
 use tokio::time::{Instant, sleep, sleep_until};
 use tracing::{debug, warn};
@@ -18,6 +22,8 @@ use super::{again::Again, pending::Pending};
 const MOST_BYTES: usize = 128 * 1024;
 /// Resources that are looked at before others get their turn.
 const TURN: usize = 256;
+/// Between two looks for the machine that a resource runs on.
+const MACHINES: Duration = Duration::from_secs(10);
 const SHORTEST_PAUSE: Duration = Duration::from_millis(50);
 const LONGEST_PAUSE: Duration = Duration::from_secs(5);
 
@@ -64,6 +70,8 @@ impl Lane {
     pub(super) async fn run(mut self, pending: &Pending) {
         // From the answer on, what this node shows of the shard is all that former starts have written there.
         let mut goes_on = self.send(Vec::new(), Vec::new()).await;
+        let left = self.shards.fed_here(self.shard, &self.id);
+        self.source.inherit(&left.iter().filter_map(|id| self.shards.here(id)).collect::<Vec<_>>());
         while goes_on {
             self.look_at_feeds();
             let findings = self.gather(pending).await;
@@ -86,7 +94,10 @@ impl Lane {
         let feeds = self.source.feeds();
         let sees: BTreeSet<&str> =
             feeds.iter().filter(sees).map(|feed| feed.name.as_str()).collect();
-        self.seeing.retain(|name, _| sees.contains(name.as_str()));
+        // What waits there may be of other feeds.
+        for (_, unseen) in self.seeing.extract_if(.., |name, _| !sees.contains(name.as_str())) {
+            self.held.extend(unseen);
+        }
         let new: BTreeSet<&str> =
             sees.into_iter().filter(|name| !self.seeing.contains_key(*name)).collect();
         if new.is_empty() {
@@ -160,7 +171,8 @@ impl Lane {
             self.held.insert(id);
             return None;
         }
-        let Look::There(found) = look else { return Some(Finding::Gone(id)) };
+        let Look::There(mut found) = look else { return Some(Finding::Gone(id)) };
+        self.put_on_machine(&mut found);
         let early = found.early.filter(|_| row.is_none());
         let again = early.or(found.again);
         self.again.set(&id, again.map(|after| Instant::now() + after));
@@ -174,6 +186,25 @@ impl Lane {
                 (!is_known).then_some(Finding::Seen(id, sighting))
             }
             _ => Some(Finding::Declared(Box::new(found.spec), sighting)),
+        }
+    }
+
+    /// Nobody tells this lane when another source finds the machine, or loses it: it looks again.
+    fn put_on_machine(&self, found: &mut Found) {
+        let Some(machine) = &found.machine else { return };
+        found.again = Some(found.again.map_or(MACHINES, |again| again.min(MACHINES)));
+        // Nobody who may only declare resources is to silence those of others.
+        let is_found = |row: &Arc<Resource>| {
+            row.spec.resource_type == ResourceType::CloudInstance
+                && matches!(row.identity.owner, Owner::Source(_))
+        };
+        if let Some(row) =
+            self.shards.labelled_here(PROVIDER_ID, machine).into_iter().find(is_found)
+        {
+            let parents = &mut found.spec.depends_on;
+            parents.retain(|parent| parent != row.id());
+            parents.insert(0, row.id().clone());
+            parents.truncate(MAX_PARENTS);
         }
     }
 

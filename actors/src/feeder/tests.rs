@@ -72,7 +72,7 @@ impl Source for Meadow {
             return Look::Checked(Box::new(spec(id.as_str(), "127.0.0.1:1")));
         }
         let spec = ResourceSpec::fed(id.clone(), ResourceType::KubernetesPod, id.as_str(), "pods");
-        Look::There(Box::new(Found { spec, sighting, again: None, early: None }))
+        Look::There(Box::new(Found { spec, sighting, again: None, early: None, machine: None }))
     }
 
     fn feeds(&self) -> Vec<Feed> {

@@ -96,6 +96,8 @@ pub enum Holds {
     Certificates,
     /// A private key as PEM.
     PrivateKey,
+    /// It is a folder of files.
+    Files,
     /// What the node writes there.
     Output,
 }

@@ -143,6 +143,9 @@ impl NamedFiles {
             Holds::Certificates => readable(&path, Some(PEM_CERTIFICATE)).err(),
             Holds::PrivateKey => readable(&path, Some(PEM_KEY)).err(),
             Holds::Anything => readable(&path, None).err(),
+            Holds::Files => std::fs::read_dir(&path)
+                .err()
+                .map(|why| format!("cannot read the folder {}: {why}", path.display())),
             Holds::Output => None,
         });
         if let Some(detail) = result {

@@ -130,7 +130,7 @@ fn sink(
 fn file(path: &Path, holds: Holds) -> Result<String, String> {
     match holds {
         Holds::Output if path.is_dir() => return Err(format!("{} is a directory", path.display())),
-        Holds::Output => {}
+        Holds::Output | Holds::Files => {}
         Holds::Anything => readable(path, None)?,
         Holds::Authorities | Holds::Certificates => readable(path, Some(PEM_CERTIFICATE))?,
         Holds::PrivateKey => readable(path, Some(PEM_KEY))?,

@@ -49,6 +49,17 @@ impl Groups {
         self.group(self.shard_of(id)).replica.state.read().resources.get(id).cloned()
     }
 
+    /// The resources of a shard that have a label, as this node has them.
+    pub(crate) fn labelled_here(
+        &self,
+        shard: ShardId,
+        key: &str,
+        value: &str,
+    ) -> Vec<Arc<Resource>> {
+        let state = self.group(shard).replica.state.read();
+        state.index.labelled(key, value).filter_map(|id| state.resources.get(id).cloned()).collect()
+    }
+
     /// What a source feeds in a shard, as this node has it.
     pub(crate) fn fed_here(&self, shard: ShardId, source: &ResourceId) -> Vec<ResourceId> {
         self.group(shard).replica.state.read().fed_by(source, None)

@@ -55,6 +55,12 @@ impl Shards {
         self.groups().here(id)
     }
 
+    /// The resources that have a label, as this node has them.
+    #[must_use]
+    pub fn labelled_here(&self, key: &str, value: &str) -> Vec<Arc<Resource>> {
+        self.shard_ids().flat_map(|shard| self.groups().labelled_here(shard, key, value)).collect()
+    }
+
     /// What a source feeds in a shard, as this node has it.
     #[must_use]
     pub fn fed_here(&self, shard: ShardId, source: &ResourceId) -> Vec<ResourceId> {

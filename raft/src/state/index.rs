@@ -63,6 +63,15 @@ impl Index {
         self.ids.get(&Property::Owner(owner.to_owned())).into_iter().flatten()
     }
 
+    /// The resources that have a label.
+    pub(crate) fn labelled(
+        &self,
+        key: &str,
+        value: &str,
+    ) -> impl Iterator<Item = &ResourceId> + use<'_> {
+        self.ids.get(&Property::Label(key.to_owned(), value.to_owned())).into_iter().flatten()
+    }
+
     /// The resources that depend on another one.
     pub(crate) fn children_of(&self, parent: &ResourceId) -> Vec<ResourceId> {
         let children = self.ids.get(&Property::Parent(parent.clone()));

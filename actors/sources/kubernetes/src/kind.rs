@@ -110,6 +110,12 @@ pub(crate) trait Kind:
         Vec::new()
     }
 
+    /// What its cloud calls the machine that it is ([`kit::source::PROVIDER_ID`]).
+    fn machine(object: &Object<Self>) -> Option<String> {
+        let _ = object;
+        None
+    }
+
     /// Where it is.
     fn region<'a>(object: &'a Object<Self>, world: &'a World) -> Option<&'a str> {
         let _ = world;

@@ -6,7 +6,7 @@ use std::{
     time::Duration,
 };
 
-use kit::source::{Found, Look};
+use kit::source::{Found, Look, PROVIDER_ID};
 use model::{Labels, ResourceId, ResourceSpec, ResourceType, WallTime, spec::MAX_LABELS};
 
 use crate::{
@@ -283,13 +283,23 @@ impl World {
         let mut spec = ResourceSpec::of_object(id, of, name.short(), fed);
         spec.namespace = name.namespace().map(str::to_owned);
         spec.cluster_id = Some(self.cluster.to_string());
-        spec.labels = few(&object.labels);
+        let machine = K::machine(object);
+        spec.labels = few(&object.labels, MAX_LABELS - usize::from(machine.is_some()));
+        if let Some(machine) = &machine {
+            spec.labels.insert(PROVIDER_ID, machine.as_str().into());
+        }
         spec.region = K::region(object, self).map(str::to_owned);
         let parents = K::parents(object, self).into_iter().chain([Name::cluster()]);
         spec.depends_on = overrides.parents(parents.map(|parent| self.id(&parent)));
         let (mut sighting, again) = overrides.apply(K::judge(object, self, now), now);
         object.usage.show(K::room(object), &mut sighting.metrics);
-        Some(Found { spec, sighting: sighting.sanitized(), again, early: early(object, now) })
+        Some(Found {
+            spec,
+            sighting: sighting.sanitized(),
+            again,
+            early: early(object, now),
+            machine,
+        })
     }
 }
 
@@ -301,10 +311,10 @@ fn early<K: Kind>(object: &Object<K>, now: WallTime) -> Option<Duration> {
     early.filter(|early| !early.is_zero())
 }
 
-/// No more labels than a resource may have.
-fn few(labels: &Labels) -> Labels {
-    if labels.len() <= MAX_LABELS {
+/// No more labels than there is room for.
+fn few(labels: &Labels, room: usize) -> Labels {
+    if labels.len() <= room {
         return labels.clone();
     }
-    labels.iter().take(MAX_LABELS).map(|(name, value)| (name, value.clone())).collect()
+    labels.iter().take(room).map(|(name, value)| (name, value.clone())).collect()
 }

@@ -92,7 +92,13 @@ pub(crate) fn look(world: &World, now: WallTime) -> Look {
     let mut spec = ResourceSpec::fed(id, ResourceType::KubernetesCluster, name, FEED);
     spec.cluster_id = Some(name.to_owned());
     let (sighting, again) = judge(world, now);
-    Look::There(Box::new(Found { spec, sighting: sighting.sanitized(), again, early: None }))
+    Look::There(Box::new(Found {
+        spec,
+        sighting: sighting.sanitized(),
+        again,
+        early: None,
+        machine: None,
+    }))
 }
 
 fn judge(world: &World, now: WallTime) -> Judgement {

@@ -4,7 +4,7 @@ mod away;
 mod kubelet;
 mod rows;
 
-use model::{ResourceType, WallTime, sighting::Sighting};
+use model::{ResourceType, WallTime, selector::is_label_value, sighting::Sighting};
 use serde::Deserialize;
 
 pub(crate) use self::away::is_away;
@@ -34,6 +34,9 @@ pub(crate) struct Spec {
     pub(crate) unschedulable: bool,
     #[serde(deserialize_with = "nullable")]
     pub(crate) taints: Box<[Taint]>,
+    /// What its cloud calls the machine.
+    #[serde(rename = "providerID")]
+    provider_id: Box<str>,
 }
 
 /// What keeps pods away.
@@ -71,6 +74,11 @@ impl Kind for Node {
     const TYPE: Option<ResourceType> = Some(ResourceType::KubernetesNode);
 
     const IS_MEASURED: bool = true;
+
+    fn machine(node: &Object<Self>) -> Option<String> {
+        let id = &node.spec.provider_id;
+        (!id.is_empty() && is_label_value(id)).then(|| id.to_lowercase())
+    }
 
     fn room(node: &Object<Self>) -> Amount {
         node.status.allocatable

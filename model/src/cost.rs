@@ -1,0 +1,290 @@
+//! Questions about money, and what a source answers.
+//!
+//! Invariant: amounts of different currencies are never added.
+
+use std::{cmp::Ordering, collections::BTreeMap, str::FromStr};
+
+use chrono::{DateTime, Datelike, NaiveDate};
+use serde::{Deserialize, Deserializer, Serialize, Serializer, de::Error};
+
+use crate::{ResourceId, WallTime};
+
+/// The most rows of an answer.
+pub const MAX_ROWS: usize = 5_000;
+/// How many days back the books go: this month, and at least the two before.
+pub const DAYS: i32 = 93;
+const DAY: i64 = 86_400_000;
+
+/// A day of the calendar, as days since 1970. Written as `2026-12-01`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct Day(i32);
+
+impl Day {
+    /// The day of a moment, in UTC.
+    #[must_use]
+    pub fn of(time: WallTime) -> Self {
+        Self(i32::try_from(time.0.clamp(0, WallTime::MAX.0) / DAY).unwrap_or_default())
+    }
+
+    /// So many days later; earlier if the number is negative.
+    #[must_use]
+    pub fn plus(self, days: i32) -> Self {
+        Self(self.0.saturating_add(days))
+    }
+
+    /// How many days after another one this is.
+    #[must_use]
+    pub fn since(self, earlier: Self) -> i32 {
+        self.0 - earlier.0
+    }
+
+    /// The first day of its month.
+    #[must_use]
+    pub fn first_of_month(self) -> Self {
+        self.plus(-i32::try_from(self.date().day0()).unwrap_or_default())
+    }
+
+    /// The last day of its month.
+    #[must_use]
+    pub fn last_of_month(self) -> Self {
+        self.first_of_month().plus(31).first_of_month().plus(-1)
+    }
+
+    fn date(self) -> NaiveDate {
+        DateTime::from_timestamp_millis(i64::from(self.0) * DAY).unwrap_or_default().date_naive()
+    }
+}
+
+impl FromStr for Day {
+    type Err = &'static str;
+
+    fn from_str(text: &str) -> Result<Self, Self::Err> {
+        let midnight = DateTime::parse_from_rfc3339(&format!("{text}T00:00:00Z")).ok();
+        let days =
+            midnight.and_then(|midnight| i32::try_from(midnight.timestamp_millis() / DAY).ok());
+        days.map(Self).ok_or("expected a day such as 2026-12-01")
+    }
+}
+
+impl std::fmt::Display for Day {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        self.date().fmt(f)
+    }
+}
+
+impl Serialize for Day {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.collect_str(self)
+    }
+}
+
+impl<'de> Deserialize<'de> for Day {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        String::deserialize(deserializer)?.parse().map_err(D::Error::custom)
+    }
+}
+
+/// What is asked of a source.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Question {
+    /// What was spent.
+    Spent(Spent),
+    /// What costs money and does little for it.
+    Waste,
+}
+
+/// What was spent from one day to another, both included.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Spent {
+    /// What each row is about.
+    pub by: By,
+    /// The first day.
+    pub from: Day,
+    /// The last day.
+    pub to: Day,
+    /// Only what this owner has spent; if it is empty, what has no owner.
+    pub owner: Option<String>,
+    /// Only what this resource has cost: by our id, or by that of its cloud.
+    pub resource: Option<String>,
+}
+
+/// What amounts are added up by.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum By {
+    /// The value of the owner's tag.
+    Owner,
+    /// The resource.
+    Resource,
+    /// The day.
+    Day,
+    /// The cloud's service.
+    Service,
+    /// The account, project or subscription.
+    Account,
+}
+
+impl FromStr for By {
+    type Err = &'static str;
+
+    fn from_str(text: &str) -> Result<Self, Self::Err> {
+        let known = serde_json::from_value(text.into());
+        known.map_err(|_| "expected owner, resource, day, service or account")
+    }
+}
+
+/// What a source answers.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+pub struct Answer {
+    /// Whether it is to read a billing export at all.
+    pub has_export: bool,
+    /// The last day that its export has.
+    pub last_day: Option<Day>,
+    /// Why the answer is missing, or may be out of date.
+    pub trouble: Option<String>,
+    /// Whether it cannot answer, which must not look as if nothing was spent.
+    pub is_missing: bool,
+    /// The largest amounts, at most [`MAX_ROWS`].
+    pub rows: Vec<Row>,
+    /// All of it, by currency.
+    pub totals: Vec<Row>,
+    /// The most expensive, at most [`MAX_ROWS`].
+    pub waste: Vec<Waste>,
+    /// Whether there is more than that.
+    pub truncated: bool,
+}
+
+/// An amount.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub struct Row {
+    /// The owner, resource, day, service or account; absent for what has none.
+    pub key: Option<String>,
+    /// As ISO 4217 names it.
+    pub currency: String,
+    /// With prepayments and discounts spread over what they paid for.
+    pub effective: f64,
+    /// As it is invoiced.
+    pub billed: f64,
+}
+
+/// A resource that costs money and does little for it.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub struct Waste {
+    /// Which.
+    pub resource_id: ResourceId,
+    /// Its name.
+    pub name: String,
+    /// `unattached`, `idle` or `oversized`.
+    pub finding: String,
+    /// What that follows from, for people.
+    pub reason: String,
+    /// What it costs a day, by currency; empty if no export says so.
+    pub cost_per_day: BTreeMap<String, f64>,
+}
+
+impl Waste {
+    /// By currency, then the most expensive first. What has no known cost comes last.
+    #[must_use]
+    pub fn dearest_first(&self, other: &Self) -> Ordering {
+        match (self.cost_per_day.first_key_value(), other.cost_per_day.first_key_value()) {
+            (Some(own), Some(others)) => own.0.cmp(others.0).then(others.1.total_cmp(own.1)),
+            (own, others) => own.is_none().cmp(&others.is_none()),
+        }
+        .then_with(|| self.resource_id.cmp(&other.resource_id))
+    }
+}
+
+/// Adds up what has the same key and currency. Days come in their order; all else by currency, the largest first.
+#[must_use]
+pub fn added(rows: impl IntoIterator<Item = Row>, by: By) -> Vec<Row> {
+    let mut sums = BTreeMap::<_, (f64, f64)>::new();
+    for row in rows {
+        let sum = sums.entry((row.key, row.currency)).or_default();
+        *sum = (sum.0 + row.effective, sum.1 + row.billed);
+    }
+    let row = |((key, currency), (effective, billed))| Row {
+        key,
+        currency,
+        effective: rounded(effective),
+        billed: rounded(billed),
+    };
+    let mut rows: Vec<Row> = sums.into_iter().map(row).collect();
+    if by != By::Day {
+        rows.sort_by(|a, b| a.currency.cmp(&b.currency).then(b.effective.total_cmp(&a.effective)));
+    }
+    rows
+}
+
+/// Keeps so many rows, and says whether there were more. Each currency keeps its first ones, since amounts of two
+/// cannot be compared.
+pub fn keep_first(rows: &mut Vec<Row>, most: usize) -> bool {
+    let mut counts = BTreeMap::<&str, usize>::new();
+    let rank = |(place, row)| {
+        let row: &Row = row;
+        let count = counts.entry(&row.currency).or_default();
+        *count += 1;
+        (*count, place)
+    };
+    let mut ranks: Vec<(usize, usize)> = rows.iter().enumerate().map(rank).collect();
+    ranks.sort_unstable();
+    let mut is_kept = vec![false; rows.len()];
+    ranks.iter().take(most).for_each(|(_, place)| is_kept[*place] = true);
+    let mut is_kept = is_kept.into_iter();
+    rows.retain(|_| is_kept.next() == Some(true));
+    ranks.len() > most
+}
+
+/// To a millionth: sums of binary fractions end in digits that no bill has.
+#[must_use]
+pub fn rounded(amount: f64) -> f64 {
+    (amount * 1e6).round() / 1e6 + 0.0
+}
+
+/// An amount for people, such as `1,204.50`.
+#[must_use]
+pub fn money(amount: f64) -> String {
+    let plain = format!("{:.2}", amount.abs());
+    let mut text = String::from(if amount <= -0.005 { "-" } else { "" });
+    for (n, digit) in plain.chars().enumerate() {
+        let left = plain.len() - n;
+        if n > 0 && left > 3 && left.is_multiple_of(3) {
+            text.push(',');
+        }
+        text.push(digit);
+    }
+    text
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn row(key: &str, currency: &str, effective: f64) -> Row {
+        Row { key: Some(key.to_owned()), currency: currency.to_owned(), effective, billed: 0.0 }
+    }
+
+    #[test]
+    fn months_have_their_lengths() {
+        for (day, last) in [("2028-02-10", "2028-02-29"), ("2026-12-31", "2026-12-31")] {
+            let day: Day = day.parse().unwrap();
+            assert_eq!(day.last_of_month().to_string(), last);
+            assert!(day.first_of_month().to_string().ends_with("-01"));
+        }
+        assert!("2026-02-30".parse::<Day>().is_err() && "12/1/2026".parse::<Day>().is_err());
+    }
+
+    #[test]
+    fn currencies_are_never_added_and_each_keeps_its_largest() {
+        let rows = [("a", "EUR", 0.1), ("a", "JPY", 900.0), ("a", "EUR", 0.2), ("b", "EUR", 1.0)];
+        let mut rows = added(rows.map(|(key, of, amount)| row(key, of, amount)), By::Owner);
+        assert_eq!(rows, [row("b", "EUR", 1.0), row("a", "EUR", 0.3), row("a", "JPY", 900.0)]);
+        assert!(keep_first(&mut rows, 2));
+        assert_eq!(rows, [row("b", "EUR", 1.0), row("a", "JPY", 900.0)]);
+    }
+
+    #[test]
+    fn money_is_grouped_in_thousands() {
+        let shown = [0.004, -0.001, 999.995_1, -1_234_567.8, 120.0].map(money);
+        assert_eq!(shown, ["0.00", "0.00", "1,000.00", "-1,234,567.80", "120.00"]);
+    }
+}
