@@ -16,6 +16,12 @@ pub(crate) const CHECKS: &[CheckKind] = &[
     checks::exec::KIND,
     #[cfg(feature = "kubernetes")]
     source_kubernetes::KIND,
+    #[cfg(feature = "aws")]
+    source_aws::KIND,
+    #[cfg(feature = "google")]
+    source_google::KIND,
+    #[cfg(feature = "azure")]
+    source_azure::KIND,
 ];
 
 /// The kinds of sink.

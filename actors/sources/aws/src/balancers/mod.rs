@@ -1,0 +1,174 @@
+//! Application, network and gateway load balancers, and their targets.
+
+mod rows;
+#[cfg(test)]
+mod tests;
+
+use std::collections::HashMap;
+
+use aws_sdk_elasticloadbalancingv2::{
+    Client,
+    types::{LoadBalancer, TargetGroup, TargetHealthDescription},
+};
+use cloud::{Caller, Kind, Listing, Service, State, Thing, Trouble, Usage};
+use futures_util::{FutureExt, StreamExt, stream};
+use model::HealthStatus;
+
+use crate::{
+    session::Session,
+    zones::{self, Page, pairs, required},
+};
+
+const ELB: Service = Service { name: "elasticloadbalancing", per_second: 8.0, is_shared: false };
+/// Each target group takes a call of its own; so many are under way at once.
+const AT_ONCE: usize = 4;
+
+/// A target group, with its targets.
+type Pool<'a> = (&'a TargetGroup, Result<Vec<TargetHealthDescription>, Trouble>);
+
+pub(crate) async fn list(session: &Session, caller: &Caller) -> Result<Listing, Trouble> {
+    let balancers = zones::all(&|page| balancers(session, caller, page), None).await?;
+    if balancers.is_empty() {
+        return Ok(Listing::default());
+    }
+    let mut tags = tags(session, caller, &balancers).await?;
+    let groups = zones::all(&|page| groups(session, caller, page), None).await?;
+    let used = groups.iter().filter(|group| !group.load_balancer_arns().is_empty());
+    let asked: Vec<_> = used.map(|group| pool(session, caller, group).boxed()).collect();
+    let pools: Vec<Pool<'_>> = stream::iter(asked).buffered(AT_ONCE).collect().await;
+    let gap = pools.iter().find_map(|(_, targets)| targets.as_ref().err().cloned());
+    let mut listing = Listing { gap, ..Listing::default() };
+    for balancer in &balancers {
+        let arn = required(balancer.load_balancer_arn())?;
+        let own: Vec<_> = pools
+            .iter()
+            .filter(|(group, _)| group.load_balancer_arns().iter().any(|of| of == arn))
+            .collect();
+        listing.things.extend(things(
+            caller,
+            balancer,
+            &own,
+            tags.remove(arn).unwrap_or_default(),
+        )?);
+    }
+    Ok(listing)
+}
+
+/// A balancer, and then its targets, which have its tags.
+fn things(
+    caller: &Caller,
+    balancer: &LoadBalancer,
+    pools: &[&Pool<'_>],
+    tags: Vec<(String, String)>,
+) -> Result<Vec<Thing>, Trouble> {
+    let name = required(balancer.load_balancer_name())?;
+    let id = Kind::Balancer.id(&caller.account, &format!("{}:{name}", caller.region));
+    let (mut state, mut targets, mut serving, mut unheard) =
+        (rows::balancer(balancer), Vec::new(), 0, None);
+    for (group, found) in pools {
+        let (pool, found) = (
+            required(group.target_group_name())?,
+            found.as_ref().inspect_err(|why| unheard = Some((*why).clone())),
+        );
+        let found = found.map_or(&[][..], Vec::as_slice);
+        serving += found.iter().filter(|one| rows::serves(one)).count();
+        state = state.and(rows::pool(pool, found));
+        for one in found {
+            let mut target = target(caller, pool, one)?;
+            target.depends_on.push(id.clone());
+            target.tags = Some(tags.clone());
+            targets.push(target);
+        }
+    }
+    let state =
+        State::well(format!("{serving} of {} targets are healthy", targets.len())).and(state);
+    let unheard = unheard.filter(|_| state.status() != HealthStatus::Critical);
+    // One without target groups may redirect.
+    let is_empty = !pools.is_empty() && targets.is_empty() && unheard.is_none();
+    let mut thing = Thing::new(Kind::Balancer, id, name, unheard.map_or(Ok(state), Err));
+    thing.usage = if is_empty { Usage::Empty } else { Usage::Used };
+    (thing.tags, thing.billed_as) =
+        (Some(tags), balancer.load_balancer_arn().map(str::to_lowercase));
+    targets.insert(0, thing);
+    Ok(targets)
+}
+
+fn target(caller: &Caller, pool: &str, found: &TargetHealthDescription) -> Result<Thing, Trouble> {
+    let address = required(found.target().and_then(|target| target.id()))?;
+    let port = found
+        .target()
+        .and_then(|target| target.port())
+        .map(|port| format!(":{port}"))
+        .unwrap_or_default();
+    let id = Kind::Target.id(&caller.account, &format!("{}:{pool}:{address}{port}", caller.region));
+    let mut thing = Thing::new(
+        Kind::Target,
+        id,
+        &format!("{address}{port} in {pool}"),
+        Ok(rows::target(found)),
+    );
+    thing
+        .depends_on
+        .extend(address.starts_with("i-").then(|| Kind::Instance.id(&caller.account, address)));
+    Ok(thing)
+}
+
+async fn balancers(
+    session: &Session,
+    caller: &Caller,
+    (token, _): Page,
+) -> Result<(Vec<LoadBalancer>, Option<String>), Trouble> {
+    let ask = |config: &_| {
+        Client::new(config)
+            .describe_load_balancers()
+            .page_size(400)
+            .set_marker(token.clone())
+            .send()
+    };
+    let page = session.call(caller, (ELB, "DescribeLoadBalancers"), ask).await?;
+    Ok((page.load_balancers.unwrap_or_default(), page.next_marker))
+}
+
+async fn groups(
+    session: &Session,
+    caller: &Caller,
+    (token, _): Page,
+) -> Result<(Vec<TargetGroup>, Option<String>), Trouble> {
+    let ask = |config: &_| {
+        Client::new(config).describe_target_groups().page_size(400).set_marker(token.clone()).send()
+    };
+    let page = session.call(caller, (ELB, "DescribeTargetGroups"), ask).await?;
+    Ok((page.target_groups.unwrap_or_default(), page.next_marker))
+}
+
+async fn pool<'a>(session: &Session, caller: &Caller, group: &'a TargetGroup) -> Pool<'a> {
+    let ask = |config: &_| {
+        Client::new(config)
+            .describe_target_health()
+            .set_target_group_arn(group.target_group_arn.clone())
+            .send()
+    };
+    let answer = session.call(caller, (ELB, "DescribeTargetHealth"), ask).await;
+    (group, answer.map(|answer| answer.target_health_descriptions.unwrap_or_default()))
+}
+
+/// By the balancers' ARNs.
+async fn tags(
+    session: &Session,
+    caller: &Caller,
+    balancers: &[LoadBalancer],
+) -> Result<HashMap<String, Vec<(String, String)>>, Trouble> {
+    let mut tags = HashMap::new();
+    for some in balancers.chunks(20) {
+        let arns: Vec<String> =
+            some.iter().filter_map(|balancer| balancer.load_balancer_arn.clone()).collect();
+        let ask = |config: &_| {
+            Client::new(config).describe_tags().set_resource_arns(Some(arns.clone())).send()
+        };
+        for found in session.call(caller, (ELB, "DescribeTags"), ask).await?.tag_descriptions() {
+            let own = pairs(found.tags().iter().map(|tag| (tag.key(), tag.value())));
+            tags.insert(required(found.resource_arn())?.to_owned(), own);
+        }
+    }
+    Ok(tags)
+}

@@ -1,0 +1,88 @@
+//! Answers of Elastic Load Balancing in its own form, and what becomes of them.
+
+use cloud::testing::assert_rows;
+use model::HealthStatus::{Critical, Healthy, Unknown, Warning};
+
+use super::*;
+use crate::testing::{listed, query};
+
+/// A balancer in a state, with targets that have these states and reasons.
+fn answers(state: &str, targets: &[(&str, &str)]) -> Vec<(String, String)> {
+    let balancer = format!(
+        "<member><LoadBalancerArn>arn:lb</LoadBalancerArn><LoadBalancerName>shop</LoadBalancerName><State><Code>{state}</Code></State></member>"
+    );
+    let group = "<member><TargetGroupArn>arn:tg</TargetGroupArn><TargetGroupName>web</TargetGroupName><LoadBalancerArns><member>arn:lb</member></LoadBalancerArns></member>";
+    let tags = "<member><ResourceArn>arn:lb</ResourceArn><Tags><member><Key>env</Key><Value>prod</Value></member></Tags></member>";
+    let target = |(n, (state, reason)): (usize, &(&str, &str))| {
+        format!(
+            "<member><Target><Id>i-{n}</Id><Port>80</Port></Target><TargetHealth><State>{state}</State><Reason>{reason}</Reason></TargetHealth></member>"
+        )
+    };
+    vec![
+        query("DescribeLoadBalancers", "LoadBalancers", &balancer),
+        query("DescribeTargetGroups", "TargetGroups", group),
+        query("DescribeTags", "TagDescriptions", tags),
+        query(
+            "DescribeTargetHealth",
+            "TargetHealthDescriptions",
+            &targets.iter().enumerate().map(target).collect::<String>(),
+        ),
+    ]
+}
+
+#[tokio::test]
+async fn each_row_of_a_target_has_its_health() {
+    let rows = [
+        ("healthy", "", Healthy),
+        ("unhealthy", "Target.Timeout", Critical),
+        ("unhealthy", "Target.ResponseCodeMismatch", Critical),
+        ("unhealthy", "Target.FailedHealthChecks", Critical),
+        ("initial", "Elb.InitialHealthChecking", Healthy),
+        ("draining", "Target.DeregistrationInProgress", Healthy),
+        ("unused", "Target.InvalidState", Healthy),
+        ("unavailable", "Target.HealthCheckDisabled", Unknown),
+        ("unhealthy", "Elb.InternalError", Unknown),
+        ("unhealthy", "Target.Bored", Unknown),
+        ("quarantined", "", Unknown),
+    ];
+    let listing =
+        listed("balancers", &answers("active", &rows.map(|(state, reason, _)| (state, reason))))
+            .await
+            .unwrap();
+    assert_rows(&listing.things[..1], [(Healthy, "1 of 11 targets are healthy")]);
+    assert_rows(&listing.things[1..], rows.map(|(.., status)| (status, "")));
+    let target = &listing.things[1];
+    let parents: Vec<&str> = target.depends_on.iter().map(|id| id.as_str()).collect();
+    assert_eq!(parents, ["instance:123456789012:i-0", "balancer:123456789012:eu-west-1:shop"]);
+    assert_eq!(target.tags, Some(vec![("env".to_owned(), "prod".to_owned())]));
+}
+
+#[tokio::test]
+async fn each_row_of_a_balancer_has_its_health() {
+    let (well, down) = (("healthy", ""), ("unhealthy", "Target.Timeout"));
+    for (state, targets, status, reason) in [
+        ("active", &[well, down][..], Healthy, "1 of 2"),
+        ("active", &[down, down], Critical, "no target of web is healthy"),
+        (
+            "active",
+            &[("unused", "Target.InvalidState")],
+            Warning,
+            "all instances of web are stopped",
+        ),
+        ("provisioning", &[], Healthy, "0 of 0"),
+        ("active_impaired", &[well], Warning, "cannot scale"),
+        ("failed", &[], Critical, "could not be set up"),
+        ("resting", &[well], Unknown, "\"resting\""),
+    ] {
+        let listing = listed("balancers", &answers(state, targets)).await.unwrap();
+        assert_rows(&listing.things[..1], [(status, reason)]);
+        assert_eq!(listing.things[0].usage == Usage::Empty, targets.is_empty());
+    }
+}
+
+#[tokio::test]
+async fn targets_that_cannot_be_asked_for_are_a_gap_and_not_an_empty_pool() {
+    let listing = listed("balancers", &answers("active", &[])[..3]).await.unwrap();
+    assert!(listing.gap.is_some() && listing.things[0].state.is_err());
+    assert_eq!(listing.things[0].usage, Usage::Used);
+}

@@ -1,0 +1,162 @@
+//! Instances of RDS, those of Aurora included.
+
+use aws_sdk_rds::{
+    Client,
+    types::{DbInstance, DbInstanceStatusInfo},
+};
+use cloud::{Caller, Kind, Listing, Meter, Service, State, Thing, Trouble, Usage};
+
+use crate::{
+    session::Session,
+    zones::{self, Page, pairs, required},
+};
+
+const RDS: Service = Service { name: "rds", per_second: 5.0, is_shared: false };
+const GIB: f64 = 1_073_741_824.0;
+
+pub(crate) async fn list(session: &Session, caller: &Caller) -> Result<Listing, Trouble> {
+    let all = zones::all(&|page| databases(session, caller, page), None).await?;
+    all.iter().map(|database| thing(caller, database)).collect::<Result<_, _>>().map(Listing::of)
+}
+
+/// The status is free text; these are those that the user guide lists.
+fn row(status: &str) -> State {
+    match status {
+        "storage-full" => State::critical("its storage is full"),
+        "failed" | "restore-error" | "insufficient-capacity" => {
+            State::critical(format!("it is {status}"))
+        }
+        _ if status.starts_with("incompatible-") || status.starts_with("inaccessible-") => {
+            State::critical(format!("it is {status}"))
+        }
+        "upgrade-failed" | "upgrade_failed" => State::warning("its upgrade has failed"),
+        "maintenance" => State::maintenance("AWS applies maintenance"),
+        "upgrading" | "rebooting" => State::maintenance(format!("it is {status}")),
+        "available"
+        | "stopped"
+        | "stopping"
+        | "starting"
+        | "creating"
+        | "deleting"
+        | "delete-precheck"
+        | "backing-up"
+        | "backtracking"
+        | "modifying"
+        | "renaming"
+        | "converting-to-vpc"
+        | "moving-to-vpc"
+        | "resetting-master-credentials"
+        | "storage-config-upgrade"
+        | "storage-initialization"
+        | "storage-optimization" => State::well(status),
+        _ if status.starts_with("configuring-") => State::well(status),
+        other => State::strange("status", other),
+    }
+}
+
+/// A replica that no longer replicates is `available` all the same.
+fn replication(info: &DbInstanceStatusInfo) -> State {
+    let why = info.message().map(|message| format!(": {message}")).unwrap_or_default();
+    match info.status().unwrap_or_default() {
+        _ if info.normal() == Some(true) => State::default(),
+        "replicating" => State::default(),
+        status @ ("error" | "terminated") => {
+            State::critical(format!("its replication has ended ({status}){why}"))
+        }
+        status @ ("stopped"
+        | "replication degraded"
+        | "replication stop point set"
+        | "replication stop point reached") => {
+            State::warning(format!("it is behind ({status}){why}"))
+        }
+        other => State::strange("replication", other),
+    }
+}
+
+fn thing(caller: &Caller, database: &DbInstance) -> Result<Thing, Trouble> {
+    let (name, status) = (
+        required(database.db_instance_identifier())?,
+        database.db_instance_status().unwrap_or_default(),
+    );
+    let state = database.status_infos().iter().map(replication).fold(row(status), State::and);
+    let id = Kind::Database.id(&caller.account, &format!("{}:{name}", caller.region));
+    let mut thing = Thing::new(Kind::Database, id, name, Ok(state));
+    thing.fact("zone", database.availability_zone().unwrap_or_default());
+    thing.fact("size", database.db_instance_class().unwrap_or_default());
+    thing.fact("engine", database.engine().unwrap_or_default());
+    thing.tags = Some(pairs(database.tag_list().iter().map(|tag| (tag.key(), tag.value()))));
+    thing.billed_as = database.db_instance_arn().map(str::to_lowercase);
+    let class = match database.read_replica_source_db_instance_identifier() {
+        _ if database.engine().is_some_and(|engine| engine.starts_with("aurora")) => "aurora",
+        Some(_) => "replica",
+        None => "database",
+    };
+    let capacity = database.allocated_storage().map(|size| f64::from(size) * GIB);
+    thing.usage = if status == "stopped" { Usage::Stopped } else { Usage::Used };
+    // These are listed here, and have their metrics elsewhere.
+    let is_foreign = matches!(database.engine(), Some("docdb" | "neptune"));
+    thing.meter = (status != "stopped" && !is_foreign).then(|| Meter {
+        class,
+        handle: name.to_owned(),
+        capacity,
+        ..Meter::default()
+    });
+    Ok(thing)
+}
+
+async fn databases(
+    session: &Session,
+    caller: &Caller,
+    (token, _): Page,
+) -> Result<(Vec<DbInstance>, Option<String>), Trouble> {
+    let ask = |config: &_| {
+        Client::new(config)
+            .describe_db_instances()
+            .max_records(100)
+            .set_marker(token.clone())
+            .send()
+    };
+    let page = session.call(caller, (RDS, "DescribeDBInstances"), ask).await?;
+    Ok((page.db_instances.unwrap_or_default(), page.marker))
+}
+
+#[cfg(test)]
+mod tests {
+    use cloud::testing::assert_rows;
+    use model::HealthStatus::{Critical, Healthy, Maintenance, Unknown, Warning};
+
+    use crate::testing::{listed, query};
+
+    #[tokio::test]
+    async fn each_row_of_a_database_has_its_health() {
+        let info = |normal: bool, status: &str| {
+            format!(
+                "<StatusInfos><DBInstanceStatusInfo><StatusType>read replication</StatusType><Normal>{normal}</Normal><Status>{status}</Status></DBInstanceStatusInfo></StatusInfos>"
+            )
+        };
+        let rows = [
+            ("available", String::new(), Healthy, "available"),
+            ("stopped", String::new(), Healthy, "stopped"),
+            ("storage-full", String::new(), Critical, "storage is full"),
+            ("failed", String::new(), Critical, "failed"),
+            ("incompatible-parameters", String::new(), Critical, "incompatible-parameters"),
+            ("maintenance", String::new(), Maintenance, "maintenance"),
+            ("upgrading", String::new(), Maintenance, "upgrading"),
+            ("available", info(true, "replicating"), Healthy, "available"),
+            ("available", info(false, "error"), Critical, "replication has ended"),
+            ("available", info(false, "stopped"), Warning, "behind"),
+            ("defragmenting", String::new(), Unknown, "\"defragmenting\""),
+        ];
+        let item = |(n, (status, more, ..)): (usize, &(&str, String, _, _))| {
+            format!(
+                "<DBInstance><DBInstanceIdentifier>db{n}</DBInstanceIdentifier><DBInstanceStatus>{status}</DBInstanceStatus><Engine>postgres</Engine>{more}</DBInstance>"
+            )
+        };
+        let items: String = rows.iter().enumerate().map(item).collect();
+        let listing = listed("databases", &[query("DescribeDBInstances", "DBInstances", &items)])
+            .await
+            .unwrap();
+        assert_rows(&listing.things, rows.map(|(.., status, reason)| (status, reason)));
+        assert_eq!(listing.things[0].id.as_str(), "database:123456789012:eu-west-1:db0");
+    }
+}

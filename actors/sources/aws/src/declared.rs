@@ -1,0 +1,131 @@
+//! What an `aws` source declares.
+
+use cloud::{
+    declared::{self, Common, MOST_ACCOUNTS, any_text},
+    json::{items, text},
+};
+use model::kind::{Check, Findings, Form, Key, Metric, Takes};
+use serde::Deserialize;
+use serde_json::{Map, Value};
+
+/// See [`Check::ABOUT`].
+#[derive(Debug, Clone, Deserialize)]
+pub(crate) struct Declaration {
+    #[serde(default)]
+    pub(crate) accounts: Vec<Role>,
+    pub(crate) profile: Option<String>,
+    #[serde(flatten)]
+    pub(crate) common: Common,
+}
+
+/// How an account is entered.
+#[derive(Debug, Clone, Deserialize)]
+pub(crate) struct Role {
+    pub(crate) role_arn: String,
+    pub(crate) external_id: Option<String>,
+}
+
+impl Check for Declaration {
+    const NAME: &'static str = "aws";
+    const ABOUT: &'static str = "Accounts of Amazon Web Services: finds their resources, and says how they are and what they cost.";
+    const KEYS: &'static [Key] = &[
+        Key::new(
+            "accounts",
+            Takes::List(
+                MOST_ACCOUNTS,
+                &Takes::Object(&[
+                    Key::new("role_arn", Takes::Own(&ROLE), "The role to assume.").required(),
+                    Key::new("external_id", Takes::Text(1_224), "What its trust policy asks for."),
+                ]),
+            ),
+            "One role for each account, with `role_arn` and perhaps `external_id`; the credentials' own account if absent.",
+        ),
+        Key::new(
+            "profile",
+            Takes::Text(200),
+            "The profile of the node's AWS configuration to take credentials from.",
+        ),
+        declared::REGIONS,
+        declared::WHAT,
+        declared::TAGS,
+        declared::REFRESH,
+        declared::TTL,
+        declared::PACE,
+        declared::LIMITS,
+        declared::METRICS,
+        Key::new(
+            "cost",
+            Takes::Object(&[
+                Key::new(
+                    "export",
+                    Takes::Own(&BUCKET),
+                    "Where Data Exports writes FOCUS files: `s3://BUCKET/PREFIX`.",
+                ),
+                Key::new(
+                    "region",
+                    Takes::Own(&declared::REGION),
+                    "The bucket's region; us-east-1 if absent.",
+                ),
+                declared::FOLDER,
+                declared::OWNER_TAG,
+                declared::REREAD,
+                declared::BUDGETS,
+            ]),
+            "The bill.",
+        ),
+    ];
+    const METRICS: Option<&'static [Metric]> = Some(cloud::METRICS);
+    const IS_SOURCE: bool = true;
+    const KNOWS_COST: bool = true;
+
+    fn refuse(document: &Map<String, Value>, found: &mut Findings) {
+        declared::refuse(document, found);
+        let roles = document.get("accounts").map(items).unwrap_or_default();
+        let accounts: Vec<&str> =
+            roles.iter().filter_map(|role| account_of(text(&role["role_arn"]))).collect();
+        if let Some((_, twice)) =
+            accounts.iter().enumerate().find(|(n, one)| accounts[..*n].contains(one))
+        {
+            found.add("accounts", format!("account {twice} is listed twice"));
+        }
+    }
+}
+
+/// The account of a role.
+pub(crate) fn account_of(arn: &str) -> Option<&str> {
+    let ["arn", _, "iam", "", account, role] = arn.splitn(6, ':').collect::<Vec<_>>()[..] else {
+        return None;
+    };
+    let is_account = account.len() == 12 && account.bytes().all(|c| c.is_ascii_digit());
+    (is_account && role.strip_prefix("role/").is_some_and(|name| !name.is_empty()))
+        .then_some(account)
+}
+
+/// The bucket and the prefix of an export.
+pub(crate) fn bucket_of(url: &str) -> Option<(&str, &str)> {
+    let rest = url.strip_prefix("s3://")?;
+    let (bucket, prefix) = rest.split_once('/').unwrap_or((rest, ""));
+    let is_name = bucket.len() >= 3
+        && bucket.bytes().all(|c| c.is_ascii_alphanumeric() || b".-".contains(&c));
+    is_name.then_some((bucket, prefix))
+}
+
+const ROLE: Form = Form {
+    read: |value| {
+        let arn = model::decode::text(2_000)(value)?;
+        account_of(&arn).map(|_| value.clone()).ok_or_else(|| {
+            "expected a role such as arn:aws:iam::123456789012:role/monitor".to_owned()
+        })
+    },
+    schema: any_text,
+};
+
+const BUCKET: Form = Form {
+    read: |value| {
+        let url = model::decode::text(2_000)(value)?;
+        bucket_of(&url)
+            .map(|_| value.clone())
+            .ok_or_else(|| "expected s3://BUCKET/PREFIX".to_owned())
+    },
+    schema: any_text,
+};

@@ -1,0 +1,147 @@
+//! Groups of EC2 Auto Scaling.
+
+use aws_sdk_autoscaling::{
+    Client,
+    types::{Activity, AutoScalingGroup},
+};
+use cloud::{Caller, Kind, Listing, Service, State, Thing, Trouble};
+use model::{HealthStatus, Millis, WallTime};
+
+use crate::{
+    session::Session,
+    wire::time,
+    zones::{self, Page, pairs, required},
+};
+
+const SCALING: Service = Service { name: "autoscaling", per_second: 5.0, is_shared: false };
+/// A new group has so long to reach its minimum.
+const YOUTH: Millis = Millis::from_secs(600);
+
+pub(crate) async fn list(session: &Session, caller: &Caller) -> Result<Listing, Trouble> {
+    let (mut listing, now) = (Listing::default(), session.wire.http.clock.now());
+    let groups = zones::all(&|page| groups(session, caller, page), None).await?;
+    listing.now_for_health();
+    for group in groups {
+        let (name, size) = (required(group.auto_scaling_group_name())?, size(&group, now));
+        // The last activity stays for weeks. It matters while the group is not as large as it should be.
+        let is_settled = Some(in_service(&group)) == group.desired_capacity();
+        let last = if is_settled {
+            Ok(None)
+        } else {
+            listing.part(last_activity(session, caller, name).await)
+        };
+        let state = match last {
+            Err(why) if size.status() == HealthStatus::Healthy => Err(why),
+            last => Ok(size.and(last.ok().flatten().as_ref().map(activity).unwrap_or_default())),
+        };
+        let id = Kind::Group.id(&caller.account, &format!("{}:{name}", caller.region));
+        let mut thing = Thing::new(Kind::Group, id, name, state);
+        thing.tags = Some(pairs(group.tags().iter().map(|tag| (tag.key(), tag.value()))));
+        thing.metrics.ready_replicas = u64::try_from(in_service(&group)).ok();
+        listing.things.push(thing);
+    }
+    Ok(listing)
+}
+
+/// In the units of its minimum: an instance may have a weight.
+fn in_service(group: &AutoScalingGroup) -> i32 {
+    let serving = group.instances().iter().filter(|instance| {
+        instance.lifecycle_state().is_some_and(|state| state.as_str() == "InService")
+            && instance.health_status().is_some_and(|health| health.eq_ignore_ascii_case("healthy"))
+    });
+    serving
+        .map(|instance| {
+            instance.weighted_capacity().and_then(|weight| weight.parse().ok()).unwrap_or(1)
+        })
+        .fold(0, i32::saturating_add)
+}
+
+fn size(group: &AutoScalingGroup, now: WallTime) -> State {
+    let (serving, least) = (in_service(group), group.min_size().unwrap_or_default());
+    let is_young = group.created_time().is_some_and(|made| now.since(time(made)) < YOUTH);
+    // Only a group that is being deleted has a status.
+    if serving < least && !is_young && group.status().is_none() {
+        return State::critical(format!("{serving} in service, below its minimum of {least}"));
+    }
+    State::well(format!("{serving} of {} in service", group.desired_capacity().unwrap_or(least)))
+}
+
+fn activity(activity: &Activity) -> State {
+    if activity.status_code().is_some_and(|code| code.as_str() == "Failed") {
+        return State::warning(format!(
+            "it cannot scale: {}",
+            activity.status_message().unwrap_or("no reason is given")
+        ));
+    }
+    State::default()
+}
+
+async fn groups(
+    session: &Session,
+    caller: &Caller,
+    (token, _): Page,
+) -> Result<(Vec<AutoScalingGroup>, Option<String>), Trouble> {
+    let ask = |config: &_| {
+        Client::new(config)
+            .describe_auto_scaling_groups()
+            .max_records(100)
+            .set_next_token(token.clone())
+            .send()
+    };
+    let page = session.call(caller, (SCALING, "DescribeAutoScalingGroups"), ask).await?;
+    Ok((page.auto_scaling_groups.unwrap_or_default(), page.next_token))
+}
+
+async fn last_activity(
+    session: &Session,
+    caller: &Caller,
+    group: &str,
+) -> Result<Option<Activity>, Trouble> {
+    let ask = |config: &_| {
+        Client::new(config)
+            .describe_scaling_activities()
+            .auto_scaling_group_name(group)
+            .max_records(1)
+            .send()
+    };
+    let page = session.call(caller, (SCALING, "DescribeScalingActivities"), ask).await?;
+    Ok(page.activities.into_iter().flatten().next())
+}
+
+#[cfg(test)]
+mod tests {
+    use cloud::testing::assert_rows;
+    use model::HealthStatus::{Critical, Healthy, Warning};
+
+    use crate::testing::{listed, query};
+
+    #[tokio::test]
+    async fn each_row_of_a_group_has_its_health() {
+        let serving = "<member><InstanceId>i-1</InstanceId><LifecycleState>InService</LifecycleState><HealthStatus>Healthy</HealthStatus></member>";
+        let (sick, heavy) = (
+            serving.replace(">Healthy", ">Unhealthy"),
+            serving.replace("</member>", "<WeightedCapacity>4</WeightedCapacity></member>"),
+        );
+        let rows = [
+            (1, 1, serving, "Failed", Healthy, "1 of 1 in service"),
+            (4, 4, &heavy, "Successful", Healthy, "4 of 4"),
+            (1, 1, &sick, "Successful", Critical, "0 in service, below its minimum of 1"),
+            (1, 3, serving, "InProgress", Healthy, "1 of 3"),
+            (1, 3, serving, "Failed", Warning, "cannot scale: no capacity"),
+        ];
+        for (least, wanted, instances, activity, status, reason) in rows {
+            let group = format!(
+                "<member><AutoScalingGroupName>web</AutoScalingGroupName><MinSize>{least}</MinSize><DesiredCapacity>{wanted}</DesiredCapacity>\
+                 <CreatedTime>2020-01-01T00:00:00Z</CreatedTime><Instances>{instances}</Instances></member>"
+            );
+            let activity = format!(
+                "<member><StatusCode>{activity}</StatusCode><StatusMessage>no capacity</StatusMessage></member>"
+            );
+            let answers = [
+                query("DescribeAutoScalingGroups", "AutoScalingGroups", &group),
+                query("DescribeScalingActivities", "Activities", &activity),
+            ];
+            assert_rows(&listed("groups", &answers).await.unwrap().things, [(status, reason)]);
+        }
+    }
+}

@@ -1,0 +1,223 @@
+//! Answers of EC2 in its own form, and what becomes of them.
+
+use cloud::testing::{Answer, Server, assert_rows, http};
+use model::{
+    HealthStatus::{Critical, Healthy, Maintenance, Unknown, Warning},
+    Millis,
+};
+
+use super::*;
+use crate::{
+    declared::Role,
+    testing::{ACCOUNT, among, aws, ec2, error, list, listed, query},
+};
+
+fn instance(id: &str, state: &str, more: &str) -> String {
+    format!(
+        "<item><reservationId>r-1</reservationId><instancesSet><item><instanceId>{id}</instanceId>\
+         <instanceState><code>16</code><name>{state}</name></instanceState><instanceType>m9z.large</instanceType>\
+         <placement><availabilityZone>eu-west-1a</availabilityZone></placement>{more}</item></instancesSet></item>"
+    )
+}
+
+fn status(id: &str, [system, instance, volumes]: [&str; 3], events: &str) -> String {
+    format!(
+        "<item><instanceId>{id}</instanceId><eventsSet>{events}</eventsSet><systemStatus><status>{system}</status></systemStatus>\
+         <instanceStatus><status>{instance}</status></instanceStatus><attachedEbsStatus><status>{volumes}</status></attachedEbsStatus></item>"
+    )
+}
+
+fn answers(instances: &str, statuses: &str) -> Vec<(String, String)> {
+    vec![
+        ec2("DescribeInstances", "reservationSet", instances),
+        ec2("DescribeInstanceStatus", "instanceStatusSet", statuses),
+    ]
+}
+
+fn one_well() -> Vec<(String, String)> {
+    answers(&instance("i-1", "running", ""), &status("i-1", OK, ""))
+}
+
+const OK: [&str; 3] = ["ok"; 3];
+
+#[tokio::test]
+async fn each_row_of_state_and_checks_has_its_health() {
+    let rows = [
+        ("running", "", OK, Healthy, "running"),
+        ("running", "", ["impaired", "ok", "ok"], Critical, "system status check fails"),
+        ("running", "", ["ok", "impaired", "ok"], Critical, "instance status check fails"),
+        ("running", "", ["ok", "ok", "impaired"], Critical, "attached EBS status check fails"),
+        ("running", "", ["initializing"; 3], Unknown, "not passed yet"),
+        ("running", "", ["ok", "insufficient-data", "ok"], Unknown, "too little data"),
+        ("running", "", ["ok", "smouldering", "ok"], Unknown, "\"smouldering\""),
+        (
+            "stopped",
+            "Client.UserInitiatedShutdown",
+            ["not-applicable"; 3],
+            Healthy,
+            "stopped by a user",
+        ),
+        ("stopped", "Client.InstanceInitiatedShutdown", OK, Healthy, "operating system"),
+        ("stopped", "Server.InternalError", OK, Critical, "stopped by AWS"),
+        ("terminated", "Server.ScheduledStop", OK, Critical, "terminated by AWS"),
+        ("terminated", "Client.InvalidSnapshot.NotFound", OK, Critical, "could not start"),
+        ("terminated", "Server.SpotInstanceTermination", OK, Warning, "spot instance back"),
+        ("levitating", "", OK, Unknown, "\"levitating\""),
+    ];
+    let why = |code: &str| {
+        format!("<stateReason><code>{code}</code><message>{code}: so</message></stateReason>")
+    };
+    let (mut instances, mut statuses) =
+        (instance("i-gone", "terminated", &why("Client.UserInitiatedShutdown")), String::new());
+    for (n, (state, code, checks, ..)) in rows.iter().enumerate() {
+        instances += &instance(&format!("i-{n}"), state, &why(code));
+        statuses += &status(&format!("i-{n}"), *checks, "");
+    }
+    let listing = listed("instances", &answers(&instances, &statuses)).await.unwrap();
+    assert_rows(&listing.things, rows.map(|(.., status, reason)| (status, reason)));
+}
+
+#[tokio::test]
+async fn scheduled_maintenance_warns_before_it_begins_and_excuses_failed_checks_while_it_lasts() {
+    let (now, hour) = (http().clock.now(), Millis::from_secs(3_600));
+    let failing = ["impaired", "impaired", "ok"];
+    let rows = [
+        ("reboot", now.plus(hour), OK, Warning, "system-reboot is scheduled for"),
+        ("reboot", now.plus(hour), failing, Critical, "check fails"),
+        ("reboot", now.minus(hour), failing, Maintenance, "under way"),
+        ("reboot", now.minus(hour.times(3)), OK, Warning, "not completed"),
+        ("[Completed] reboot", now.minus(hour), OK, Healthy, "running"),
+    ];
+    let (mut instances, mut statuses) = (String::new(), String::new());
+    for (n, (about, begins, checks, ..)) in rows.iter().enumerate() {
+        let ends = begins.plus(hour.times(2));
+        let event = format!(
+            "<item><code>system-reboot</code><description>{about}</description><notBefore>{begins}</notBefore><notAfter>{ends}</notAfter></item>"
+        );
+        instances += &instance(&format!("i-{n}"), "running", "");
+        statuses += &status(&format!("i-{n}"), *checks, &event);
+    }
+    let listing = listed("instances", &answers(&instances, &statuses)).await.unwrap();
+    assert_rows(&listing.things, rows.map(|(.., status, reason)| (status, reason)));
+    assert_eq!(
+        listing.due.map(|due| due.0 / 1_000),
+        Some(now.plus(hour).0 / 1_000),
+        "it is listed again then"
+    );
+}
+
+#[tokio::test]
+async fn a_spot_instance_that_is_taken_back_warns() {
+    for (code, health) in [
+        ("fulfilled", Healthy),
+        ("marked-for-stop", Warning),
+        ("instance-terminated-no-capacity", Warning),
+    ] {
+        let spot = "<spotInstanceRequestId>sir-1</spotInstanceRequestId>";
+        let mut answers = answers(&instance("i-1", "running", spot), &status("i-1", OK, ""));
+        let request = format!("<item>{spot}<status><code>{code}</code></status></item>");
+        answers.push(ec2("DescribeSpotInstanceRequests", "spotInstanceRequestSet", &request));
+        assert_rows(&listed("instances", &answers).await.unwrap().things, [(health, "")]);
+    }
+}
+
+#[tokio::test]
+async fn an_instance_has_its_name_volumes_and_provider_id() {
+    let more = "<tagSet><item><key>Name</key><value>web &amp; shop</value></item></tagSet>\
+        <blockDeviceMapping><item><ebs><volumeId>vol-7</volumeId></ebs></item></blockDeviceMapping>";
+    let listing =
+        listed("instances", &answers(&instance("i-1", "running", more), &status("i-1", OK, "")))
+            .await
+            .unwrap();
+    let thing = &listing.things[0];
+    assert_eq!(
+        (thing.id.as_str(), thing.name.as_str()),
+        ("instance:123456789012:i-1", "web & shop")
+    );
+    assert_eq!(thing.depends_on, [Kind::Volume.id(ACCOUNT, "vol-7")]);
+    assert!(thing.facts.contains(&("provider_id", "aws:///eu-west-1a/i-1".to_owned())));
+}
+
+#[tokio::test]
+async fn a_zone_that_fails_the_list_of_its_region_harms_no_other() {
+    let mut known = one_well();
+    let zones =
+        "<item><zoneName>eu-west-1a</zoneName></item><item><zoneName>eu-west-1b</zoneName></item>";
+    known.push(ec2("DescribeAvailabilityZones", "availabilityZoneInfo", zones));
+    let server = Server::start(move |request| {
+        let works =
+            request.body.contains("eu-west-1a") || request.body.contains("AvailabilityZones");
+        if works { among(&known, request) } else { error(500, "InternalError") }
+    });
+    let listing = list(&aws(&server.await, Vec::new()), "instances").await.unwrap();
+    assert_rows(&listing.things, [(Healthy, "running")]);
+    assert!(
+        listing.gap.unwrap().to_string().starts_with("eu-west-1b: ec2: DescribeInstances: failed")
+    );
+}
+
+#[tokio::test]
+async fn what_is_no_whole_list_is_an_error_and_never_a_shorter_one() {
+    let whole = one_well().swap_remove(0).1;
+    let endless = whole.replace("<requestId>", "<nextToken>again</nextToken><requestId>");
+    let cases = [
+        (Answer::new(200, &whole[..whole.find("<item>").unwrap()]), "cut off"),
+        (Answer::new(200, ""), "cut off"),
+        (Answer::new(200, "<html>sign in to the network</html>"), "not from AWS"),
+        (Answer::new(200, endless), "never end"),
+        (Answer::new(200, whole.replace("<instanceId>i-1</instanceId>", "")), "no id"),
+        (error(200, "InternalError"), "failed (InternalError"),
+        (error(503, "RequestLimitExceeded"), "throttled (RequestLimitExceeded"),
+        (error(400, "RequestExpired"), "credentials are refused"),
+        (error(403, "UnauthorizedOperation"), "DescribeInstances: a right is missing"),
+        (error(401, "OptInRequired"), "refused (OptInRequired"),
+        (Answer::new(502, "Bad Gateway"), "HTTP 502"),
+    ];
+    let tried = cases.map(async |(answer, expected)| {
+        let server = Server::start(move |_| answer.clone()).await;
+        let trouble = list(&aws(&server, Vec::new()), "instances").await.unwrap_err();
+        assert!(trouble.to_string().contains(expected), "{trouble} lacks {expected}");
+    });
+    futures_util::future::join_all(tried).await;
+}
+
+#[tokio::test]
+async fn an_empty_page_with_a_token_is_not_the_last() {
+    let known = one_well();
+    let server = Server::start(move |request| {
+        match request.body.contains("Instances&") && !request.body.contains("NextToken") {
+            true => Answer::new(200, ec2("DescribeInstances", "nextToken", "more").1),
+            false => among(&known, request),
+        }
+    });
+    assert_rows(
+        &list(&aws(&server.await, Vec::new()), "instances").await.unwrap().things,
+        [(Healthy, "")],
+    );
+}
+
+#[tokio::test]
+async fn a_role_is_assumed_with_its_external_id_and_signs_by_the_clock_of_aws() {
+    let keys = "<AccessKeyId>ASIAROLE</AccessKeyId><SecretAccessKey>s</SecretAccessKey><SessionToken>t</SessionToken>\
+        <Expiration>2099-01-01T01:00:00Z</Expiration>";
+    let known = [one_well(), vec![query("AssumeRole", "Credentials", keys)]].concat();
+    let server = Server::start(move |request| {
+        let key = if request.body.contains("ExternalId=sesame") { "AKIDOWN" } else { "ASIAROLE" };
+        let is_timely =
+            request.header("authorization").contains(&format!("{key}/20990101/eu-west-1/"));
+        let late = Answer::new(
+            403,
+            "<ErrorResponse><Error><Code>SignatureDoesNotMatch</Code></Error></ErrorResponse>",
+        );
+        if is_timely { among(&known, request) } else { late }
+            .with("date", "Thu, 01 Jan 2099 00:00:00 GMT")
+    });
+    let role = Role {
+        role_arn: format!("arn:aws:iam::{ACCOUNT}:role/monitor"),
+        external_id: Some("sesame".to_owned()),
+    };
+    assert_rows(
+        &list(&aws(&server.await, vec![role]), "instances").await.unwrap().things,
+        [(Healthy, "running")],
+    );
+}

@@ -1,0 +1,163 @@
+//! Accounts, regions and listings of AWS.
+
+use std::sync::Arc;
+
+use cloud::{
+    Asked, Caller, Cause, Gauge, Kind, Listing, Points, Provider, Quote, Scope, Trouble,
+    cost::Export, declared::Settings,
+};
+use futures_util::future::{BoxFuture, FutureExt};
+use object_store::{ClientOptions, RetryConfig, aws::AmazonS3Builder, path::Path};
+
+use crate::{
+    balancers, databases,
+    declared::bucket_of,
+    groups, instances, metrics,
+    session::{STS, Session},
+    volumes,
+    zones::EC2,
+};
+
+const PARTS: [Kind; 5] =
+    [Kind::Instance, Kind::Volume, Kind::Balancer, Kind::Database, Kind::Group];
+
+/// See the module.
+pub(crate) struct Aws {
+    pub(crate) session: Session,
+    pub(crate) settings: Settings,
+}
+
+impl Aws {
+    fn parts(&self) -> impl Iterator<Item = &'static str> {
+        PARTS.into_iter().filter(|kind| self.settings.has_kind(*kind)).map(Kind::word)
+    }
+
+    async fn own_account(&self, caller: &Caller) -> Result<String, Trouble> {
+        let ask = |config: &_| aws_sdk_sts::Client::new(config).get_caller_identity().send();
+        let answer = self.session.call_anywhere(caller, (STS, "GetCallerIdentity"), ask).await?;
+        let is_account = |id: &String| !id.is_empty() && id.bytes().all(|c| c.is_ascii_digit());
+        answer.account.filter(is_account).ok_or_else(|| Trouble::garbled("it names no account"))
+    }
+
+    /// Those that the account has enabled.
+    async fn regions(&self, caller: &Caller) -> Result<Vec<String>, Trouble> {
+        if !self.settings.regions.is_empty() {
+            return Ok(self.settings.regions.clone());
+        }
+        let ask = |config: &_| aws_sdk_ec2::Client::new(config).describe_regions().send();
+        let answer = self.session.call_anywhere(caller, (EC2, "DescribeRegions"), ask).await?;
+        let enabled =
+            answer.regions().iter().filter(|region| region.opt_in_status() != Some("not-opted-in"));
+        let is_name = |name: &&str| name.bytes().all(|c| c.is_ascii_alphanumeric() || c == b'-');
+        let names: Vec<String> = enabled
+            .filter_map(|region| region.region_name())
+            .filter(is_name)
+            .take(100)
+            .map(str::to_owned)
+            .collect();
+        if names.is_empty() { Err(Trouble::garbled("it names no region")) } else { Ok(names) }
+    }
+
+    /// The bucket is read with the node's own credentials: it is in the account that pays, which need not be watched.
+    async fn bucket(&self) -> Result<Export, Trouble> {
+        let cost = self.settings.cost.as_ref();
+        let (bucket, prefix) = cost
+            .and_then(|cost| bucket_of(&cost.export))
+            .ok_or_else(|| Trouble::new(Cause::Refused, "no bucket is named"))?;
+        let (config, own) = self.session.own().await?;
+        let mut store = AmazonS3Builder::new()
+            .with_bucket_name(bucket)
+            .with_region(cost.and_then(|cost| cost.region.as_deref()).unwrap_or("us-east-1"))
+            .with_access_key_id(own.access_key_id())
+            .with_secret_access_key(own.secret_access_key())
+            .with_retry(RetryConfig { max_retries: 3, ..RetryConfig::default() })
+            .with_client_options(ClientOptions::new().with_timeout(cloud::cost::PATIENCE));
+        store = own.session_token().into_iter().fold(store, AmazonS3Builder::with_token);
+        store = config
+            .endpoint_url()
+            .into_iter()
+            .fold(store, |store, url| store.with_endpoint(url).with_allow_http(true));
+        let store = store.build().map_err(|error| Trouble::of(Cause::Refused, bucket, &error))?;
+        Ok(Export::Files(Arc::new(store), Path::from(prefix)))
+    }
+}
+
+impl Provider for Aws {
+    fn accounts<'a>(&'a self, caller: &'a Caller) -> BoxFuture<'a, Result<Vec<String>, Trouble>> {
+        Box::pin(async move {
+            let named: Vec<String> = self.session.roles.keys().cloned().collect();
+            if named.is_empty() { Ok(vec![self.own_account(caller).await?]) } else { Ok(named) }
+        })
+    }
+
+    fn scopes<'a>(&'a self, caller: &'a Caller) -> BoxFuture<'a, Result<Vec<Scope>, Trouble>> {
+        Box::pin(async move {
+            let regions = self.regions(caller).await?;
+            Ok(regions
+                .iter()
+                .flat_map(|region| {
+                    self.parts().map(|part| Scope::new(&caller.account, region, part))
+                })
+                .collect())
+        })
+    }
+
+    fn declares(&self, scope: &Scope) -> bool {
+        let roles = &self.session.roles;
+        (roles.is_empty() || roles.contains_key(&scope.account))
+            && self.settings.has_region(&scope.region)
+            && self.parts().any(|part| part == scope.part)
+    }
+
+    fn list<'a>(
+        &'a self,
+        caller: &'a Caller,
+        scope: &'a Scope,
+    ) -> BoxFuture<'a, Result<Listing, Trouble>> {
+        let session = &self.session;
+        let listing = match PARTS.into_iter().find(|kind| kind.word() == scope.part) {
+            Some(Kind::Volume) => volumes::list(session, caller).boxed(),
+            Some(Kind::Balancer) => balancers::list(session, caller).boxed(),
+            Some(Kind::Database) => databases::list(session, caller).boxed(),
+            Some(Kind::Group) => groups::list(session, caller).boxed(),
+            _ => instances::list(session, caller).boxed(),
+        };
+        Box::pin(async move {
+            let mut listing = listing.await?;
+            listing.things.iter_mut().for_each(|thing| thing.region = Some(caller.region.clone()));
+            Ok(listing)
+        })
+    }
+
+    fn gauges(&self) -> &'static [Gauge] {
+        metrics::GAUGES
+    }
+
+    fn batch(&self, series: usize) -> usize {
+        metrics::MOST_QUERIES / series
+    }
+
+    fn quote(&self, asked: &Asked) -> Quote {
+        metrics::quote(asked)
+    }
+
+    fn measure<'a>(
+        &'a self,
+        caller: &'a Caller,
+        asked: &'a Asked,
+    ) -> BoxFuture<'a, Result<Points, Trouble>> {
+        metrics::measure(&self.session, caller, asked).boxed()
+    }
+
+    fn export<'a>(&'a self, _: &'a Caller) -> BoxFuture<'a, Result<Export, Trouble>> {
+        self.bucket().boxed()
+    }
+
+    /// Exports name instances and volumes by their id or by their ARN, and all else by its ARN.
+    fn billed_as(&self, exported: &str) -> String {
+        let last = cloud::json::last(exported);
+        let is_ec2 =
+            exported.contains(":ec2:") && (last.starts_with("i-") || last.starts_with("vol-"));
+        if is_ec2 { last } else { exported }.to_lowercase()
+    }
+}

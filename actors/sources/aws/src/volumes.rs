@@ -1,0 +1,190 @@
+//! Volumes of EBS.
+
+use std::collections::HashMap;
+
+use aws_sdk_ec2::{
+    Client,
+    types::{Volume, VolumeStatusItem},
+};
+use cloud::{Caller, Cause, Kind, Listing, Meter, State, Thing, Trouble, Usage};
+
+use crate::{
+    session::Session,
+    zones::{self, EC2, Page, named, required},
+};
+
+pub(crate) async fn list(session: &Session, caller: &Caller) -> Result<Listing, Trouble> {
+    let mut listing = Listing::default();
+    let volumes =
+        zones::list(session, caller, &mut listing, |page| volumes(session, caller, page)).await?;
+    if volumes.is_empty() {
+        return Ok(listing);
+    }
+    listing.now_for_health();
+    let statuses =
+        zones::list(session, caller, &mut listing, |page| statuses(session, caller, page)).await;
+    let statuses = listing.part(statuses).unwrap_or_default();
+    let statuses: HashMap<_, _> =
+        statuses.iter().filter_map(|one| Some((one.volume_id()?, one))).collect();
+    for volume in volumes.iter().filter(|volume| phase(volume) != "deleted") {
+        let id = required(volume.volume_id())?;
+        let unchecked = || {
+            listing
+                .gap
+                .clone()
+                .unwrap_or_else(|| Trouble::new(Cause::Passing, "its status is not reported"))
+        };
+        let state = row(volume, statuses.get(id).copied()).ok_or_else(unchecked);
+        listing.things.push(thing(&caller.account, id, volume, state));
+    }
+    Ok(listing)
+}
+
+fn phase(volume: &Volume) -> &str {
+    volume.state().map_or("", |state| state.as_str())
+}
+
+/// None if that depends on its status, and there is none. The status says nothing of a volume that has failed.
+fn row(volume: &Volume, status: Option<&VolumeStatusItem>) -> Option<State> {
+    Some(match phase(volume) {
+        "error" => State::critical("its hardware has failed; restore it from a snapshot"),
+        "in-use" => State::well("in use").and(check(status?)),
+        "available" => State::well("not attached").and(check(status?)),
+        phase @ ("creating" | "deleting") => State::well(phase),
+        other => State::strange("state", other),
+    })
+}
+
+fn check(status: &VolumeStatusItem) -> State {
+    let info = status.volume_status();
+    let details = info.map_or(&[][..], |info| info.details()).iter();
+    let details: Vec<_> =
+        details.filter_map(|one| Some((one.name()?.as_str(), one.status()?))).collect();
+    let odd = details.iter().filter(|(_, status)| {
+        !["passed", "normal", "not-applicable", "completed"].contains(status)
+    });
+    let odd = odd.map(|(name, status)| format!(": {name} is {status}")).next().unwrap_or_default();
+    match info.and_then(|info| info.status()).map_or("", |status| status.as_str()) {
+        "ok" => State::default(),
+        "impaired" => State::critical(format!("it is impaired{odd}")),
+        // It is slower while it loads its snapshot.
+        "warning" if details.contains(&("initialization-state", "initializing")) => {
+            State::default()
+        }
+        "warning" => State::warning(format!("it is slower than it should be{odd}")),
+        "insufficient-data" => State::unknown("AWS has too little data for its status check"),
+        other => State::strange("status", other),
+    }
+}
+
+fn thing(account: &str, id: &str, volume: &Volume, state: Result<State, Trouble>) -> Thing {
+    let (tags, name) = named(volume.tags(), id);
+    let mut thing = Thing::new(Kind::Volume, Kind::Volume.id(account, id), &name, state);
+    thing.fact("zone", volume.availability_zone().unwrap_or_default());
+    thing.meter = (phase(volume) == "in-use").then(|| Meter {
+        class: "volume",
+        handle: id.to_owned(),
+        ..Meter::default()
+    });
+    thing.usage = if phase(volume) == "available" { Usage::Unattached } else { Usage::Used };
+    (thing.tags, thing.billed_as) = (Some(tags), Some(id.to_owned()));
+    thing
+}
+
+async fn volumes(
+    session: &Session,
+    caller: &Caller,
+    (token, zone): Page,
+) -> Result<(Vec<Volume>, Option<String>), Trouble> {
+    let ask = |config: &_| {
+        Client::new(config)
+            .describe_volumes()
+            .max_results(1_000)
+            .set_next_token(token.clone())
+            .set_filters(zone.clone())
+            .send()
+    };
+    let page = session.call(caller, (EC2, "DescribeVolumes"), ask).await?;
+    Ok((page.volumes.unwrap_or_default(), page.next_token))
+}
+
+async fn statuses(
+    session: &Session,
+    caller: &Caller,
+    (token, zone): Page,
+) -> Result<(Vec<VolumeStatusItem>, Option<String>), Trouble> {
+    let ask = |config: &_| {
+        Client::new(config)
+            .describe_volume_status()
+            .max_results(1_000)
+            .set_next_token(token.clone())
+            .set_filters(zone.clone())
+            .send()
+    };
+    let page = session.call(caller, (EC2, "DescribeVolumeStatus"), ask).await?;
+    Ok((page.volume_statuses.unwrap_or_default(), page.next_token))
+}
+
+#[cfg(test)]
+mod tests {
+    use cloud::testing::assert_rows;
+    use model::HealthStatus::{Critical, Healthy, Unknown, Warning};
+
+    use super::*;
+    use crate::testing::{ec2, listed};
+
+    #[tokio::test]
+    async fn each_row_of_a_volume_has_its_health() {
+        let detail = |name: &str, status: &str| {
+            format!("<item><name>{name}</name><status>{status}</status></item>")
+        };
+        let rows = [
+            ("in-use", Some(("ok", detail("io-enabled", "passed"))), Healthy, "in use"),
+            ("available", Some(("ok", String::new())), Healthy, "not attached"),
+            ("error", Some(("ok", String::new())), Critical, "hardware has failed"),
+            (
+                "in-use",
+                Some(("impaired", detail("io-enabled", "failed"))),
+                Critical,
+                "io-enabled is failed",
+            ),
+            (
+                "in-use",
+                Some(("warning", detail("io-performance", "degraded"))),
+                Warning,
+                "degraded",
+            ),
+            (
+                "in-use",
+                Some(("warning", detail("initialization-state", "initializing"))),
+                Healthy,
+                "in use",
+            ),
+            ("in-use", Some(("insufficient-data", String::new())), Unknown, "too little data"),
+            ("in-use", Some(("molten", String::new())), Unknown, "\"molten\""),
+            ("in-use", None, Unknown, "not reported"),
+            ("hibernating", None, Unknown, "\"hibernating\""),
+        ];
+        let (mut volumes, mut statuses) = (String::new(), String::new());
+        for (n, (state, status, ..)) in rows.iter().enumerate() {
+            volumes += &format!(
+                "<item><volumeId>vol-{n}</volumeId><size>80</size><availabilityZone>eu-west-1a</availabilityZone><status>{state}</status></item>"
+            );
+            if let Some((status, details)) = status {
+                statuses += &format!(
+                    "<item><volumeId>vol-{n}</volumeId><volumeStatus><status>{status}</status><details>{details}</details></volumeStatus></item>"
+                );
+            }
+        }
+        let answers = [
+            ec2("DescribeVolumes", "volumeSet", &volumes),
+            ec2("DescribeVolumeStatus", "volumeStatusSet", &statuses),
+        ];
+        let listing = listed("volumes", &answers).await.unwrap();
+        assert_rows(&listing.things, rows.map(|(.., status, reason)| (status, reason)));
+        assert_eq!(
+            (listing.things[0].usage, listing.things[1].usage),
+            (Usage::Used, Usage::Unattached)
+        );
+    }
+}

@@ -1,0 +1,48 @@
+//! The source for Microsoft Azure: its calls, and what their answers mean. Resource Graph lists; a file for each kind of
+//! resource has its rows of the table of states, which are pure functions.
+
+mod balancers;
+mod databases;
+mod declared;
+mod disks;
+mod graph;
+mod identity;
+mod machines;
+mod metrics;
+mod provider;
+mod session;
+#[cfg(test)]
+mod testing;
+
+use std::sync::Arc;
+
+use checks::{CheckKind, Declared, Prober, Shared};
+use cloud::{Http, json::endpoint};
+use kit::Probe;
+
+use self::{declared::Declaration, provider::Azure, session::Session};
+
+/// Subscriptions of Microsoft Azure.
+pub const KIND: CheckKind = CheckKind::of::<Sources>();
+
+/// Makes sources that watch subscriptions.
+struct Sources(Arc<Shared>);
+
+impl Prober for Sources {
+    type Check = Declaration;
+
+    fn new(shared: Arc<Shared>) -> Self {
+        Self(shared)
+    }
+
+    fn probe(&self, check: Declaration, declared: Declared<'_>) -> Result<Arc<dyn Probe>, String> {
+        let identity = check.identity(&self.0, declared)?;
+        let settings = check.common.settings("azure", &declared.spec.name)?;
+        let http = Http::new(settings.patience())?;
+        let clock = http.clock.clone();
+        let session = Session::new(http, endpoint("AZURE_ENDPOINT_URL")?, identity);
+        let azure =
+            Azure { session, subscriptions: check.subscriptions, settings: settings.clone() };
+        Ok(cloud::probe(azure, settings, clock))
+    }
+}

@@ -1,0 +1,140 @@
+//! Virtual machines and scale sets.
+
+mod rows;
+#[cfg(test)]
+mod tests;
+
+use std::collections::HashMap;
+
+use cloud::{
+    Caller, Cause, Kind, Listing, State, Thing, Trouble, Usage,
+    json::{items, text, time},
+};
+use model::HealthStatus;
+use serde_json::Value;
+
+use self::rows::Health;
+use crate::{
+    graph::{self, type_of},
+    metrics::meter,
+    session::Session,
+};
+
+pub(crate) const MACHINE: &str = "microsoft.compute/virtualmachines";
+pub(crate) const SET: &str = "microsoft.compute/virtualmachinescalesets";
+/// A machine of a uniform scale set. No list of machines has these.
+pub(crate) const MEMBER: &str = "microsoft.compute/virtualmachinescalesets/virtualmachines";
+const STATUS: &str = "microsoft.resourcehealth/availabilitystatuses";
+const ANNOTATION: &str = "microsoft.resourcehealth/resourceannotations";
+
+/// Adds the machines and sets among some rows to a listing.
+pub(crate) async fn add(
+    session: &Session,
+    caller: &Caller,
+    listing: &mut Listing,
+    rows: &[Value],
+) -> Result<(), Trouble> {
+    let sets: Vec<&Value> = rows.iter().filter(|row| type_of(row) == SET).collect();
+    let members = if sets.is_empty() {
+        Ok(Vec::new())
+    } else {
+        graph::rows(session, caller, listing, "computeresources", &[MEMBER]).await
+    };
+    let members = listing.part(members);
+    let machines: Vec<&Value> =
+        rows.iter().filter(|row| type_of(row) == MACHINE).chain(members.iter().flatten()).collect();
+    listing.now_for_health();
+    let reports = if machines.is_empty() {
+        Ok(Vec::new())
+    } else {
+        graph::rows(session, caller, listing, "healthresources", &[STATUS, ANNOTATION]).await
+    };
+    let reports = listing.part(reports);
+    let (health, now) = (reports.as_deref().map(by_machine), session.wire.http.clock.now());
+    let mut in_sets = HashMap::<String, Vec<(bool, Option<HealthStatus>)>>::new();
+    for machine in machines {
+        let health = health
+            .as_ref()
+            .map(|all| all.get(&text(&machine["id"]).to_lowercase()).copied().unwrap_or_default());
+        let unreported = || {
+            listing.gap.clone().unwrap_or_else(|| {
+                Trouble::new(Cause::Passing, "Resource Health does not report it")
+            })
+        };
+        let state = health
+            .ok()
+            .and_then(|health| rows::machine(machine, health, now))
+            .ok_or_else(unreported);
+        in_sets
+            .entry(set_of(machine))
+            .or_default()
+            .push((rows::power(machine) == "running", state.as_ref().ok().map(State::status)));
+        listing.things.push(thing(machine, state, &sets)?);
+    }
+    for set in sets {
+        let own = in_sets.remove(&text(&set["id"]).to_lowercase()).unwrap_or_default();
+        let state = members.as_ref().map(|_| rows::set(set, &own)).map_err(Trouble::clone);
+        listing.things.push(graph::thing(Kind::Group, None, set, state)?);
+    }
+    Ok(())
+}
+
+/// The newest status and annotation of each machine.
+fn by_machine(reports: &[Value]) -> HashMap<String, Health<'_>> {
+    let mut all = HashMap::<String, Health<'_>>::new();
+    for report in reports {
+        let (id, said) = (text(&report["id"]).to_lowercase(), &report["properties"]);
+        let of = id.split("/providers/microsoft.resourcehealth/").next().unwrap_or_default();
+        let health = all.entry(of.to_owned()).or_default();
+        let known =
+            if type_of(report) == STATUS { &mut health.status } else { &mut health.annotation };
+        if known.is_none_or(|known| time(&known["occurredTime"]) <= time(&said["occurredTime"])) {
+            *known = Some(said);
+        }
+    }
+    all
+}
+
+/// The id of a machine's scale set; empty if it has none.
+fn set_of(machine: &Value) -> String {
+    let id = text(&machine["id"]).to_lowercase();
+    match id.rsplit_once("/virtualmachines/") {
+        Some((set, _)) if type_of(machine) == MEMBER => set.to_owned(),
+        _ => text(&machine["properties"]["virtualMachineScaleSet"]["id"]).to_lowercase(),
+    }
+}
+
+fn thing(
+    machine: &Value,
+    state: Result<State, Trouble>,
+    sets: &[&Value],
+) -> Result<Thing, Trouble> {
+    let (mut thing, properties) =
+        (graph::thing(Kind::Instance, None, machine, state)?, &machine["properties"]);
+    // The machines of a set may have no tags but its own.
+    let own = set_of(machine);
+    let set = sets.iter().find(|set| text(&set["id"]).eq_ignore_ascii_case(&own));
+    thing.tags = Some(
+        [set.map(|set| cloud::json::tags(&set["tags"])), thing.tags.take()]
+            .into_iter()
+            .flatten()
+            .flatten()
+            .collect(),
+    );
+    thing.fact("size", text(&properties["hardwareProfile"]["vmSize"]));
+    thing.known_to_kubernetes_as(&format!("azure://{}", text(&machine["id"])));
+    let storage = &properties["storageProfile"];
+    let disks = std::iter::once(&storage["osDisk"]).chain(items(&storage["dataDisks"]));
+    thing.depends_on = disks
+        .filter_map(|disk| graph::id(Kind::Volume, None, text(&disk["managedDisk"]["id"])))
+        .collect();
+    thing.usage = match rows::power(machine) {
+        "running" => Usage::Used,
+        "stopped" => Usage::Parked,
+        _ => Usage::Stopped,
+    };
+    let class = if type_of(machine) == MEMBER { MEMBER } else { MACHINE };
+    thing.meter = (thing.usage == Usage::Used)
+        .then(|| cloud::Meter { has_peak: true, ..meter(class, machine, &thing) });
+    Ok(thing)
+}

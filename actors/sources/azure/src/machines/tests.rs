@@ -1,0 +1,140 @@
+//! Rows of Resource Graph in its own form, and what becomes of them.
+
+use cloud::testing::assert_rows;
+use model::HealthStatus::{Critical, Healthy, Maintenance, Unknown, Warning};
+use serde_json::json;
+
+use super::*;
+use crate::testing::{listed, row};
+
+const NOW: &str = "2026-12-01T10:00:00Z";
+
+fn powered(power: &str) -> Value {
+    json!({"provisioningState": "Failed", "extended": {"instanceView": {"powerState": {"code": format!("PowerState/{power}")}}}})
+}
+
+fn report(sort: &str, of: &Value, properties: Value) -> Value {
+    let mut report = json!({"id": format!("{}/providers/{sort}/current", text(&of["id"]).to_uppercase()), "name": "current", "type": sort});
+    report["properties"] = properties;
+    report
+}
+
+fn status(of: &Value, availability: &str) -> Value {
+    report(STATUS, of, json!({"availabilityState": availability, "occurredTime": NOW}))
+}
+
+#[tokio::test]
+async fn each_row_of_a_machine_has_its_health() {
+    let note = |name: &str, context: &str, category: &str, at: &str| {
+        Some(
+            json!({"annotationName": name, "context": context, "category": category, "reason": "the host", "occurredTime": at}),
+        )
+    };
+    let platform = "Platform Initiated";
+    let rows = [
+        ("running", "Available", None, Healthy, "running"),
+        (
+            "running",
+            "Unavailable",
+            note("VirtualMachineHostCrashed", platform, "Unplanned", NOW),
+            Critical,
+            "unavailable: the host",
+        ),
+        (
+            "stopped",
+            "Unavailable",
+            note("VirtualMachineHostCrashed", platform, "Unplanned", NOW),
+            Critical,
+            "unavailable",
+        ),
+        (
+            "running",
+            "Unavailable",
+            note("VirtualMachineRebootInitiatedForPlannedMaintenance", platform, "Planned", NOW),
+            Maintenance,
+            "planned",
+        ),
+        (
+            "running",
+            "Unavailable",
+            note("VirtualMachinePlannedFreezeStarted", platform, "Planned", "2026-11-01T10:00:00Z"),
+            Critical,
+            "unavailable",
+        ),
+        (
+            "running",
+            "Unavailable",
+            note(
+                "VirtualMachineRebootInitiatedByControlPlane",
+                "Customer Initiated",
+                "Not Applicable",
+                NOW,
+            ),
+            Maintenance,
+            "a user",
+        ),
+        ("running", "Degraded", None, Warning, "degraded"),
+        (
+            "deallocated",
+            "Unknown",
+            note("VirtualMachinePreempted", platform, "Unplanned", NOW),
+            Warning,
+            "spot machine back",
+        ),
+        ("deallocated", "Unknown", None, Healthy, "deallocated"),
+        ("stopped", "Unavailable", None, Healthy, "stopped"),
+        (
+            "running",
+            "Available",
+            Some(
+                json!({"impactType": "Degraded", "reason": "a disk", "occurredTime": "2099-01-01T00:00:00Z"}),
+            ),
+            Warning,
+            "a disk",
+        ),
+        ("running", "Unknown", None, Unknown, "does not know whether"),
+        ("running", "", None, Unknown, "does not report"),
+        ("running", "Wobbly", None, Unknown, "\"Wobbly\""),
+        ("floating", "Available", None, Unknown, "\"floating\""),
+    ];
+    let mut all = Vec::new();
+    for (n, (power, availability, annotation, ..)) in rows.iter().enumerate() {
+        let machine = row(MACHINE, &format!("Web-{n}"), powered(power));
+        all.extend((!availability.is_empty()).then(|| status(&machine, availability)));
+        all.extend(annotation.clone().map(|said| report(ANNOTATION, &machine, said)));
+        all.push(machine);
+    }
+    let things = listed("resources", &all, &[]).await.things;
+    assert_rows(&things, rows.map(|(.., status, reason)| (status, reason)));
+    assert_eq!(
+        (things[0].id.as_str(), things[9].usage),
+        ("instance:sub:shop:web-0", Usage::Parked)
+    );
+    let known = "azure:///subscriptions/sub/resourcegroups/shop/providers/microsoft.compute/virtualmachines/web-0";
+    assert!(things[0].facts.contains(&("provider_id", known.to_owned())));
+}
+
+#[tokio::test]
+async fn the_machines_of_a_uniform_set_are_found_and_judged_as_any() {
+    let mut set = row(SET, "pool", json!({}));
+    (set["sku"], set["tags"]) = (json!({"capacity": 2}), json!({"env": "prod"}));
+    let member = |n: u8| json!({"id": format!("{}/virtualMachines/{n}", text(&set["id"])), "name": format!("pool_{n}"), "type": MEMBER, "properties": powered("running")});
+    for (first, rows) in [
+        ("Available", [(Healthy, ""), (Critical, ""), (Healthy, "1 of 2")]),
+        ("Unavailable", [(Critical, ""), (Critical, ""), (Critical, "none of its machines")]),
+    ] {
+        let all = [
+            set.clone(),
+            member(0),
+            member(1),
+            status(&member(0), first),
+            status(&member(1), "Unavailable"),
+        ];
+        let things = listed("resources", &all, &[]).await.things;
+        assert_rows(&things, rows);
+        assert_eq!(
+            (things[1].id.as_str(), &things[1].tags),
+            ("instance:sub:shop:pool:1", &things[2].tags)
+        );
+    }
+}

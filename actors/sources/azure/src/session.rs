@@ -1,0 +1,194 @@
+//! Tokens, and calls that carry them.
+//!
+//! Invariant: of a link in an answer only path and query are followed, so that a token goes to no other host.
+
+use std::time::{Duration, SystemTime};
+
+use cloud::{
+    Caller, Cause, Http, Kept, Reply, Service, Trouble,
+    json::{self, redirected, text},
+};
+use reqwest::{Method, Url};
+use serde_json::Value;
+use tokio::time::{sleep, timeout};
+
+use crate::identity::{Identity, Wire};
+
+/// Resource Manager refills 25 reads a second for each subscription.
+pub(crate) const MANAGER: Service =
+    Service { name: "management", per_second: 10.0, is_shared: false };
+const MANAGEMENT: &str = "https://management.azure.com";
+/// The library tries a machine's metadata service for more than a minute.
+const TOKEN: Duration = Duration::from_secs(20);
+/// How often an answer is asked for that is not ready.
+const POLLS: usize = 15;
+
+/// See the module.
+pub(crate) struct Session {
+    pub(crate) wire: Wire,
+    identity: Identity,
+    tokens: [Kept<String>; 3],
+}
+
+/// The APIs, each of which takes tokens of its own.
+#[derive(Debug, Clone, Copy)]
+pub(crate) enum Audience {
+    Management,
+    Metrics,
+    Storage,
+}
+
+impl Session {
+    pub(crate) fn new(http: Http, endpoint: Option<Url>, identity: Identity) -> Self {
+        Self { wire: Wire { http, endpoint }, identity, tokens: Default::default() }
+    }
+
+    /// Makes a call: a POST if it has a body. It follows an answer that is not ready yet.
+    pub(crate) async fn call(
+        &self,
+        caller: &Caller,
+        service: Service,
+        url: &Url,
+        body: Option<&Value>,
+    ) -> Result<Value, Trouble> {
+        let (mut url, mut body) = (url.clone(), body);
+        for _ in 0..POLLS {
+            let reply = match caller.call(service, async || self.send(&url, body).await).await? {
+                Ok(answer) => return Ok(answer),
+                Err(later) => later,
+            };
+            (url, body) = (link(reply.header("location").unwrap_or_default())?, None);
+            let pause = self
+                .wire
+                .http
+                .retry_after(reply.header("retry-after"))
+                .unwrap_or(Duration::from_secs(1));
+            sleep(pause.min(Duration::from_secs(10))).await;
+        }
+        Err(Trouble::new(
+            Cause::Passing,
+            format!("{}: the answer does not get ready", service.name),
+        ))
+    }
+
+    /// The answer, or the reply that says where it will be.
+    async fn send(&self, url: &Url, body: Option<&Value>) -> Result<Result<Value, Reply>, Trouble> {
+        let Wire { http, endpoint } = &self.wire;
+        let is_metrics =
+            url.host_str().is_some_and(|host| host.ends_with(".metrics.monitor.azure.com"));
+        let audience = if is_metrics { Audience::Metrics } else { Audience::Management };
+        let token = self.token(audience).await?;
+        let request = http.request(
+            if body.is_some() { Method::POST } else { Method::GET },
+            redirected(url.clone(), endpoint.as_ref()),
+        );
+        let reply = http
+            .send(
+                body.into_iter()
+                    .fold(request.bearer_auth(token), |request, body| request.json(body)),
+            )
+            .await?;
+        if reply.status == 202 {
+            return Ok(Err(reply));
+        }
+        let answer = json::body(http, &reply, |error, by_status| cause(&reply, error, by_status));
+        if answer.as_ref().is_err_and(|trouble| trouble.cause == Cause::Credentials) {
+            self.tokens[audience as usize].forget();
+        }
+        answer.map(Ok)
+    }
+
+    /// A token for an API. The secret is read anew for each: somebody may have replaced it.
+    pub(crate) async fn token(&self, audience: Audience) -> Result<String, Trouble> {
+        let origin = [MANAGEMENT, "https://metrics.monitor.azure.com", "https://storage.azure.com"]
+            [audience as usize];
+        let fetch = async {
+            let credential = self.identity.credential(&self.wire)?;
+            let asked =
+                timeout(TOKEN, credential.get_token(&[&format!("{origin}/.default")], None)).await;
+            let answer = asked.map_err(|_| {
+                Trouble::new(Cause::Denied, "no token: nobody answers; see `identity`")
+            })?;
+            let token = answer.map_err(|error| self.identity.refused(&error))?;
+            let left = SystemTime::from(token.expires_on)
+                .duration_since(SystemTime::now())
+                .unwrap_or_default();
+            Ok((token.token.secret().to_owned(), left / 2))
+        };
+        self.tokens[audience as usize].get(fetch).await
+    }
+}
+
+/// A URL of Resource Manager.
+pub(crate) fn managed(path: &str, query: &[(&str, &str)]) -> Url {
+    let mut url = Url::parse(MANAGEMENT).expect("it is a URL");
+    url.set_path(path);
+    url.query_pairs_mut().extend_pairs(query);
+    url
+}
+
+/// What a link of Resource Manager names.
+pub(crate) fn link(written: &str) -> Result<Url, Trouble> {
+    let url = Url::parse(written).map_err(|_| Trouble::garbled("it has a link that is no URL"))?;
+    Ok(redirected(url, Url::parse(MANAGEMENT).ok().as_ref()))
+}
+
+/// Resource Graph says in a header of its own when its quota is back, as `00:00:03`.
+fn cause(reply: &Reply, error: &Value, by_status: Cause) -> Cause {
+    let seconds = |span: &str| {
+        span.split(':')
+            .try_fold(0_u64, |sum, part| sum.checked_mul(60)?.checked_add(part.parse().ok()?))
+    };
+    let back =
+        reply.header("x-ms-user-quota-resets-after").and_then(seconds).map(Duration::from_secs);
+    match (by_status, text(&error["code"])) {
+        (Cause::Throttled(pause), _) => Cause::Throttled(pause.or(back)),
+        (_, "RateLimiting" | "TooManyRequests") => Cause::Throttled(back),
+        _ => by_status,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use cloud::testing::Answer;
+    use serde_json::json;
+
+    use crate::testing::{Fake, error, page};
+
+    #[tokio::test]
+    async fn what_is_no_whole_list_is_an_error_and_never_an_empty_one() {
+        let with = |key: &str, value| {
+            let mut page = page(&[]);
+            page[key] = value;
+            Answer::new(200, page)
+        };
+        let cases = [
+            (
+                error(429, "RateLimiting").with("x-ms-user-quota-resets-after", "00:01:00"),
+                "throttled (RateLimiting",
+            ),
+            (error(529, "Busy").with("retry-after", "60"), "throttled"),
+            (error(401, "ExpiredAuthenticationToken"), "credentials are refused"),
+            (error(403, "AuthorizationFailed"), "a right is missing"),
+            (error(200, "InternalServerError"), "failed (InternalServerError"),
+            (Answer::new(200, "{}"), "makes no sense"),
+            (with("totalRecords", json!(7)), "0 of 7"),
+            (with("resultTruncated", json!("true")), "cut off"),
+            (with("$skipToken", json!("again")), "never end"),
+        ];
+        let tried = cases.map(async |(answer, expected)| {
+            let listed = Fake::start(move |_| answer.clone()).await.list("resources").await;
+            let trouble = listed.map_or_else(Some, |listing| listing.gap).expect(expected);
+            assert!(trouble.to_string().contains(expected), "{trouble} lacks {expected}");
+        });
+        futures_util::future::join_all(tried).await;
+    }
+
+    #[tokio::test]
+    async fn a_secret_that_was_revoked_is_told_in_the_words_of_entra_id() {
+        let fake = Fake::start(|_| Answer::new(200, page(&[]))).await;
+        std::fs::write(&fake.secret, "revoked").unwrap();
+        let trouble = fake.list("resources").await.unwrap_err().to_string();
+        assert!(trouble.contains("AADSTS7000215") && !trouble.contains("revoked"), "{trouble}");
+    }
+}

@@ -1,0 +1,92 @@
+//! A server that answers as Azure does, and a source that asks it.
+
+use cloud::{
+    Listing, Provider, Scope, Trouble,
+    testing::{Answer, Request, Server, caller, http, settings},
+};
+use serde_json::{Value, json};
+use tempfile::NamedTempFile;
+
+use crate::{graph::type_of, identity::Identity, provider::Azure, session::Session};
+
+/// A source of the subscription `sub`, whose tokens and answers come from one server.
+pub(crate) struct Fake {
+    pub(crate) azure: Azure,
+    pub(crate) secret: NamedTempFile,
+    _server: Server,
+}
+
+impl Fake {
+    pub(crate) async fn start(answer: impl Fn(&Request) -> Answer + Send + Sync + 'static) -> Self {
+        let server = Server::start(move |request| match (request.path.as_str(), request.header("authorization")) {
+            ("/tenant/oauth2/v2.0/token", _) if request.body.split('&').any(|pair| pair == "client_secret=secret") => {
+                Answer::new(200, json!({"access_token": "sesame", "token_type": "Bearer", "expires_in": 3_600}))
+            }
+            (_, "Bearer sesame") => answer(request),
+            _ => Answer::new(401, json!({"error": "invalid_client", "error_description": "AADSTS7000215: Invalid client secret provided.", "error_codes": [7_000_215]})),
+        })
+        .await;
+        let secret = NamedTempFile::new().unwrap();
+        std::fs::write(&secret, "\u{feff}secret\r\n").unwrap();
+        let identity = Identity {
+            sort: None,
+            tenant: Some("tenant".to_owned()),
+            client: Some("client".to_owned()),
+            secret_file: Some(secret.path().to_owned()),
+        };
+        let session = Session::new(http(), Some(server.url.clone()), identity);
+        Self {
+            azure: Azure {
+                session,
+                subscriptions: vec!["sub".to_owned()],
+                settings: settings(&json!({})),
+            },
+            secret,
+            _server: server,
+        }
+    }
+
+    pub(crate) async fn list(&self, part: &str) -> Result<Listing, Trouble> {
+        self.azure.list(&caller("sub", "all"), &Scope::new("sub", "all", part)).await
+    }
+}
+
+pub(crate) fn error(status: u16, code: &str) -> Answer {
+    Answer::new(status, json!({"error": {"code": code, "message": "so it is"}}))
+}
+
+/// A page of Resource Graph.
+pub(crate) fn page(rows: &[&Value]) -> Value {
+    json!({"totalRecords": rows.len(), "count": rows.len(), "resultTruncated": "false", "facets": [], "data": rows})
+}
+
+/// One of its rows.
+pub(crate) fn row(sort: &str, name: &str, properties: Value) -> Value {
+    let mut row = json!({"id": format!("/subscriptions/sub/resourceGroups/Shop/providers/{sort}/{name}"), "name": name, "type": sort, "location": "westeurope"});
+    row["properties"] = properties;
+    row
+}
+
+/// What a listing makes of these rows, and of other answers, each with how its path ends.
+pub(crate) async fn listed(
+    part: &str,
+    rows: &[Value],
+    others: &[(&'static str, Answer)],
+) -> Listing {
+    let (rows, others) = (rows.to_vec(), others.to_vec());
+    let fake = Fake::start(move |request| {
+        match others.iter().find(|(path, _)| request.path.ends_with(path)) {
+            Some((_, answer)) => answer.clone(),
+            None => Answer::new(
+                200,
+                page(
+                    &rows
+                        .iter()
+                        .filter(|row| request.body.contains(&format!("'{}'", type_of(row))))
+                        .collect::<Vec<_>>(),
+                ),
+            ),
+        }
+    });
+    fake.await.list(part).await.unwrap()
+}

@@ -1,0 +1,97 @@
+//! How fast one service is called: half as fast after it has throttled, and slowly faster again.
+
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use tokio::time::{Instant, sleep_until};
+
+/// It slows down to this share of the full rate.
+const SLOWEST: f64 = 1.0 / 32.0;
+/// Each call that passes gives back this share.
+const RECOVERY: f64 = 1.0 / 20.0;
+/// A cloud that asks for more is asked again all the same.
+const LONGEST_PAUSE: Duration = Duration::from_secs(15 * 60);
+
+/// Gives calls their turns, in the order in which they ask.
+#[derive(Debug)]
+pub(super) struct Limiter {
+    full: f64,
+    pace: Mutex<Pace>,
+}
+
+#[derive(Debug)]
+struct Pace {
+    share: f64,
+    next: Instant,
+    not_before: Instant,
+}
+
+impl Limiter {
+    /// One for so many calls a second.
+    pub(super) fn new(per_second: f64) -> Self {
+        let now = Instant::now();
+        Self { full: per_second, pace: Mutex::new(Pace { share: 1.0, next: now, not_before: now }) }
+    }
+
+    /// Returns when a call may be made.
+    pub(super) async fn turn(&self) {
+        loop {
+            let at = {
+                let mut pace = self.pace.lock();
+                let at = pace.next.max(pace.not_before).max(Instant::now());
+                pace.next = at + Duration::from_secs_f64(1.0 / (self.full * pace.share));
+                at
+            };
+            sleep_until(at).await;
+            // A pause that was asked for meanwhile holds for those who wait, too.
+            if self.pace.lock().not_before <= at {
+                return;
+            }
+        }
+    }
+
+    pub(super) fn passed(&self) {
+        let mut pace = self.pace.lock();
+        pace.share = (pace.share + RECOVERY).min(1.0);
+    }
+
+    pub(super) fn throttled(&self, pause: Option<Duration>) {
+        let mut pace = self.pace.lock();
+        pace.share = (pace.share / 2.0).max(SLOWEST);
+        if let Some(pause) = pause {
+            pace.not_before = pace.not_before.max(Instant::now() + pause.min(LONGEST_PAUSE));
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    async fn millis_for(limiter: &Limiter, calls: usize) -> u128 {
+        limiter.turn().await;
+        let began = Instant::now();
+        for _ in 0..calls {
+            limiter.turn().await;
+        }
+        began.elapsed().as_millis()
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn throttling_halves_the_rate_and_calls_that_pass_bring_it_back() {
+        let limiter = Limiter::new(10.0);
+        assert_eq!(millis_for(&limiter, 10).await, 1_000);
+        limiter.throttled(None);
+        assert_eq!(millis_for(&limiter, 10).await, 2_000);
+        (0..10).for_each(|_| limiter.passed());
+        assert_eq!(millis_for(&limiter, 10).await, 1_000);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_pause_holds_for_a_call_that_waits_already_and_has_a_bound() {
+        let (limiter, began) = (Limiter::new(1.0), Instant::now());
+        limiter.turn().await;
+        tokio::join!(limiter.turn(), async { limiter.throttled(Some(Duration::MAX)) });
+        assert_eq!(began.elapsed(), LONGEST_PAUSE);
+    }
+}

@@ -1,0 +1,105 @@
+//! The bill as it stands.
+//!
+//! Invariant: each day of an export comes whole from the newest delivery that has it. Clouds restate days until they
+//! invoice them, so adding deliveries would count them again and again.
+
+use std::{
+    collections::{BTreeMap, BTreeSet, HashMap},
+    ops::RangeInclusive,
+    sync::Arc,
+};
+
+use model::cost::{Day, rounded};
+
+use super::sheet::{Payer, Sheet, Unit};
+
+/// See the module.
+#[derive(Debug, Default)]
+pub(super) struct Book {
+    parts: Vec<Part>,
+    /// The last day with charges. More of them are still to come.
+    pub(super) last_day: Option<Day>,
+    per_day: HashMap<String, Vec<(String, f64)>>,
+}
+
+/// A delivery, and the days that count of it.
+#[derive(Debug)]
+struct Part {
+    sheet: Arc<Sheet>,
+    units: BTreeSet<Unit>,
+    /// By their numbers, each with its resource as listings call it.
+    payers: Vec<(Payer, String)>,
+}
+
+/// What one payer was charged on one day.
+pub(super) struct Line<'a> {
+    pub(super) day: Day,
+    pub(super) payer: &'a Payer,
+    pub(super) billed_as: &'a str,
+    pub(super) effective: f64,
+    pub(super) billed: f64,
+}
+
+impl Book {
+    /// Of deliveries, the newest first, each with the name of its export.
+    pub(super) fn new(
+        sheets: Vec<(String, Arc<Sheet>)>,
+        today: Day,
+        billed_as: impl Fn(&str) -> String,
+    ) -> Self {
+        let (mut book, mut taken) = (Self::default(), BTreeSet::new());
+        for (export, sheet) in sheets {
+            let units = sheet
+                .days
+                .keys()
+                .filter(|unit| taken.insert((export.clone(), **unit)))
+                .copied()
+                .collect();
+            let payers: BTreeMap<_, _> =
+                sheet.payers.iter().map(|(payer, number)| (number, payer)).collect();
+            let payers = payers
+                .into_values()
+                .map(|payer| (payer.clone(), billed_as(&payer.resource)))
+                .collect();
+            book.parts.push(Part { sheet, units, payers });
+        }
+        book.last_day = taken.iter().map(|(_, (day, _))| *day).filter(|day| *day <= today).max();
+        book.per_day = book.whole_day().map(|day| book.by_resource(day)).unwrap_or_default();
+        book
+    }
+
+    /// The last day that is taken to be complete: the one before the last, unless there is no other.
+    pub(super) fn whole_day(&self) -> Option<Day> {
+        let last = self.last_day?;
+        let before = last.plus(-1);
+        Some(if self.lines(before..=before).next().is_some() { before } else { last })
+    }
+
+    pub(super) fn lines(&self, days: RangeInclusive<Day>) -> impl Iterator<Item = Line<'_>> {
+        let units =
+            self.parts.iter().flat_map(|part| part.units.iter().map(move |unit| (part, unit)));
+        units.filter(move |(_, (day, _))| days.contains(day)).flat_map(|(part, unit)| {
+            part.sheet.days[unit].iter().map(|(number, (effective, billed))| {
+                let (payer, billed_as) = &part.payers[*number];
+                Line { day: unit.0, payer, billed_as, effective: *effective, billed: *billed }
+            })
+        })
+    }
+
+    /// What a resource has cost on the last whole day, by currency.
+    pub(super) fn per_day(&self, billed_as: &str) -> &[(String, f64)] {
+        self.per_day.get(billed_as).map_or(&[], Vec::as_slice)
+    }
+
+    fn by_resource(&self, day: Day) -> HashMap<String, Vec<(String, f64)>> {
+        let mut sums = HashMap::<&str, BTreeMap<&str, f64>>::new();
+        for line in self.lines(day..=day).filter(|line| !line.billed_as.is_empty()) {
+            *sums.entry(line.billed_as).or_default().entry(&line.payer.currency).or_default() +=
+                line.effective;
+        }
+        let owned = |sums: BTreeMap<&str, f64>| {
+            sums.into_iter().map(|(currency, sum)| (currency.to_owned(), rounded(sum))).collect()
+        };
+        sums.into_iter().map(|(resource, sums)| (resource.to_owned(), owned(sums))).collect()
+    }
+}

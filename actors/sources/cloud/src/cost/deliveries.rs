@@ -1,0 +1,225 @@
+//! Which files of an export belong together, and which of them count.
+//!
+//! AWS and Azure write each month into a folder of its own, all of it anew each time and in numbered parts. Only the
+//! newest delivery of such a month is read. Other files are each a delivery, with the parts that their names tell.
+
+use std::{
+    cmp::Reverse,
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
+
+use futures_util::{StreamExt, TryStreamExt};
+use model::{Millis, WallTime, cost::Day};
+use object_store::{ObjectMeta, ObjectStore, ObjectStoreExt, path::Path};
+use tokio::{sync::mpsc, task::spawn_blocking};
+
+use super::{DAYS, Sheet, focus, sheet::within, text::Chunks};
+use crate::{Cause, Trouble};
+
+/// The most files below an export's path.
+const MOST_FILES: usize = 100_000;
+/// A delivery that has not changed for so long is whole: a copy of it may have its files in any order.
+const WRITING: Millis = Millis::from_secs(1_800);
+
+/// What has been read, so that only what has changed is read again.
+#[derive(Debug, Default)]
+pub(super) struct Deliveries(Vec<(Vec<ObjectMeta>, Arc<Sheet>)>);
+
+/// Where a file belongs.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+struct Place {
+    /// What stands before the month's folder. Days of different exports are added.
+    export: String,
+    month: Option<Day>,
+    delivery: String,
+}
+
+impl Deliveries {
+    /// The deliveries that count, the newest first, each with the name of its export.
+    pub(super) async fn read(
+        &mut self,
+        store: &dyn ObjectStore,
+        path: &Path,
+        owner_tag: &str,
+        now: WallTime,
+    ) -> Result<Vec<(String, Arc<Sheet>)>, Trouble> {
+        let today = Day::of(now);
+        let files: Vec<ObjectMeta> = store
+            .list(Some(path))
+            .take(MOST_FILES + 1)
+            .try_collect()
+            .await
+            .map_err(|error| unreadable("cannot list the export", &error))?;
+        let (mut read, mut sheets, mut size) = (Vec::new(), Vec::new(), (0, 0));
+        for (place, parts) in chosen(files, now)? {
+            let sheet = match self.0.iter().find(|(known, _)| *known == parts) {
+                Some((_, sheet)) => Arc::clone(sheet),
+                None => Arc::new(sheet(store, &parts, owner_tag, today).await?),
+            };
+            size = (size.0 + sheet.size().0, size.1 + sheet.size().1);
+            within(size.0, size.1)?;
+            sheets.push((place.export, Arc::clone(&sheet)));
+            read.push((parts, sheet));
+        }
+        self.0 = read;
+        Ok(sheets)
+    }
+}
+
+fn chosen(files: Vec<ObjectMeta>, now: WallTime) -> Result<Vec<(Place, Vec<ObjectMeta>)>, Trouble> {
+    let refused = |text: &str| Err(Trouble::new(Cause::Refused, text));
+    if files.len() > MOST_FILES {
+        return refused(&format!(
+            "there are more than {MOST_FILES} files; name the export's own folder"
+        ));
+    }
+    let has_parquet = files.iter().any(|file| file.location.as_ref().ends_with(".parquet"));
+    let manifests: Vec<_> = files.iter().filter_map(manifest).collect();
+    let mut all = BTreeMap::<Place, Vec<ObjectMeta>>::new();
+    for file in files {
+        if let Some(place) = place(file.location.as_ref()) {
+            all.entry(place).or_default().push(file);
+        }
+    }
+    if all.is_empty() {
+        return refused(if has_parquet {
+            "the export is Parquet; have it written as CSV, with or without gzip"
+        } else {
+            "there is no .csv or .csv.gz file; a new export takes up to a day"
+        });
+    }
+    for parts in all.values_mut() {
+        // Somebody may have unpacked a file beside itself.
+        let unpacked =
+            |part: &ObjectMeta| part.location.as_ref().trim_end_matches(".gz").to_owned();
+        parts.sort_by_key(|part| (unpacked(part), Reverse(part.last_modified)));
+        parts.dedup_by_key(|part| unpacked(part));
+    }
+    let mut all: Vec<_> = all.into_iter().collect();
+    // Of two that are as old, the name that comes later is newer.
+    all.sort_by_key(|(_, parts)| parts.iter().map(|part| part.last_modified).max());
+    all.reverse();
+    let mut months = BTreeSet::new();
+    let mut counts = |place: &Place| {
+        place.month.is_none_or(|month| {
+            month.last_of_month() >= Day::of(now).plus(-DAYS)
+                && months.insert((place.export.clone(), month))
+        })
+    };
+    all.retain(|(place, _)| counts(place));
+    if all.iter().any(|(place, parts)| is_under_way(place, parts, &manifests, now)) {
+        return Err(Trouble::new(Cause::Passing, "a delivery is being written"));
+    }
+    Ok(all)
+}
+
+/// The month of a manifest, and when it was written.
+fn manifest(file: &ObjectMeta) -> Option<(Day, WallTime)> {
+    let path = file.location.as_ref();
+    let month = path
+        .split('/')
+        .find_map(month)
+        .filter(|_| path.to_lowercase().ends_with("manifest.json"))?;
+    Some((month, written(file)))
+}
+
+fn written(file: &ObjectMeta) -> WallTime {
+    WallTime(file.last_modified.timestamp_millis())
+}
+
+/// Clouds write the manifest last. Some of the parts would pass for the whole month.
+fn is_under_way(
+    place: &Place,
+    parts: &[ObjectMeta],
+    manifests: &[(Day, WallTime)],
+    now: WallTime,
+) -> bool {
+    let Some((month, last)) = place.month.zip(parts.iter().map(written).max()) else {
+        return false;
+    };
+    !manifests.is_empty()
+        && now.since(last) < WRITING
+        && !manifests.iter().any(|(of, at)| *of == month && *at >= last)
+}
+
+/// None for what is no file of a bill.
+fn place(path: &str) -> Option<Place> {
+    let (folder, name) = path.rsplit_once('/').unwrap_or(("", path));
+    let name = name.to_lowercase();
+    let stem = name.strip_suffix(".gz").unwrap_or(&name).strip_suffix(".csv")?;
+    // What editors and file managers leave beside a file.
+    if stem.starts_with(['.', '~']) {
+        return None;
+    }
+    let folders: Vec<&str> = folder.split('/').collect();
+    Some(match folders.iter().enumerate().find_map(|(depth, name)| Some((depth, month(name)?))) {
+        Some((depth, month)) => Place {
+            export: folders[..depth].join("/"),
+            month: Some(month),
+            delivery: format!("{folder}/{}", whole(stem, true)),
+        },
+        None => Place {
+            export: String::new(),
+            month: None,
+            delivery: format!("{folder}/{}", whole(stem, false)),
+        },
+    })
+}
+
+/// The month of a folder: `BILLING_PERIOD=2026-12` at AWS, `20261201-20261231` at Azure.
+fn month(folder: &str) -> Option<Day> {
+    if let Some(month) = folder.to_lowercase().strip_prefix("billing_period=") {
+        return format!("{month}-01").parse().ok();
+    }
+    let (first, _) =
+        folder.split_once('-').filter(|(first, last)| first.len() == 8 && last.len() == 8)?;
+    format!("{}-{}-01", first.get(..4)?, first.get(4..6)?).parse().ok()
+}
+
+/// A file's name without the number of its part: `bill-00001`, `part_0_0001`. Outside the folder of a month, other
+/// numbers may be days or versions.
+fn whole(stem: &str, is_of_month: bool) -> &str {
+    let rest = stem.trim_end_matches(|c: char| c.is_ascii_digit());
+    match &stem[rest.len()..] {
+        _ if stem.starts_with("part_") => "part",
+        number if number.starts_with("00") => rest,
+        number if is_of_month && number.len() <= 5 && rest.ends_with(['-', '_']) => rest,
+        _ => stem,
+    }
+}
+
+async fn sheet(
+    store: &dyn ObjectStore,
+    parts: &[ObjectMeta],
+    owner_tag: &str,
+    today: Day,
+) -> Result<Sheet, Trouble> {
+    let mut sheet = Sheet::new(today);
+    for part in parts {
+        let name = part.location.filename().unwrap_or_default();
+        let mut body = store
+            .get(&part.location)
+            .await
+            .map_err(|error| unreadable(name, &error))?
+            .into_stream();
+        let ((chunks, arriving), owner_tag) = (mpsc::channel(4), owner_tag.to_owned());
+        let reading = spawn_blocking(move || {
+            focus::read(Chunks::new(arriving), &owner_tag, &mut sheet).map(|()| sheet)
+        });
+        while let Some(chunk) = body.next().await {
+            let chunk = chunk.map_err(|error| unreadable(name, &error))?;
+            if chunks.send(chunk.to_vec()).await.is_err() {
+                break;
+            }
+        }
+        drop(chunks);
+        let read = reading.await.map_err(|crash| Trouble::of(Cause::Passing, name, &crash))?;
+        sheet = read.map_err(|trouble| trouble.at(name))?;
+    }
+    Ok(sheet)
+}
+
+fn unreadable(what: &str, error: &object_store::Error) -> Trouble {
+    Trouble::of(Cause::Passing, what, error)
+}

@@ -1,0 +1,232 @@
+//! Reads a CSV file with the columns of FOCUS (FinOps Open Cost and Usage Specification 1.x).
+//!
+//! Invariant: a row that cannot be read fails the file. A bill without some of its rows would look right.
+
+use std::{
+    borrow::Cow,
+    io::{BufRead, Cursor, Read},
+};
+
+use csv::{ByteRecord, ReaderBuilder, Trim};
+use model::cost::Day;
+use serde_json::Value;
+
+use super::{Charge, Sheet, text};
+use crate::{Cause, Trouble, json};
+
+/// The longest row, in bytes. It bounds what a quote takes that is never closed.
+const LONGEST_ROW: u64 = 1 << 20;
+/// Lines that may stand before the header.
+const ABOVE: usize = 20;
+const COLUMNS: [&str; 9] = [
+    "ChargePeriodStart",
+    "BillingCurrency",
+    "EffectiveCost",
+    "BilledCost",
+    "BillingPeriodStart",
+    "ResourceId",
+    "SubAccountId",
+    "ServiceName",
+    "Tags",
+];
+
+/// What the header says.
+struct Layout {
+    separator: u8,
+    /// The place of each of [`COLUMNS`].
+    places: [Option<usize>; COLUMNS.len()],
+    fields: usize,
+    lines: u64,
+}
+
+/// Adds the rows of a file to a sheet.
+pub(super) fn read(bytes: impl Read, owner_tag: &str, sheet: &mut Sheet) -> Result<(), Trouble> {
+    let broken = |error: &(dyn std::error::Error + 'static)| {
+        Trouble::of(Cause::Passing, "cannot be read", error)
+    };
+    let mut bytes = text::plain(bytes).map_err(|error| broken(&error))?;
+    // AWS empties the parts that a later delivery does not need.
+    let Some(layout) = header(&mut bytes)? else { return Ok(()) };
+    let mut rows = reader(layout.separator).from_reader(bytes.take(LONGEST_ROW));
+    let mut row = ByteRecord::new();
+    while rows.read_byte_record(&mut row).map_err(|error| broken(&error))? {
+        let line = layout.lines + row.position().map_or(0, csv::Position::line);
+        let here = |trouble: Trouble| trouble.at(format_args!("line {line}"));
+        if rows.get_ref().limit() == 0 {
+            return Err(here(refused("the row has more than 1 MiB; is a quote not closed?")));
+        }
+        rows.get_mut().set_limit(LONGEST_ROW);
+        if row.iter().any(|field| !field.is_empty()) {
+            add(&row, &layout, owner_tag, sheet).map_err(here)?;
+        }
+    }
+    Ok(())
+}
+
+fn reader(separator: u8) -> ReaderBuilder {
+    let mut builder = ReaderBuilder::new();
+    builder.delimiter(separator).has_headers(false).flexible(true).trim(Trim::All);
+    builder
+}
+
+/// None if the file is empty.
+fn header(bytes: &mut Box<dyn BufRead + '_>) -> Result<Option<Layout>, Trouble> {
+    let mut has_text = false;
+    for lines in (1..).take(ABOVE) {
+        let line =
+            line(bytes).map_err(|error| Trouble::of(Cause::Passing, "cannot be read", &error))?;
+        has_text |= !line.trim_ascii().is_empty();
+        let layouts = [b',', b';', b'\t', b'|']
+            .into_iter()
+            .filter_map(|separator| layout(&line, separator, lines));
+        if let Some(layout) = layouts
+            .max_by_key(|layout| layout.places.iter().flatten().count())
+            .filter(|layout| layout.places[0].is_some())
+        {
+            return match layout.places {
+                [_, None, ..] => Err(refused("it has no column BillingCurrency")),
+                [_, _, None, None, ..] => {
+                    Err(refused("it has no column EffectiveCost or BilledCost"))
+                }
+                _ => Ok(Some(layout)),
+            };
+        }
+    }
+    if has_text {
+        Err(refused("it has no column ChargePeriodStart; export the bill in the FOCUS format"))
+    } else {
+        Ok(None)
+    }
+}
+
+/// One line, however it ends.
+fn line(bytes: &mut Box<dyn BufRead + '_>) -> std::io::Result<Vec<u8>> {
+    let mut line = Vec::new();
+    for byte in bytes.by_ref().take(LONGEST_ROW).bytes() {
+        match byte? {
+            b'\n' => return Ok(line),
+            b'\r' => break,
+            byte => line.push(byte),
+        }
+    }
+    if bytes.fill_buf()?.first() == Some(&b'\n') {
+        bytes.consume(1);
+    }
+    Ok(line)
+}
+
+fn layout(line: &[u8], separator: u8, lines: u64) -> Option<Layout> {
+    let names =
+        reader(separator).from_reader(Cursor::new(line)).into_byte_records().next()?.ok()?;
+    let letters = |name: &[u8]| {
+        name.iter()
+            .filter(|c| c.is_ascii_alphanumeric())
+            .map(u8::to_ascii_lowercase)
+            .collect::<Vec<_>>()
+    };
+    let places = COLUMNS
+        .map(|column| names.iter().position(|name| letters(name) == letters(column.as_bytes())));
+    Some(Layout { separator, places, fields: names.len(), lines })
+}
+
+fn add(
+    row: &ByteRecord,
+    layout: &Layout,
+    owner_tag: &str,
+    sheet: &mut Sheet,
+) -> Result<(), Trouble> {
+    // Spreadsheets leave out empty fields at the end, and add some.
+    if row.iter().skip(layout.fields).any(|field| !field.is_empty()) {
+        return Err(refused(format!(
+            "it has {} fields, and the header {}",
+            row.len(),
+            layout.fields
+        )));
+    }
+    let field = |place: Option<usize>| {
+        let field = text::field(place.and_then(|place| row.get(place)).unwrap_or_default());
+        if field.eq_ignore_ascii_case("null") { Cow::Borrowed("") } else { field }
+    };
+    let [start, currency, effective, billed, period, resource, account, service, tags] =
+        layout.places.map(field);
+    let (effective, billed) = (amount(&effective, layout)?, amount(&billed, layout)?);
+    sheet.add(Charge {
+        period: (!period.is_empty()).then(|| day(&period)).transpose()?,
+        day: day(&start)?,
+        resource: &resource,
+        owner: &owner(&tags, owner_tag)?,
+        // Azure writes `/subscriptions/ID`.
+        account: json::last(&account),
+        service: &service,
+        currency: &currency,
+        effective: effective.or(billed).ok_or_else(|| refused("it has no cost"))?,
+        billed: billed.or(effective).unwrap_or_default(),
+    })
+}
+
+fn day(written: &str) -> Result<Day, Trouble> {
+    let read = written.get(..10).and_then(|day| day.replace('/', "-").parse().ok());
+    read.ok_or_else(|| {
+        refused(format!(
+            "{:?} is no date; expected the year first, as in 2026-12-01T00:00:00Z",
+            cut(written)
+        ))
+    })
+}
+
+fn amount(written: &str, layout: &Layout) -> Result<Option<f64>, Trouble> {
+    if written.is_empty() {
+        return Ok(None);
+    }
+    // Among commas, `1,234` may be a thousand or one. Those who separate by another sign write decimal commas.
+    let is_grouped = written.rsplit_once(',').is_some_and(|(whole, rest)| {
+        rest.len() == 3 && !whole.trim_start_matches('-').starts_with('0')
+    });
+    let plain = if layout.separator == b';' || !is_grouped {
+        written.replacen(',', ".", 1)
+    } else {
+        written.to_owned()
+    };
+    let read = plain.parse::<f64>().ok().filter(|amount| amount.abs() < 1e15);
+    read.map(Some).ok_or_else(|| {
+        refused(format!(
+            "{:?} is no amount; expected a number without grouping or currency, such as 1234.5",
+            cut(written)
+        ))
+    })
+}
+
+/// Tags are an object, in which AWS puts `user:` or `user_` before a name, or a list of keys and values.
+fn owner(tags: &str, wanted: &str) -> Result<String, Trouble> {
+    if tags.is_empty() {
+        return Ok(String::new());
+    }
+    let read: Value = serde_json::from_str(tags)
+        .map_err(|_| refused(format!("the tags {:?} are no JSON", cut(tags))))?;
+    let listed = json::items(&read).iter().map(|tag| (json::text(&tag["key"]), &tag["value"]));
+    let mut all = read
+        .as_object()
+        .into_iter()
+        .flatten()
+        .map(|(key, value)| (key.as_str(), value))
+        .chain(listed);
+    let is_wanted = |key: &str| {
+        let key = key.strip_prefix("resourceTags/").unwrap_or(key);
+        [Some(key), key.strip_prefix("user:"), key.strip_prefix("user_")]
+            .into_iter()
+            .flatten()
+            .any(|key| key.eq_ignore_ascii_case(wanted))
+    };
+    Ok(all
+        .find(|(key, _)| is_wanted(key))
+        .map(|(_, value)| json::text(value).trim().to_owned())
+        .unwrap_or_default())
+}
+
+fn cut(text: &str) -> String {
+    text.chars().take(40).collect()
+}
+
+fn refused(text: impl AsRef<str>) -> Trouble {
+    Trouble::new(Cause::Refused, text)
+}

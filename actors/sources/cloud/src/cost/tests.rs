@@ -1,0 +1,271 @@
+//! Exports as clouds write them and as people save them.
+
+use std::{
+    fs,
+    io::Write,
+    time::{Duration, SystemTime},
+};
+
+use flate2::{Compression, write::GzEncoder};
+use model::{
+    HealthStatus::{Critical, Healthy, Unknown, Warning},
+    WallTime,
+};
+use serde_json::json;
+
+use super::*;
+use crate::{Usage, testing::assert_rows};
+
+const HEADER: &str = "BillingPeriodStart,ChargePeriodStart,ResourceId,Tags,BilledCost,EffectiveCost,BillingCurrency\n";
+
+fn day(text: &str) -> Day {
+    text.parse().unwrap()
+}
+
+fn today() -> Day {
+    day("2026-12-11")
+}
+
+/// A row of December.
+fn row(day: u8, resource: &str, owner: &str, cost: f64) -> String {
+    let tags = if owner.is_empty() {
+        String::new()
+    } else {
+        format!("\"{{\"\"user:Owner\"\":\"\"{owner}\"\"}}\"")
+    };
+    format!("2026-12-01T00:00:00Z,2026-12-{day:02}T00:00:00Z,{resource},{tags},0,{cost},EUR\n")
+}
+
+fn book_of(bytes: &[u8]) -> Result<Book, Trouble> {
+    let mut sheet = Sheet::new(today());
+    focus::read(bytes, "owner", &mut sheet)?;
+    Ok(Book::new(vec![(String::new(), Arc::new(sheet))], today(), str::to_lowercase))
+}
+
+/// Day, resource, owner and cost of each line.
+fn lines(book: &Book) -> Vec<String> {
+    let all = book.lines(day("2026-01-01")..=today());
+    let mut lines: Vec<_> = all
+        .map(|line| {
+            format!("{} {} {} {}", line.day, line.payer.resource, line.payer.owner, line.effective)
+        })
+        .collect();
+    lines.sort();
+    lines
+}
+
+fn gzip(bytes: &[u8]) -> Vec<u8> {
+    let mut packed = GzEncoder::new(Vec::new(), Compression::fast());
+    packed.write_all(bytes).unwrap();
+    packed.finish().unwrap()
+}
+
+/// Of files that were written in this order.
+async fn book_in(files: &[(&str, String)]) -> Result<Book, Trouble> {
+    let (folder, now) =
+        (tempfile::tempdir().unwrap(), WallTime::parse_rfc3339("2026-12-11T10:00:00Z").unwrap());
+    for ((name, rows), second) in files.iter().zip(1..) {
+        let (path, text) = (folder.path().join(name), format!("{HEADER}{rows}"));
+        fs::create_dir_all(path.parent().unwrap()).unwrap();
+        fs::write(
+            &path,
+            if name.ends_with(".gz") { gzip(text.as_bytes()) } else { text.into_bytes() },
+        )
+        .unwrap();
+        fs::File::open(&path)
+            .unwrap()
+            .set_modified(
+                SystemTime::UNIX_EPOCH
+                    + Duration::from_millis(now.0.unsigned_abs() - 1_000 + second),
+            )
+            .unwrap();
+    }
+    let store = LocalFileSystem::new_with_prefix(folder.path()).unwrap();
+    let sheets = Deliveries::default().read(&store, &Path::default(), "owner", now).await?;
+    Ok(Book::new(sheets, today(), str::to_lowercase))
+}
+
+#[test]
+fn a_file_reads_the_same_however_it_was_saved() {
+    let plain = format!(
+        "{HEADER}{}{}{}",
+        row(1, "i-1", "Müller", 1.25),
+        row(1, "i-1", "Müller", 0.25),
+        row(2, "NULL", "", -3.0)
+    );
+    let utf16 = |text: &str| {
+        [0xff, 0xfe]
+            .into_iter()
+            .chain(text.encode_utf16().flat_map(u16::to_le_bytes))
+            .collect::<Vec<u8>>()
+    };
+    let saved = [
+        plain.clone().into_bytes(),
+        gzip(plain.as_bytes()),
+        format!("\u{feff}{}", plain.replace('\n', "\r\n")).into_bytes(),
+        plain.replace('\n', "\r").into_bytes(),
+        utf16(&plain.replace(',', "\t")),
+        encoding_rs::WINDOWS_1252
+            .encode(&format!("sep=;\n{}", plain.replace(',', ";").replace(".25", ",25")))
+            .0
+            .into_owned(),
+        format!(
+            "\n{}",
+            plain
+                .replace(HEADER, &HEADER.to_uppercase().replace(',', " , "))
+                .replace('\n', "\n,,,\n\n")
+        )
+        .into_bytes(),
+    ];
+    for (n, bytes) in saved.iter().enumerate() {
+        assert_eq!(
+            lines(&book_of(bytes).unwrap()),
+            ["2026-12-01 i-1 Müller 1.5", "2026-12-02   -3"],
+            "{n}"
+        );
+    }
+}
+
+#[test]
+fn a_file_that_cannot_be_read_is_refused_with_line_and_cause() {
+    let good = format!("{HEADER}{}", row(1, "i-1", "", 1.0));
+    let cases = [
+        ("a,b\n1,2\n".to_owned(), "FOCUS format"),
+        (good.replace("BillingCurrency", "x"), "no column BillingCurrency"),
+        (good.replace("Z,2026-12-01", "Z,12/1/2026"), "line 2: \"12/1/2026T00:00:00Z\" is no date"),
+        (good.replace(",1,", ",\"1,234\","), "is no amount"),
+        (good.replace(",1,", ",NaN,"), "is no amount"),
+        (good.replace("EUR", ""), "is no currency"),
+        (good.replace(",,", ",owner=shop,"), "no JSON"),
+        (good.replace("EUR", "EUR,more"), "8 fields"),
+        (good.replace("i-1", &format!("\"{}", "x".repeat(2 << 20))), "quote not closed"),
+    ];
+    for (text, expected) in cases {
+        let trouble = book_of(text.as_bytes()).unwrap_err().to_string();
+        assert!(trouble.contains(expected), "{trouble} lacks {expected}");
+    }
+    let packed = gzip(good.as_bytes());
+    assert!(book_of(&packed[..packed.len() - 9]).is_err(), "an archive that is cut off");
+}
+
+#[test]
+fn no_bytes_crash_the_reader() {
+    mutate::short("focus", 3_000, |bytes| drop(book_of(bytes)));
+}
+
+#[tokio::test]
+async fn a_month_that_is_delivered_again_replaces_the_former_delivery() {
+    let november = "2026-11-01,2026-11-30,i-1,,0,5,EUR\n".to_owned();
+    let correction = "2026-12-01,2026-11-30,i-1,,0,-1,EUR\n";
+    let files = [
+        ("bill/data/BILLING_PERIOD=2026-11/first/bill-00001.csv.gz", november),
+        (
+            "bill/data/BILLING_PERIOD=2026-12/first/bill-00001.csv.gz",
+            row(1, "i-1", "", 1.0) + &row(1, "i-wrong", "", 9.0),
+        ),
+        (
+            "bill/data/BILLING_PERIOD=2026-12/again/bill-00001.csv.gz",
+            row(1, "i-1", "", 2.0) + correction,
+        ),
+        ("bill/data/BILLING_PERIOD=2026-12/again/bill-00002.csv.gz", row(1, "i-2", "", 3.0)),
+        ("other/20261201-20261231/run/part_0_0001.csv", row(1, "vm-1", "", 4.0)),
+        ("other/20261201-20261231/run/part_1_0001.csv", row(1, "vm-2", "", 5.0)),
+        ("other/20261201-20261231/run/manifest.json", String::new()),
+        ("bill/metadata/BILLING_PERIOD=2026-11/bill-Manifest.json", String::new()),
+    ];
+    let expected = [
+        "2026-11-30 i-1  -1",
+        "2026-11-30 i-1  5",
+        "2026-12-01 i-1  2",
+        "2026-12-01 i-2  3",
+        "2026-12-01 vm-1  4",
+        "2026-12-01 vm-2  5",
+    ];
+    assert_eq!(lines(&book_in(&files).await.unwrap()), expected);
+}
+
+#[tokio::test]
+async fn a_delivery_counts_once_it_is_whole_and_each_of_its_parts_once() {
+    let part = |name, resource| (name, row(1, resource, "", 1.0));
+    let mut files = vec![
+        part("20261201-20261231/first/bill-1.csv", "a"),
+        part("20261201-20261231/first/bill-2.csv.gz", "b"),
+        part("20261201-20261231/first/bill-2.csv", "b"),
+        part("20261201-20261231/first/manifest.json", ""),
+    ];
+    assert_eq!(lines(&book_in(&files).await.unwrap()), ["2026-12-01 a  1", "2026-12-01 b  1"]);
+    files.push(part("20261201-20261231/again/bill-1.csv", "a"));
+    assert!(book_in(&files).await.unwrap_err().to_string().contains("being written"));
+}
+
+#[tokio::test]
+async fn of_loose_files_the_newest_has_each_day_whole() {
+    let files = [
+        ("cost-20261202.csv", row(1, "a", "", 1.0) + &row(2, "a", "", 1.0) + &row(2, "b", "", 1.0)),
+        ("cost-20261203.csv", row(2, "a", "", 7.0) + &row(3, "a", "", 0.5)),
+    ];
+    let book = book_in(&files).await.unwrap();
+    assert_eq!(lines(&book), ["2026-12-01 a  1", "2026-12-02 a  7", "2026-12-03 a  0.5"]);
+    assert_eq!(book.per_day("a"), [("EUR".to_owned(), 7.0)], "the last day is not whole yet");
+    assert!(
+        book_in(&[("bill.snappy.parquet", String::new())])
+            .await
+            .unwrap_err()
+            .to_string()
+            .contains("as CSV")
+    );
+}
+
+#[test]
+fn a_budget_is_judged_by_what_is_spent_and_forecast_in_its_currency() {
+    // Ten whole days at 10, and the beginning of the eleventh.
+    let days: String = (1..=10)
+        .map(|day| {
+            row(day, "i-1", "shop", 10.0)
+                + &row(day, "i-2", "shop", 999.0).replace("EUR", "JPY")
+                + &row(day, "i-3", "", 50.0)
+        })
+        .collect();
+    let book =
+        book_of(format!("{HEADER}{days}{}", row(11, "i-1", "shop", 2.0)).as_bytes()).unwrap();
+    let judged = |amount: f64, currency: &str, today| {
+        let budget = serde_json::from_value(
+            json!({"name": "shop", "amount": amount, "currency": currency, "owner": "Shop"}),
+        )
+        .unwrap();
+        budgets::thing("prod", &budget, &book, today)
+    };
+    let all = [
+        judged(400.0, "EUR", today()),
+        judged(300.0, "EUR", today()),
+        judged(100.0, "EUR", today()),
+        judged(400.0, "USD", today()),
+        judged(400.0, "EUR", day("2026-12-20")),
+    ];
+    assert_rows(
+        &all,
+        [
+            (Healthy, "102.00 of 400.00 EUR spent; 310.00 are forecast"),
+            (Warning, "310.00 are forecast"),
+            (Critical, "102.00 of 100.00 EUR"),
+            (Unknown, "no charge in USD"),
+            (Unknown, "ends on 2026-12-11"),
+        ],
+    );
+}
+
+#[test]
+fn waste_is_told_only_of_what_is_known_to_do_little() {
+    let finding =
+        |usage, peak, memory| questions::finding(usage, peak, memory).map(|(finding, _)| finding);
+    assert_eq!(finding(Usage::Unattached, None, None), Some("unattached"));
+    assert_eq!(finding(Usage::Used, Some(2.0), None), Some("idle"));
+    assert_eq!(finding(Usage::Used, Some(20.0), Some(10.0)), Some("oversized"));
+    for (usage, peak, memory) in [
+        (Usage::Used, Some(20.0), Some(80.0)),
+        (Usage::Used, None, None),
+        (Usage::Stopped, Some(0.0), None),
+    ] {
+        assert_eq!(finding(usage, peak, memory), None);
+    }
+}

@@ -1,0 +1,367 @@
+//! What the declarations of all clouds have.
+
+use std::{collections::BTreeMap, path::PathBuf, time::Duration};
+
+use model::{
+    Millis,
+    decode::{Problems, text},
+    kind::{Absent, Findings, Form, Holds, Key, Takes},
+    selector::{MAX_SELECTOR, Selector},
+    spec::candidate_thresholds,
+    threshold::Threshold,
+};
+use serde::Deserialize;
+use serde_json::{Map, Value, json};
+
+use crate::{Kind, Thing, names};
+
+/// The most accounts, projects or subscriptions of a source.
+pub const MOST_ACCOUNTS: usize = 500;
+const MOST_REGIONS: usize = 100;
+const SECOND: Millis = Millis::from_secs(1);
+const DAY: Millis = Millis::from_secs(86_400);
+const KINDS: [&str; 5] = ["instances", "volumes", "balancers", "databases", "groups"];
+
+/// `regions`.
+pub const REGIONS: Key =
+    Key::new("regions", Takes::Own(&ALL_OR_SOME), "`all`, or a list.").or(Absent::Usual("\"all\""));
+/// `kinds`.
+pub const WHAT: Key = Key::new(
+    "kinds",
+    Takes::List(KINDS.len(), &Takes::OneOf("kind", &KINDS)),
+    "Some of instances, volumes, balancers, databases and groups; all if absent.",
+);
+/// `tags`.
+pub const TAGS: Key = Key::new(
+    "tags",
+    Takes::Own(&SELECTOR),
+    "Only what has these tags is watched, such as \"env=prod\".",
+);
+/// `refresh`.
+pub const REFRESH: Key =
+    Key::new("refresh", Takes::Span(SECOND, DAY), "How often states are listed.")
+        .or(Absent::Usual("\"30s\""));
+/// `ttl`.
+pub const TTL: Key = Key::new(
+    "ttl",
+    Takes::Span(SECOND, DAY),
+    "How long states hold without an answer; four times `refresh` if absent.",
+);
+/// `calls_per_second`.
+pub const PACE: Key =
+    Key::new("calls_per_second", Takes::Whole(1, 10_000), "The most calls of the whole source.")
+        .or(Absent::Usual("100"));
+/// `limits`.
+pub const LIMITS: Key = Key::new(
+    "limits",
+    Takes::Own(&THRESHOLDS),
+    "Thresholds by metric for what is found, written like `thresholds`.",
+);
+/// `metrics`.
+pub const METRICS: Key = Key::new(
+    "metrics",
+    Takes::Object(&[
+        Key::new("usd_per_day", Takes::Number(0.0, 1e6), "What metrics may cost at list prices; they are read less often to keep it. 0 switches them off.").or(Absent::Usual("1.0")),
+        Key::new("every", Takes::Span(SECOND, DAY), "How often they are read if the money suffices.").or(Absent::Usual("\"5m\"")),
+        Key::new("only", Takes::List(names::ALL.len(), &Takes::OneOf("metric", &names::ALL)), "The metrics to read; all if absent."),
+    ]),
+    "Metrics, which clouds charge for.",
+);
+/// `cost.folder`.
+pub const FOLDER: Key = Key::new(
+    "folder",
+    Takes::File(Holds::Files),
+    "A folder of the node with FOCUS files, instead of `export`.",
+);
+/// `cost.owner_tag`.
+pub const OWNER_TAG: Key = Key::new("owner_tag", Takes::Text(128), "The tag that names who pays.")
+    .or(Absent::Usual("\"owner\""));
+/// `cost.reread`.
+pub const REREAD: Key =
+    Key::new("reread", Takes::Span(SECOND, DAY), "How often the export is looked at.")
+        .or(Absent::Usual("\"4h\""));
+/// `cost.budgets`.
+pub const BUDGETS: Key = Key::new(
+    "budgets",
+    Takes::List(
+        200,
+        &Takes::Object(&[
+            Key::new("name", Takes::Text(63), "It becomes the resource `budget:SOURCE:NAME`.")
+                .required(),
+            Key::new("amount", Takes::Number(0.01, 1e15), "What may be spent in a calendar month.")
+                .required(),
+            Key::new("currency", Takes::Own(&CURRENCY), "What is billed in others does not count.")
+                .or(Absent::Usual("\"USD\"")),
+            Key::new("owner", Takes::Text(256), "Only what this owner spends."),
+            Key::new("account", Takes::Text(256), "Only what is spent in this account."),
+            Key::new("service", Takes::Text(256), "Only what is spent on this service."),
+        ]),
+    ),
+    "Monthly budgets, each with `name`, `amount` and `currency` (USD), and perhaps `owner`, `account` or `service`.",
+);
+
+/// The keys above, as they are stored.
+#[derive(Debug, Clone, Default, Deserialize)]
+#[serde(default)]
+pub struct Common {
+    regions: Vec<String>,
+    kinds: Vec<String>,
+    tags: Option<String>,
+    refresh: Option<Millis>,
+    ttl: Option<Millis>,
+    calls_per_second: Option<u32>,
+    limits: Option<Value>,
+    metrics: Metering,
+    cost: Option<Cost>,
+}
+
+#[derive(Debug, Clone, Deserialize)]
+#[serde(default)]
+pub(crate) struct Metering {
+    pub(crate) usd_per_day: f64,
+    pub(crate) every: Millis,
+    pub(crate) only: Vec<String>,
+}
+
+/// `cost`.
+#[derive(Debug, Clone, Deserialize)]
+#[serde(default)]
+pub struct Cost {
+    /// Where the export is, in the cloud's own words.
+    pub export: String,
+    /// The region of its bucket, if the cloud needs that.
+    pub region: Option<String>,
+    /// The tag that names who pays.
+    pub owner_tag: String,
+    pub(crate) folder: Option<PathBuf>,
+    pub(crate) reread: Millis,
+    pub(crate) budgets: Vec<Budget>,
+}
+
+#[derive(Debug, Clone, Deserialize)]
+pub(crate) struct Budget {
+    pub(crate) name: String,
+    pub(crate) amount: f64,
+    #[serde(default = "dollars")]
+    pub(crate) currency: String,
+    pub(crate) owner: Option<String>,
+    pub(crate) account: Option<String>,
+    pub(crate) service: Option<String>,
+}
+
+fn dollars() -> String {
+    "USD".to_owned()
+}
+
+impl Default for Metering {
+    fn default() -> Self {
+        Self { usd_per_day: 1.0, every: Millis::from_secs(300), only: Vec::new() }
+    }
+}
+
+impl Metering {
+    pub(crate) fn wants(&self, metric: &str) -> bool {
+        self.only.is_empty() || self.only.iter().any(|name| name == metric)
+    }
+}
+
+impl Default for Cost {
+    fn default() -> Self {
+        let (owner_tag, reread) = ("owner".to_owned(), Millis::from_secs(4 * 3_600));
+        Self {
+            export: String::new(),
+            region: None,
+            owner_tag,
+            folder: None,
+            reread,
+            budgets: Vec::new(),
+        }
+    }
+}
+
+/// The same with its defaults.
+#[derive(Debug, Clone)]
+pub struct Settings {
+    /// The regions; all if there are none.
+    pub regions: Vec<String>,
+    /// Where the bill is, if anywhere.
+    pub cost: Option<Cost>,
+    pub(crate) cloud: &'static str,
+    pub(crate) source: String,
+    kinds: Vec<String>,
+    pub(crate) tags: Selector,
+    pub(crate) refresh: Duration,
+    pub(crate) ttl: Duration,
+    pub(crate) calls_per_second: f64,
+    pub(crate) thresholds: BTreeMap<String, Threshold>,
+    pub(crate) metrics: Metering,
+}
+
+impl Common {
+    /// The settings of a source of this cloud and name.
+    ///
+    /// # Errors
+    /// A later version has stored what this one cannot read.
+    pub fn settings(self, cloud: &'static str, source: &str) -> Result<Settings, String> {
+        let tags = self.tags.as_deref().map_or(Ok(Selector::ALL), str::parse);
+        let refresh = self.refresh.unwrap_or(Millis::from_secs(30));
+        Ok(Settings {
+            cloud,
+            source: source.to_owned(),
+            regions: self.regions,
+            kinds: self.kinds,
+            tags: tags.map_err(|error| format!("`tags`: {error}"))?,
+            refresh: refresh.as_duration(),
+            ttl: self.ttl.unwrap_or(refresh.times(4)).as_duration(),
+            calls_per_second: self.calls_per_second.unwrap_or(100).into(),
+            thresholds: self.limits.as_ref().map(thresholds).transpose()?.unwrap_or_default(),
+            metrics: self.metrics,
+            cost: self.cost,
+        })
+    }
+}
+
+impl Settings {
+    /// Whether resources of a kind are watched.
+    #[must_use]
+    pub fn has_kind(&self, kind: Kind) -> bool {
+        kind == Kind::Budget
+            || self.kinds.is_empty()
+            || self.kinds.iter().any(|word| word == kind.word())
+    }
+
+    /// Whether a region is.
+    #[must_use]
+    pub fn has_region(&self, region: &str) -> bool {
+        self.regions.is_empty() || self.regions.iter().any(|known| known == region)
+    }
+
+    /// Whether a resource of an account is.
+    #[must_use]
+    pub fn watches(&self, thing: &Thing, account: &str) -> bool {
+        thing.spec(self, account, "").is_some()
+    }
+
+    /// How long to wait for one answer.
+    #[must_use]
+    pub fn patience(&self) -> Duration {
+        (self.ttl / 4).clamp(Duration::from_secs(5), Duration::from_secs(300))
+    }
+
+    /// Whether the declaration relies on a tag.
+    pub(crate) fn names_tag(&self, key: &str) -> bool {
+        self.tags.equalities().any(|(named, _)| named == key)
+            || self.cost.as_ref().is_some_and(|cost| cost.owner_tag == key)
+    }
+}
+
+/// Refuses what of the common keys cannot be used together.
+pub fn refuse(document: &Map<String, Value>, found: &mut Findings) {
+    let span = |key: &str| serde_json::from_value::<Millis>(document.get(key)?.clone()).ok();
+    if span("ttl")
+        .is_some_and(|ttl| ttl < span("refresh").unwrap_or(Millis::from_secs(30)).times(2))
+    {
+        found.add(
+            "ttl",
+            "must be at least twice `refresh`, or everything turns UNKNOWN between two listings",
+        );
+    }
+    let Some(cost) = document.get("cost").and_then(Value::as_object) else { return };
+    if cost.contains_key("export") == cost.contains_key("folder") {
+        found.add("cost", "set either `export` or `folder`");
+    }
+    let names: Vec<&Value> =
+        crate::json::items(&document["cost"]["budgets"]).iter().map(|one| &one["name"]).collect();
+    if let Some((_, name)) = names.iter().enumerate().find(|(n, name)| names[..*n].contains(name)) {
+        found.add("cost/budgets", format!("two budgets are called {name}"));
+    }
+}
+
+/// Reads a name that goes into URLs: letters, digits, and these characters.
+///
+/// # Errors
+/// Says what was expected.
+pub fn plain(value: &Value, others: &str, expected: &str) -> Result<Value, String> {
+    let name = text(200)(value).map_err(|_| format!("expected {expected}"))?;
+    let is_plain = name.chars().all(|c| c.is_ascii_alphanumeric() || others.contains(c));
+    let begins_well = name.starts_with(|c: char| c.is_ascii_alphanumeric());
+    (is_plain && begins_well).then(|| name.into()).ok_or_else(|| format!("expected {expected}"))
+}
+
+/// The schema of a text.
+#[must_use]
+pub fn any_text() -> Value {
+    json!({"type": "string", "minLength": 1, "maxLength": 2_000})
+}
+
+/// The name of one region.
+pub const REGION: Form = Form {
+    read: |value| {
+        let name = plain(
+            value,
+            "-",
+            "a region as its API writes it, such as eu-west-1, europe-west1 or westeurope",
+        )?;
+        Ok(crate::json::text(&name).to_lowercase().into())
+    },
+    schema: any_text,
+};
+
+const ALL_OR_SOME: Form = Form {
+    read: |value| {
+        let listed = value.as_array().map_or(std::slice::from_ref(value), Vec::as_slice);
+        let mut regions = listed.iter().map(REGION.read).collect::<Result<Vec<_>, _>>()?;
+        regions.sort_by_key(Value::to_string);
+        regions.dedup();
+        match &regions[..] {
+            [one] if one == "all" => Ok("all".into()),
+            some if some.contains(&"all".into()) => {
+                Err("write `all` alone, or list the regions".to_owned())
+            }
+            some if some.is_empty() || some.len() > MOST_REGIONS => {
+                Err(format!("expected `all`, or 1 to {MOST_REGIONS} regions"))
+            }
+            _ => Ok(regions.into()),
+        }
+    },
+    schema: || json!({"anyOf": [any_text(), {"type": "array", "items": any_text(), "minItems": 1, "maxItems": MOST_REGIONS}]}),
+};
+
+const SELECTOR: Form = Form {
+    read: |value| {
+        let written = text(MAX_SELECTOR)(value)
+            .map_err(|why| format!("{why}; write tags like \"env=prod,team=shop\""))?;
+        let selector: Selector = written.parse().map_err(|error| format!("{error}"))?;
+        Ok(selector.to_string().into())
+    },
+    schema: || json!({"type": "string", "minLength": 1, "maxLength": MAX_SELECTOR, "examples": ["env=prod"]}),
+};
+
+const CURRENCY: Form = Form {
+    read: |value| {
+        let code = value
+            .as_str()
+            .filter(|code| code.len() == 3 && code.bytes().all(|c| c.is_ascii_alphabetic()));
+        code.map(|code| code.to_uppercase().into())
+            .ok_or_else(|| "expected three letters, such as USD or EUR".to_owned())
+    },
+    schema: || json!({"type": "string", "pattern": "^[A-Za-z]{3}$"}),
+};
+
+const THRESHOLDS: Form = Form {
+    read: |value| thresholds(value).map(|_| value.clone()),
+    schema: || json!({"type": "object", "additionalProperties": {"type": "object"}}),
+};
+
+fn thresholds(value: &Value) -> Result<BTreeMap<String, Threshold>, String> {
+    let problems = Problems::default();
+    let read = candidate_thresholds(&json!({"thresholds": value}), &problems);
+    match problems.into_vec().into_iter().next() {
+        Some(problem) => Err(format!(
+            "{}: {}",
+            problem.pointer.trim_start_matches("/thresholds/"),
+            problem.detail
+        )),
+        None => Ok(read),
+    }
+}

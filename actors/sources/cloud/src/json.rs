@@ -1,0 +1,106 @@
+//! Reads the answers of clouds that speak JSON. What is absent or of another type is empty.
+
+use model::WallTime;
+use reqwest::Url;
+use serde_json::Value;
+
+use crate::{Cause, Http, Reply, Trouble};
+
+/// A text.
+#[must_use]
+pub fn text(value: &Value) -> &str {
+    value.as_str().unwrap_or_default()
+}
+
+/// The items of a list.
+#[must_use]
+pub fn items(value: &Value) -> &[Value] {
+    value.as_array().map_or(&[], Vec::as_slice)
+}
+
+/// A number, also one that is written as a text.
+#[must_use]
+pub fn number(value: &Value) -> Option<f64> {
+    value.as_f64().or_else(|| value.as_str()?.parse().ok()).filter(|number| number.is_finite())
+}
+
+/// An object of texts.
+#[must_use]
+pub fn tags(value: &Value) -> Vec<(String, String)> {
+    let entries = value.as_object().into_iter().flatten();
+    entries.map(|(key, value)| (key.clone(), text(value).to_owned())).collect()
+}
+
+/// A text without which a resource cannot be told from others.
+///
+/// # Errors
+/// It is absent: skipping the resource would remove it.
+pub fn required<'a>(object: &'a Value, key: &str) -> Result<&'a str, Trouble> {
+    let found = object[key].as_str().filter(|text| !text.is_empty());
+    found.ok_or_else(|| Trouble::garbled(format!("a resource has no `{key}`")))
+}
+
+/// The body of an answer that is a success and no error, or what is wrong. Google and Azure write errors alike, and
+/// `cause` knows their words.
+///
+/// # Errors
+/// It is an error, whatever its status says, or no JSON.
+pub fn body(
+    http: &Http,
+    reply: &Reply,
+    cause: impl Fn(&Value, Cause) -> Cause,
+) -> Result<Value, Trouble> {
+    let (read, is_success) =
+        (serde_json::from_slice::<Value>(&reply.body), (200..300).contains(&reply.status));
+    let body = match read {
+        Ok(body) if is_success && body.is_object() && body["error"].is_null() => return Ok(body),
+        Err(error) if is_success => return Err(Trouble::garbled(error)),
+        read => read.unwrap_or_default(),
+    };
+    let error = if body["error"].is_object() { &body["error"] } else { &body };
+    let inner =
+        error["code"].as_u64().and_then(|code| u16::try_from(code).ok()).filter(|_| is_success);
+    let by_status = Cause::of_status(
+        inner.unwrap_or(reply.status),
+        http.retry_after(reply.header("retry-after")),
+    );
+    let codes = [&error["errors"][0]["reason"], &error["status"], &error["code"]];
+    let code = codes
+        .into_iter()
+        .find_map(Value::as_str)
+        .map_or_else(|| format!("HTTP {}", reply.status), str::to_owned);
+    Err(Trouble::said(cause(error, by_status), &code, text(&error["message"])))
+}
+
+/// A time in RFC 3339.
+#[must_use]
+pub fn time(value: &Value) -> Option<WallTime> {
+    WallTime::parse_rfc3339(value.as_str()?)
+}
+
+/// What stands behind the last slash.
+#[must_use]
+pub fn last(path: &str) -> &str {
+    path.rsplit('/').next().unwrap_or_default()
+}
+
+/// The URL in a variable of the node's environment, to which all calls go instead of to the cloud. No declaration can
+/// say that: it would send the node's credentials there.
+///
+/// # Errors
+/// It is no URL.
+pub fn endpoint(variable: &str) -> Result<Option<Url>, String> {
+    let written = std::env::var(variable).ok().filter(|written| !written.is_empty());
+    let read = |written: String| Url::parse(&written).ok().filter(Url::has_host);
+    written.map(|written| read(written).ok_or_else(|| format!("{variable} is no URL"))).transpose()
+}
+
+/// The same path and query at another server, if there is one.
+#[must_use]
+pub fn redirected(url: Url, endpoint: Option<&Url>) -> Url {
+    let Some(endpoint) = endpoint else { return url };
+    let mut there = endpoint.clone();
+    there.set_path(&format!("{}{}", endpoint.path().trim_end_matches('/'), url.path()));
+    there.set_query(url.query());
+    there
+}

@@ -1,0 +1,147 @@
+//! What the tests of the clouds share: a server that answers as they say, and what judges a listing.
+
+use std::{sync::Arc, time::Duration};
+
+use axum::{
+    Router,
+    http::{HeaderMap, Response, Uri},
+};
+use model::{HealthStatus, Millis, WallTime};
+use serde_json::Value;
+use tokio::net::TcpListener;
+use tokio_util::task::AbortOnDropHandle;
+use url::Url;
+
+use crate::{
+    Asked, Caller, Http, Meter, Series, State, Thing,
+    calls::Gate,
+    declared::{Common, Settings},
+};
+
+/// A server on loopback, which ends when it is dropped.
+pub struct Server {
+    /// Where it is.
+    pub url: Url,
+    _serving: AbortOnDropHandle<()>,
+}
+
+/// What it is asked.
+#[derive(Debug)]
+pub struct Request {
+    /// The path.
+    pub path: String,
+    /// The query, decoded.
+    pub query: String,
+    /// The body.
+    pub body: String,
+    headers: HeaderMap,
+}
+
+/// What it answers.
+#[derive(Debug, Clone)]
+pub struct Answer {
+    status: u16,
+    headers: Vec<(&'static str, String)>,
+    body: String,
+}
+
+impl Request {
+    /// A header; empty if there is none.
+    #[must_use]
+    pub fn header(&self, name: &str) -> &str {
+        self.headers.get(name).and_then(|value| value.to_str().ok()).unwrap_or_default()
+    }
+}
+
+impl Answer {
+    /// This one.
+    pub fn new(status: u16, body: impl std::fmt::Display) -> Self {
+        Self { status, headers: Vec::new(), body: body.to_string() }
+    }
+
+    /// The same with a header.
+    #[must_use]
+    pub fn with(mut self, name: &'static str, value: &str) -> Self {
+        self.headers.push((name, value.to_owned()));
+        self
+    }
+}
+
+impl Server {
+    /// Starts one.
+    pub async fn start(answer: impl Fn(&Request) -> Answer + Send + Sync + 'static) -> Self {
+        let listener = TcpListener::bind("127.0.0.1:0").await.expect("loopback has a port");
+        let url = format!("http://{}", listener.local_addr().expect("it is bound"))
+            .parse()
+            .expect("a URL");
+        let answer = Arc::new(answer);
+        let router =
+            Router::new().fallback(async move |uri: Uri, headers: HeaderMap, body: String| {
+                let pairs = url::form_urlencoded::parse(uri.query().unwrap_or_default().as_bytes());
+                let query = pairs.map(|(name, value)| format!("{name}={value}&")).collect();
+                let answer = answer(&Request { path: uri.path().to_owned(), query, body, headers });
+                let response = Response::builder().status(answer.status);
+                let response = answer
+                    .headers
+                    .iter()
+                    .fold(response, |response, (name, value)| response.header(*name, value));
+                response.body(answer.body).expect("a test's answer is valid")
+            });
+        let serving =
+            tokio::spawn(async { axum::serve(listener, router).await.expect("it serves") });
+        Self { url, _serving: AbortOnDropHandle::new(serving) }
+    }
+}
+
+/// A client.
+#[must_use]
+pub fn http() -> Http {
+    Http::new(Duration::from_secs(30)).expect("the system has certificates")
+}
+
+/// One with limits of its own.
+#[must_use]
+pub fn caller(account: &str, region: &str) -> Caller {
+    Gate::new(1_000.0).caller(account, region)
+}
+
+/// Those of the source `prod` with these keys.
+#[must_use]
+pub fn settings(keys: &Value) -> Settings {
+    let common: Common = serde_json::from_value(keys.clone()).expect("a test's keys are valid");
+    common.settings("test", "prod").expect("a test's keys are valid")
+}
+
+/// A batch of metrics.
+#[must_use]
+pub fn asked(class: &'static str, handles: &[&str], series: &[Series]) -> Asked {
+    let meter = |handle: &&str| Meter {
+        class,
+        handle: (*handle).to_owned(),
+        group: "here".to_owned(),
+        ..Meter::default()
+    };
+    let (from, to, step) = (WallTime(0), WallTime(600_000), Millis(300_000));
+    Asked {
+        meters: handles.iter().map(meter).collect(),
+        unwatched: 0,
+        series: series.to_vec(),
+        from,
+        to,
+        step,
+    }
+}
+
+/// Each resource has this health, and these words in its reason. One whose health was not to be had is UNKNOWN.
+#[track_caller]
+pub fn assert_rows<const N: usize>(things: &[Thing], rows: [(HealthStatus, &str); N]) {
+    assert_eq!(things.len(), N, "{things:#?}");
+    for (thing, (status, words)) in things.iter().zip(rows) {
+        let state = thing.state.clone().unwrap_or_else(|why| State::unknown(why.to_string()));
+        assert!(
+            state.status() == status && state.reason().contains(words),
+            "{} is {state:?}, not {status} with {words:?}",
+            thing.id
+        );
+    }
+}

@@ -1,0 +1,187 @@
+//! The tasks of a source: one finds the accounts, one for each account finds its listings, and each listing has its
+//! own. None waits for another, so what fails or hangs harms nothing beside it.
+
+use std::{collections::BTreeMap, panic::AssertUnwindSafe, sync::Arc, time::Duration};
+
+use futures_util::FutureExt;
+use tokio::time::{Instant, sleep, sleep_until};
+use tokio_util::task::AbortOnDropHandle;
+use tracing::{debug, info, warn};
+
+use crate::{
+    Cause, Listing, Scope, Trouble, cost, declared::MOST_ACCOUNTS, metrics, metrics::Meters,
+    source::Cloud,
+};
+
+/// What seldom changes is asked once in so many rounds: accounts, regions, and regions that are empty.
+const SELDOM: u32 = 30;
+
+type Tasks<K> = BTreeMap<K, AbortOnDropHandle<()>>;
+
+/// Watches for as long as it is polled.
+pub(crate) async fn run(cloud: Arc<Cloud>) {
+    tokio::join!(accounts(&cloud), metrics::run(&cloud), cost::run(&cloud));
+}
+
+async fn accounts(cloud: &Arc<Cloud>) {
+    let mut tasks = Tasks::new();
+    loop {
+        let caller = cloud.gate.caller("", Scope::EVERYWHERE);
+        let found = guarded(cloud.provider.accounts(&caller)).await.and_then(few);
+        let rounds = if found.is_ok() { SELDOM } else { 1 };
+        {
+            let mut inventory = cloud.inventory.write();
+            inventory.no_accounts = found.as_ref().err().cloned();
+            if let Ok(found) = found {
+                let known = inventory.accounts.get_or_insert_default();
+                known.retain(|account, _| found.contains(account));
+                for account in &found {
+                    known.entry(account.clone()).or_default();
+                }
+                let lost = inventory.shelves.keys().filter(|scope| {
+                    tasks.contains_key(&scope.account) && !found.contains(&scope.account)
+                });
+                lost.cloned()
+                    .collect::<Vec<_>>()
+                    .iter()
+                    .for_each(|scope| inventory.withdraw(scope));
+                keep_up(&mut tasks, found, |name| account(Arc::clone(cloud), name));
+            }
+        }
+        sleep(cloud.settings.refresh * rounds).await;
+    }
+}
+
+fn few(accounts: Vec<String>) -> Result<Vec<String>, Trouble> {
+    let refused = |text| Err(Trouble::new(Cause::Refused, text));
+    match accounts.len() {
+        0 => refused("the credentials see no account; grant them a role".to_owned()),
+        1..=MOST_ACCOUNTS => Ok(accounts),
+        many => refused(format!(
+            "{many} accounts are too many; list at most {MOST_ACCOUNTS} for each source"
+        )),
+    }
+}
+
+async fn account(cloud: Arc<Cloud>, name: String) {
+    let mut tasks = Tasks::new();
+    loop {
+        let caller = cloud.gate.caller(&name, Scope::EVERYWHERE);
+        let found =
+            guarded(cloud.provider.scopes(&caller)).await.map_err(|trouble| trouble.at(&name));
+        let rounds = if found.is_ok() { SELDOM } else { 1 };
+        {
+            let mut inventory = cloud.inventory.write();
+            if let Some(known) = inventory.accounts.as_mut().and_then(|all| all.get_mut(&name)) {
+                *known = Some(found.as_ref().map(drop).map_err(Trouble::clone));
+            }
+            if let Ok(found) = found {
+                tasks
+                    .keys()
+                    .filter(|scope| !found.contains(scope))
+                    .for_each(|scope| inventory.withdraw(scope));
+                for scope in &found {
+                    inventory.shelves.entry(scope.clone()).or_default().is_asked = true;
+                }
+                keep_up(&mut tasks, found, |scope| listings(Arc::clone(&cloud), scope));
+            }
+        }
+        sleep(cloud.settings.refresh * rounds).await;
+    }
+}
+
+/// Has one task for each key, and no other.
+fn keep_up<K: Ord + Clone, F>(tasks: &mut Tasks<K>, keys: Vec<K>, task: impl Fn(K) -> F)
+where
+    F: Future<Output = ()> + Send + 'static,
+{
+    tasks.retain(|key, task| keys.contains(key) && !task.is_finished());
+    for key in keys {
+        tasks.entry(key.clone()).or_insert_with(|| AbortOnDropHandle::new(tokio::spawn(task(key))));
+    }
+}
+
+async fn listings(cloud: Arc<Cloud>, scope: Scope) {
+    let (refresh, mut failures) = (cloud.settings.refresh, 0_u32);
+    // After a takeover, what is known to have resources is asked first.
+    if !cloud.inventory.read().is_populated(&scope) {
+        sleep((refresh / 30).min(Duration::from_secs(1))).await;
+    }
+    loop {
+        let (began, caller) = (Instant::now(), cloud.gate.caller(&scope.account, &scope.region));
+        let listed = guarded(cloud.provider.list(&caller, &scope)).await;
+        let (due, dollars) =
+            listed.as_ref().map_or((None, 0.0), |listing| (listing.due, listing.dollars));
+        failures = tell(&scope, listed.as_ref().err(), failures);
+        take_in(&cloud, &scope, listed);
+        // Asked again each round, since the listing beside it may be the one that finds something.
+        for round in 1.. {
+            let rounds = rounds(&cloud, &scope, failures);
+            if let Some(shelf) = cloud.inventory.write().shelves.get_mut(&scope) {
+                shelf.round = (caller.made(), dollars, refresh * rounds);
+            }
+            let next =
+                began + refresh * (round - 1) + refresh.mul_f64(rand::random_range(0.9..1.1));
+            let due = due.map(|due| Instant::now() + due.since(cloud.clock.now()).as_duration());
+            // A listing that takes longer than a round leaves the cloud some rest.
+            sleep_until(due.map_or(next, |due| due.min(next)).max(Instant::now() + refresh / 10))
+                .await;
+            if round >= self::rounds(&cloud, &scope, failures) {
+                break;
+            }
+        }
+    }
+}
+
+/// After how many rounds a listing is made again. People who name a region expect something there.
+fn rounds(cloud: &Cloud, scope: &Scope, failures: u32) -> u32 {
+    let is_named = !cloud.settings.regions.is_empty() || scope.region == Scope::EVERYWHERE;
+    match failures {
+        _ if is_named || cloud.inventory.read().is_populated(scope) => 1,
+        0 => SELDOM,
+        _ => 2_u32.saturating_pow(failures - 1).min(SELDOM),
+    }
+}
+
+/// Logs when a listing begins and ends to fail. Returns how often it has failed in a row.
+fn tell(scope: &Scope, trouble: Option<&Trouble>, failures: u32) -> u32 {
+    match (trouble, failures) {
+        (Some(why), 0) => warn!(listing = %scope, %why, "a cloud's listing fails"),
+        (Some(why), _) => debug!(listing = %scope, %why, "a cloud's listing fails again"),
+        (None, 1..) => info!(listing = %scope, "a cloud's listing works again"),
+        (None, 0) => {}
+    }
+    trouble.map_or(0, |_| failures.saturating_add(1))
+}
+
+/// Takes in a listing, or why there is none.
+pub(crate) fn take_in(cloud: &Cloud, scope: &Scope, listed: Result<Listing, Trouble>) {
+    let place = |trouble: Trouble| match scope.region.as_str() {
+        Scope::EVERYWHERE => trouble.at(&scope.account),
+        region => trouble.at(format_args!("{} in {region}", scope.account)),
+    };
+    let listing = match listed {
+        Ok(listing) => listing,
+        Err(trouble) => return cloud.inventory.write().miss(scope, place(trouble)),
+    };
+    let (feed, mut found, mut meters) = (scope.to_string(), Vec::new(), Meters::default());
+    for mut thing in listing.things {
+        let spec = thing.spec(&cloud.settings, &scope.account, &feed);
+        meters.add(thing.meter.take(), spec.as_ref().map(|spec| &spec.id));
+        thing.state = thing.state.map_err(place);
+        found.extend(spec.map(|spec| (spec, thing)));
+    }
+    let meters = Arc::new(meters.quoted(cloud));
+    let mut inventory = cloud.inventory.write();
+    inventory.take_in(scope, found, (listing.gap.map(place), listing.has_all), cloud.settings.ttl);
+    inventory.shelves.entry(scope.clone()).or_default().meters = meters;
+}
+
+/// A crash over an answer is the monitor's own fault, and fails this call alone.
+pub(crate) async fn guarded<T>(
+    call: impl Future<Output = Result<T, Trouble>>,
+) -> Result<T, Trouble> {
+    let crashed =
+        |_| Err(Trouble::new(Cause::Passing, "reading the answer has crashed; see the node's log"));
+    AssertUnwindSafe(call).catch_unwind().await.unwrap_or_else(crashed)
+}

@@ -1,0 +1,139 @@
+//! Backend services of load balancers, and their targets.
+
+use cloud::{
+    Caller, Kind, Listing, State, Thing, Trouble, Usage,
+    json::{items, last, text},
+};
+use futures_util::{FutureExt, StreamExt, stream};
+use serde_json::{Value, json};
+
+use crate::{
+    compute::{self, COMPUTE, KIND},
+    provider::Google,
+    session::taken,
+};
+
+/// Each backend group takes a call of its own; so many services are asked at once.
+const AT_ONCE: usize = 4;
+
+pub(crate) async fn list(google: &Google, caller: &Caller) -> Result<Listing, Trouble> {
+    let mut listing = Listing::default();
+    let services =
+        compute::aggregated(google, caller, &mut listing, ("backendServices", "")).await?;
+    let asked: Vec<_> =
+        services.iter().map(|service| targets(google, caller, service).boxed()).collect();
+    let answers: Vec<_> = stream::iter(asked).buffered(AT_ONCE).collect().await;
+    for (service, targets) in services.iter().zip(answers) {
+        let targets = listing.part(targets);
+        let state = targets.as_ref().map(|targets| row(service, targets)).map_err(Trouble::clone);
+        let mut balancer = compute::thing(Kind::Balancer, &caller.account, service, state)?;
+        balancer.usage =
+            if items(&service["backends"]).is_empty() { Usage::Empty } else { Usage::Used };
+        let targets: Vec<_> = targets
+            .iter()
+            .flatten()
+            .map(|found| target(caller, service, &balancer, found))
+            .collect();
+        listing.things.extend(std::iter::once(balancer).chain(targets));
+    }
+    Ok(listing)
+}
+
+/// Backends such as Cloud Run have no health check, and nothing to ask.
+fn is_checked(service: &Value) -> bool {
+    !items(&service["healthChecks"]).is_empty() && !items(&service["backends"]).is_empty()
+}
+
+async fn targets(google: &Google, caller: &Caller, service: &Value) -> Result<Vec<Value>, Trouble> {
+    let (url, mut all) = (
+        COMPUTE
+            .url(&compute::method(&caller.account, service, "backendServices", "getHealth"), &[]),
+        Vec::new(),
+    );
+    for backend in items(&service["backends"]).iter().filter(|_| is_checked(service)) {
+        let mut answer = google
+            .session
+            .call(caller, COMPUTE, (&url, KIND), Some(&json!({"group": backend["group"]})))
+            .await?;
+        all.extend(taken(&mut answer, "healthStatus"));
+    }
+    Ok(all)
+}
+
+fn row(service: &Value, targets: &[Value]) -> State {
+    let count =
+        |state: &str| targets.iter().filter(|target| target["healthState"] == state).count();
+    match targets.len() {
+        _ if !is_checked(service) => State::well("it checks no target"),
+        0 => State::unknown("Google reports the health of none of its targets"),
+        all => State::well(format!("{} of {all} targets are healthy", count("HEALTHY")))
+            .and(State::of_pool(text(&service["name"]), count("HEALTHY"), count("UNHEALTHY"))),
+    }
+}
+
+fn target_row(health: &str) -> State {
+    match health {
+        "HEALTHY" | "DRAINING" => State::well(health.to_lowercase()),
+        "UNHEALTHY" => State::critical("it fails the balancer's checks"),
+        other => State::strange("health", other),
+    }
+}
+
+fn target(caller: &Caller, service: &Value, balancer: &Thing, found: &Value) -> Thing {
+    // Pods of one machine differ by their addresses.
+    let address = [text(&found["ipAddress"]), last(text(&found["instance"]))]
+        .into_iter()
+        .find(|name| !name.is_empty())
+        .unwrap_or_default();
+    let address = format!(
+        "{address}{}",
+        found["port"].as_u64().map(|port| format!(":{port}")).unwrap_or_default()
+    );
+    let id = Kind::Target
+        .id(&caller.account, &format!("{}:{}:{address}", compute::place(service).1, balancer.name));
+    let mut thing = Thing::new(
+        Kind::Target,
+        id,
+        &format!("{address} in {}", balancer.name),
+        Ok(target_row(text(&found["healthState"]))),
+    );
+    thing.depends_on = compute::linked(Kind::Instance, text(&found["instance"]))
+        .into_iter()
+        .chain([balancer.id.clone()])
+        .collect();
+    thing.region.clone_from(&balancer.region);
+    thing
+}
+
+#[cfg(test)]
+mod tests {
+    use cloud::testing::assert_rows;
+    use model::HealthStatus::{Critical, Healthy, Unknown};
+
+    use super::*;
+    use crate::testing::{ZONE, aggregated, listed};
+
+    async fn with(states: &[&str]) -> Vec<Thing> {
+        let service = json!({"name": "web", "healthChecks": ["h"], "backends": [{"group": "g"}]});
+        let target = |(n, state)| json!({"instance": format!("{ZONE}/instances/web-{n}"), "ipAddress": format!("10.0.0.{n}"), "port": 80, "healthState": state});
+        let health = json!({"kind": "compute#backendServiceGroupHealth", "healthStatus": states.iter().enumerate().map(target).collect::<Vec<_>>()});
+        let answers = [
+            aggregated("backendServices", &[service]),
+            ("/shop/global/backendServices/web/getHealth".to_owned(), health),
+        ];
+        listed("balancers", &answers).await.things
+    }
+
+    #[tokio::test]
+    async fn each_row_of_a_balancer_and_its_targets_has_its_health() {
+        let mixed = with(&["HEALTHY", "UNHEALTHY", ""]).await;
+        assert_rows(
+            &mixed,
+            [(Healthy, "1 of 3"), (Healthy, ""), (Critical, "fails"), (Unknown, "not reported")],
+        );
+        let parents: Vec<&str> = mixed[2].depends_on.iter().map(|id| id.as_str()).collect();
+        assert_eq!(parents, ["instance:shop:europe-west1-b:web-1", "balancer:shop:global:web"]);
+        assert_rows(&with(&["UNHEALTHY"]).await, [(Critical, "no target of web"), (Critical, "")]);
+        assert_rows(&with(&[]).await, [(Unknown, "none of its targets")]);
+    }
+}

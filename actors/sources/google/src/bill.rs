@@ -1,0 +1,170 @@
+//! The bill: one query of the detailed export in BigQuery, which adds up by day and names its columns as FOCUS does.
+
+use cloud::{
+    Caller, Cause, Pages, Service, Trouble,
+    cost::{Charge, DAYS, Export, PATIENCE, Sheet},
+    json::{items, number, text},
+};
+use model::cost::Day;
+use serde_json::{Value, json};
+use tokio::time::Instant;
+
+use crate::{
+    provider::Google,
+    session::{Api, Session},
+};
+
+const BIGQUERY: Api = Api {
+    service: Service { name: "bigquery", per_second: 2.0, is_shared: true },
+    base: "https://bigquery.googleapis.com/bigquery/v2/projects",
+};
+const KIND: &str = "bigquery#";
+/// US dollars for each byte that a query reads.
+const PRICE: f64 = 6.25 / 1_099_511_627_776.0;
+/// A query that would read more is refused, and costs nothing. This many cost 0.61 US dollars.
+const MOST_BYTES: u64 = 100 << 30;
+const ROWS: &str = "20000";
+
+pub(crate) async fn read(google: &Google, caller: &Caller) -> Result<Export, Trouble> {
+    let cost = google
+        .settings
+        .cost
+        .as_ref()
+        .ok_or_else(|| Trouble::new(Cause::Refused, "no table is named"))?;
+    let project = cost.export.rsplitn(3, '.').last().unwrap_or_default();
+    let session = &google.session;
+    let asked = request(
+        &cost.export,
+        &cost.owner_tag,
+        &format!("bellwether-{}", session.http.clock.now().0),
+    );
+    let page = session
+        .call(caller, BIGQUERY, (&BIGQUERY.url(&[project, "queries"], &[]), KIND), Some(&asked))
+        .await?;
+    // The query is paid for by now: it is not run again before its time.
+    let last = |mut trouble: Trouble| {
+        trouble.cause = Cause::Refused;
+        trouble
+    };
+    results(session, caller, project, page).await.map_err(last)
+}
+
+/// Follows a query from its first answer on.
+async fn results(
+    session: &Session,
+    caller: &Caller,
+    project: &str,
+    mut page: Value,
+) -> Result<Export, Trouble> {
+    let (job, mut pages, began) = (page["jobReference"].clone(), Pages::default(), Instant::now());
+    let (mut sheet, mut rows) = (Sheet::new(Day::of(session.http.clock.now())), 0.0);
+    loop {
+        if page["jobComplete"] == true {
+            items(&page["rows"]).iter().try_for_each(|row| sheet.add(charge(row)?))?;
+            rows += f64::from(u32::try_from(items(&page["rows"]).len()).unwrap_or(u32::MAX));
+            // The sheet bounds itself.
+            if !pages.go_on(page["pageToken"].as_str(), 0)? {
+                break;
+            }
+        } else if began.elapsed() > PATIENCE {
+            return Err(Trouble::new(Cause::Passing, "bigquery: the query does not end"));
+        }
+        let token = pages.token().unwrap_or_default();
+        let query = [
+            ("location", text(&job["location"])),
+            ("maxResults", ROWS),
+            ("timeoutMs", "4000"),
+            ("pageToken", &token),
+        ];
+        let query: Vec<_> = query.into_iter().filter(|(_, value)| !value.is_empty()).collect();
+        page = session
+            .call(
+                caller,
+                BIGQUERY,
+                (&BIGQUERY.url(&[project, "queries", text(&job["jobId"])], &query), KIND),
+                None,
+            )
+            .await?;
+    }
+    if number(&page["totalRows"]) != Some(rows) {
+        return Err(Trouble::garbled("rows of the bill are missing"));
+    }
+    Ok(Export::Read(
+        Box::new(sheet),
+        number(&page["totalBytesProcessed"]).unwrap_or_default() * PRICE,
+    ))
+}
+
+/// Google's billing days are those of Pacific time. Credits are discounts, and negative. The id keeps a call that is
+/// repeated from running a second query.
+fn request(table: &str, owner_tag: &str, id: &str) -> Value {
+    let query = format!(
+        "SELECT FORMAT_DATE('%F', DATE(usage_start_time, 'America/Los_Angeles')) AS ChargePeriodStart, \
+         resource.global_name AS ResourceId, (SELECT MAX(value) FROM UNNEST(labels) WHERE key = LOWER(@owner)) AS Owner, \
+         project.id AS SubAccountId, service.description AS ServiceName, currency AS BillingCurrency, \
+         SUM(cost + IFNULL((SELECT SUM(amount) FROM UNNEST(credits)), 0)) AS EffectiveCost \
+         FROM `{table}` WHERE _PARTITIONTIME >= TIMESTAMP_SUB(CURRENT_TIMESTAMP(), INTERVAL {} DAY) \
+         GROUP BY 1, 2, 3, 4, 5, 6",
+        DAYS + 1
+    );
+    json!({
+        "query": query, "useLegacySql": false, "requestId": id, "timeoutMs": 4_000, "maxResults": ROWS,
+        "maximumBytesBilled": MOST_BYTES.to_string(), "parameterMode": "NAMED",
+        "queryParameters": [{"name": "owner", "parameterType": {"type": "STRING"}, "parameterValue": {"value": owner_tag}}],
+    })
+}
+
+fn charge(row: &Value) -> Result<Charge<'_>, Trouble> {
+    let [day, resource, owner, account, service, currency] =
+        std::array::from_fn(|n| text(&row["f"][n]["v"]));
+    let effective = number(&row["f"][6]["v"])
+        .ok_or_else(|| Trouble::garbled("a row of the bill has no cost"))?;
+    let day = day.parse().map_err(Trouble::garbled)?;
+    Ok(Charge {
+        period: None,
+        day,
+        resource,
+        owner,
+        account,
+        service,
+        currency,
+        effective,
+        billed: effective,
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use cloud::{
+        Provider,
+        testing::{Answer, caller, http, settings},
+    };
+
+    use super::*;
+    use crate::testing::Fake;
+
+    /// A query that ends after a while, and has two pages of one row each.
+    async fn read_claiming(total: &'static str) -> Result<Export, Trouble> {
+        let today = Day::of(http().clock.now()).to_string();
+        let mut fake = Fake::start(move |request| {
+            let row = json!({"f": [{"v": today}, {"v": null}, {"v": "shop"}, {"v": "p"}, {"v": "Compute Engine"}, {"v": "EUR"}, {"v": "1.5E1"}]});
+            let mut page = json!({"kind": "bigquery#getQueryResultsResponse", "jobComplete": request.path.ends_with("/billing-1/queries/job_7"),
+                "jobReference": {"jobId": "job_7", "location": "EU"}, "rows": [row], "totalRows": total, "totalBytesProcessed": "1099511627776"});
+            page["pageToken"] = json!((!request.query.contains("pageToken")).then_some("next"));
+            assert!(request.body.is_empty() || request.body.contains("`billing-1.export.detailed`") && !request.body.contains("'o\\'"));
+            Answer::new(200, page)
+        })
+        .await;
+        fake.google.settings =
+            settings(&json!({"cost": {"export": "billing-1.export.detailed", "owner_tag": "o'"}}));
+        fake.google.export(&caller("", "all")).await
+    }
+
+    #[tokio::test]
+    async fn the_query_is_waited_for_and_all_its_rows_must_come() {
+        assert!(
+            matches!(read_claiming("2").await, Ok(Export::Read(_, dollars)) if (dollars - 6.25).abs() < 1e-9)
+        );
+        assert!(read_claiming("3").await.is_err_and(|why| why.to_string().contains("missing")));
+    }
+}

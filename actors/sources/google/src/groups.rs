@@ -1,0 +1,97 @@
+//! Managed instance groups.
+
+use cloud::{
+    Caller, Kind, Listing, State, Trouble,
+    json::{text, time},
+};
+use model::{Millis, WallTime};
+use serde_json::Value;
+
+use crate::{
+    compute::{self, COMPUTE},
+    provider::Google,
+    session::taken,
+};
+
+/// Errors are listed for a week. A group that tries on makes a new one every few minutes.
+const RECENT: Millis = Millis::from_secs(1_800);
+
+pub(crate) async fn list(google: &Google, caller: &Caller) -> Result<Listing, Trouble> {
+    let (mut listing, now) = (Listing::default(), google.session.http.clock.now());
+    let groups =
+        compute::aggregated(google, caller, &mut listing, ("instanceGroupManagers", "")).await?;
+    listing.now_for_health();
+    for group in groups {
+        let errors = if is_stable(&group) {
+            Ok(Vec::new())
+        } else {
+            listing.part(errors(google, caller, &group).await)
+        };
+        let mut thing = compute::thing(
+            Kind::Group,
+            &caller.account,
+            &group,
+            errors.map(|errors| row(&group, &errors, now)),
+        )?;
+        thing.metrics.ready_replicas = group["currentActions"]["none"].as_u64();
+        listing.things.push(thing);
+    }
+    Ok(listing)
+}
+
+fn is_stable(group: &Value) -> bool {
+    group["status"]["isStable"] == true
+}
+
+async fn errors(google: &Google, caller: &Caller, group: &Value) -> Result<Vec<Value>, Trouble> {
+    let url = COMPUTE
+        .url(&compute::method(&caller.account, group, "instanceGroupManagers", "listErrors"), &[]);
+    google.session.list(caller, COMPUTE, (&url, ""), |page| taken(page, "items")).await
+}
+
+/// A group is unstable whenever it scales: only errors say that something is wrong.
+fn row(group: &Value, errors: &[Value], now: WallTime) -> State {
+    let newest = errors
+        .iter()
+        .filter_map(|error| Some((time(&error["timestamp"])?, error)))
+        .max_by_key(|(at, _)| *at);
+    if let Some((_, error)) = newest.filter(|(at, _)| now.since(*at) < RECENT) {
+        return State::warning(format!("it cannot scale: {}", text(&error["error"]["message"])));
+    }
+    let count = |value: &Value| value.as_u64().unwrap_or_default();
+    State::well(format!(
+        "{} of {} in service",
+        count(&group["currentActions"]["none"]),
+        count(&group["targetSize"])
+    ))
+}
+
+#[cfg(test)]
+mod tests {
+    use cloud::testing::{assert_rows, http};
+    use model::HealthStatus::{Healthy, Warning};
+    use serde_json::json;
+
+    use super::*;
+    use crate::testing::{ZONE, aggregated, listed};
+
+    #[tokio::test]
+    async fn each_row_of_a_group_has_its_health() {
+        let now = http().clock.now();
+        for (stable, at, status, reason) in [
+            (true, now, Healthy, "2 of 3"),
+            (false, now.minus(RECENT), Healthy, "2 of 3"),
+            (false, now, Warning, "cannot scale: quota"),
+        ] {
+            let group = json!({"name": "web", "zone": ZONE, "targetSize": 3, "currentActions": {"none": 2}, "status": {"isStable": stable}});
+            let errors = json!({"items": [{"timestamp": at, "error": {"code": "QUOTA_EXCEEDED", "message": "quota"}}]});
+            let path = "/shop/zones/europe-west1-b/instanceGroupManagers/web/listErrors".to_owned();
+            assert_rows(
+                &listed("groups", &[aggregated("instanceGroupManagers", &[group]), (path, errors)])
+                    .await
+                    .things,
+                [(status, reason)],
+            );
+        }
+    }
+}

@@ -1,0 +1,176 @@
+//! Instances of Compute Engine.
+
+use std::collections::HashMap;
+
+use cloud::{
+    Caller, Kind, Listing, Meter, State, Thing, Trouble, Usage,
+    json::{items, last, tags, text, time},
+};
+use serde_json::Value;
+
+use crate::{compute, provider::Google};
+
+/// The operations by which an instance stops. Its status does not say which it was.
+const ENDINGS: &str =
+    "operationType eq \"(stop|suspend|compute.instances.(hostError|preempted|guestTerminate))\"";
+
+pub(crate) async fn list(google: &Google, caller: &Caller) -> Result<Listing, Trouble> {
+    let mut listing = Listing::default();
+    let instances = compute::zonal(google, caller, &mut listing, ("instances", "")).await?;
+    listing.now_for_health();
+    let mut asked = Listing::default();
+    let operations = if instances.iter().any(has_ended) {
+        compute::zonal(google, caller, &mut asked, ("operations", ENDINGS)).await
+    } else {
+        Ok(Vec::new())
+    };
+    let mut operations = asked.part(operations).unwrap_or_default();
+    operations.sort_by_key(|operation| time(&operation["insertTime"]));
+    let newest: HashMap<&str, &Value> =
+        operations.iter().map(|one| (text(&one["targetId"]), one)).collect();
+    for instance in &instances {
+        let is_since_start =
+            |one: &&Value| time(&one["insertTime"]) >= time(&instance["lastStartTimestamp"]);
+        let ending = newest.get(text(&instance["id"])).copied().filter(is_since_start);
+        let state = match &asked.gap {
+            Some(why) if has_ended(instance) && ending.is_none() => Err(why.clone()),
+            _ => Ok(row(instance, ending.map_or("", |one| text(&one["operationType"])))),
+        };
+        listing.things.push(thing(&caller.account, instance, state)?);
+    }
+    listing.gap = listing.gap.or(asked.gap);
+    let now = google.session.http.clock.now();
+    listing.due = instances
+        .iter()
+        .filter_map(|one| time(&upcoming(one)["windowStartTime"]))
+        .filter(|at| *at > now)
+        .min();
+    Ok(listing)
+}
+
+fn has_ended(instance: &Value) -> bool {
+    matches!(text(&instance["status"]), "TERMINATED" | "STOPPED" | "STOPPING")
+}
+
+fn upcoming(instance: &Value) -> &Value {
+    &instance["resourceStatus"]["upcomingMaintenance"]
+}
+
+/// `ending` is the type of the last operation that has stopped it.
+fn row(instance: &Value, ending: &str) -> State {
+    let life = match (text(&instance["status"]), ending) {
+        (_, "compute.instances.hostError") if has_ended(instance) => {
+            State::critical("stopped by a fault of its host")
+        }
+        (_, "compute.instances.preempted") if has_ended(instance) => {
+            State::warning("stopped: Google has taken the spot instance back")
+        }
+        ("TERMINATED" | "STOPPED", _) => State::well("stopped"),
+        ("REPAIRING", _) => State::critical("its host has failed, and Google repairs it"),
+        (
+            status @ ("RUNNING" | "PENDING" | "PROVISIONING" | "STAGING" | "PENDING_STOP"
+            | "STOPPING" | "DEPROVISIONING" | "SUSPENDING" | "SUSPENDED"),
+            _,
+        ) => State::well(status.to_lowercase()),
+        (other, _) => State::strange("status", other),
+    };
+    let begins = time(&upcoming(instance)["windowStartTime"])
+        .map(|at| format!(" for {at}"))
+        .unwrap_or_default();
+    match text(&upcoming(instance)["maintenanceStatus"]) {
+        "" => life,
+        "PENDING" => life.and(State::warning(format!("host maintenance is scheduled{begins}"))),
+        // It may be stopped or repaired meanwhile, and that was announced.
+        "ONGOING" => State::maintenance("host maintenance is under way"),
+        other => life.and(State::strange("maintenance", other)),
+    }
+}
+
+fn thing(project: &str, instance: &Value, state: Result<State, Trouble>) -> Result<Thing, Trouble> {
+    let mut thing = compute::thing(Kind::Instance, project, instance, state)?;
+    thing.fact("size", last(text(&instance["machineType"])));
+    thing.known_to_kubernetes_as(&format!(
+        "gce://{project}/{}/{}",
+        compute::place(instance).1,
+        thing.name
+    ));
+    thing.depends_on = items(&instance["disks"])
+        .iter()
+        .filter_map(|disk| compute::linked(Kind::Volume, text(&disk["source"])))
+        .collect();
+    let runs = text(&instance["status"]) == "RUNNING";
+    thing.meter = runs.then(|| Meter {
+        class: "instance",
+        handle: text(&instance["id"]).to_owned(),
+        has_peak: true,
+        ..Meter::default()
+    });
+    thing.usage = if runs { Usage::Used } else { Usage::Stopped };
+    thing.tags = Some(tags(&instance["labels"]));
+    Ok(thing)
+}
+
+#[cfg(test)]
+mod tests {
+    use cloud::testing::assert_rows;
+    use model::HealthStatus::{Critical, Healthy, Maintenance, Unknown, Warning};
+    use serde_json::json;
+
+    use super::*;
+    use crate::testing::{ZONE, aggregated, listed};
+
+    #[tokio::test]
+    async fn each_row_of_an_instance_has_its_health() {
+        let rows = [
+            ("RUNNING", "", "", Healthy, "running"),
+            ("RUNNING", "compute.instances.hostError", "", Healthy, "running"),
+            ("REPAIRING", "", "", Critical, "repairs"),
+            ("TERMINATED", "compute.instances.hostError", "", Critical, "fault of its host"),
+            ("TERMINATED", "compute.instances.preempted", "", Warning, "spot instance back"),
+            ("TERMINATED", "stop", "", Healthy, "stopped"),
+            ("TERMINATED", "", "", Healthy, "stopped"),
+            ("RUNNING", "", "PENDING", Warning, "scheduled for 2099-01-01T08:00"),
+            ("REPAIRING", "", "ONGOING", Maintenance, "under way"),
+            ("DREAMING", "", "", Unknown, "\"DREAMING\""),
+        ];
+        let (mut instances, mut operations) = (Vec::new(), Vec::new());
+        for (n, (status, ending, maintenance, ..)) in rows.iter().enumerate() {
+            instances.push(json!({"kind": "compute#instance", "id": n.to_string(), "name": format!("web-{n}"), "zone": ZONE, "status": status,
+                "lastStartTimestamp": "2026-12-01T01:00:00.000-08:00", "disks": [{"source": format!("{ZONE}/disks/boot")}],
+                "resourceStatus": {"upcomingMaintenance": {"maintenanceStatus": maintenance, "windowStartTime": "2099-01-01T08:00:00Z"}}}));
+            let operation = |kind: &str, at: &str| json!({"targetId": n.to_string(), "operationType": kind, "insertTime": at});
+            operations.extend(
+                (!ending.is_empty()).then(|| operation(ending, "2026-12-02T01:00:00.000-08:00")),
+            );
+            operations
+                .push(operation("compute.instances.hostError", "2026-11-30T01:00:00.000-08:00"));
+        }
+        let listing = listed(
+            "instances",
+            &[aggregated("instances", &instances), aggregated("operations", &operations)],
+        )
+        .await;
+        assert_rows(&listing.things, rows.map(|(.., status, reason)| (status, reason)));
+        let first = &listing.things[0];
+        assert_eq!(
+            (first.id.as_str(), first.region.as_deref()),
+            ("instance:shop:europe-west1-b:web-0", Some("europe-west1"))
+        );
+        assert_eq!(first.depends_on, [Kind::Volume.id("shop", "europe-west1-b:boot")]);
+        assert!(
+            first.facts.contains(&("provider_id", "gce://shop/europe-west1-b/web-0".to_owned()))
+        );
+    }
+
+    #[tokio::test]
+    async fn a_zone_out_of_reach_is_a_gap_and_a_stop_without_its_cause_is_not_known() {
+        let (path, mut page) = aggregated(
+            "instances",
+            &[json!({"id": "1", "name": "web", "zone": ZONE, "status": "TERMINATED"})],
+        );
+        page["unreachables"] = json!(["zones/us-east1-c"]);
+        let listing = listed("instances", &[(path, page)]).await;
+        assert!(listing.gap.unwrap().to_string().ends_with("cannot reach us-east1-c"));
+        assert_rows(&listing.things, [(Unknown, "notFound")]);
+    }
+}

@@ -1,0 +1,89 @@
+//! Projects and listings of Google Cloud.
+
+use cloud::{
+    Asked, Caller, Gauge, Kind, Listing, Points, Provider, Quote, Scope, Trouble, cost::Export,
+    declared::Settings, json::last,
+};
+use futures_util::future::{BoxFuture, FutureExt, ready};
+
+use crate::{balancers, bill, databases, disks, groups, instances, metrics, session::Session};
+
+const PARTS: [Kind; 5] =
+    [Kind::Instance, Kind::Volume, Kind::Balancer, Kind::Database, Kind::Group];
+
+/// See the module.
+pub(crate) struct Google {
+    pub(crate) session: Session,
+    pub(crate) projects: Vec<String>,
+    /// All if there are none.
+    pub(crate) zones: Vec<String>,
+    pub(crate) settings: Settings,
+}
+
+impl Google {
+    fn scopes_of(&self, project: &str) -> Vec<Scope> {
+        let parts = PARTS.into_iter().filter(|kind| self.settings.has_kind(*kind));
+        parts.map(|kind| Scope::new(project, Scope::EVERYWHERE, kind.word())).collect()
+    }
+}
+
+impl Provider for Google {
+    fn accounts<'a>(&'a self, _: &'a Caller) -> BoxFuture<'a, Result<Vec<String>, Trouble>> {
+        ready(Ok(self.projects.clone())).boxed()
+    }
+
+    fn scopes<'a>(&'a self, caller: &'a Caller) -> BoxFuture<'a, Result<Vec<Scope>, Trouble>> {
+        ready(Ok(self.scopes_of(&caller.account))).boxed()
+    }
+
+    fn declares(&self, scope: &Scope) -> bool {
+        self.projects.contains(&scope.account) && self.scopes_of(&scope.account).contains(scope)
+    }
+
+    fn list<'a>(
+        &'a self,
+        caller: &'a Caller,
+        scope: &'a Scope,
+    ) -> BoxFuture<'a, Result<Listing, Trouble>> {
+        match PARTS.into_iter().find(|kind| kind.word() == scope.part) {
+            Some(Kind::Volume) => disks::list(self, caller).boxed(),
+            Some(Kind::Balancer) => balancers::list(self, caller).boxed(),
+            Some(Kind::Database) => databases::list(self, caller).boxed(),
+            Some(Kind::Group) => groups::list(self, caller).boxed(),
+            _ => instances::list(self, caller).boxed(),
+        }
+    }
+
+    fn gauges(&self) -> &'static [Gauge] {
+        metrics::GAUGES
+    }
+
+    /// A call answers for all resources of a project.
+    fn batch(&self, _: usize) -> usize {
+        usize::MAX
+    }
+
+    fn quote(&self, asked: &Asked) -> Quote {
+        metrics::quote(asked)
+    }
+
+    fn measure<'a>(
+        &'a self,
+        caller: &'a Caller,
+        asked: &'a Asked,
+    ) -> BoxFuture<'a, Result<Points, Trouble>> {
+        metrics::measure(&self.session, caller, asked).boxed()
+    }
+
+    fn export<'a>(&'a self, caller: &'a Caller) -> BoxFuture<'a, Result<Export, Trouble>> {
+        bill::read(self, caller).boxed()
+    }
+
+    /// Exports name a project by its number there, which listings do not know; the number of an instance or disk is
+    /// enough.
+    fn billed_as(&self, exported: &str) -> String {
+        let is_numbered = exported.starts_with("//compute.googleapis.com/")
+            && last(exported).bytes().all(|c| c.is_ascii_digit());
+        if is_numbered { last(exported) } else { exported }.to_lowercase()
+    }
+}

@@ -1,0 +1,213 @@
+//! Credentials, and calls that carry them.
+
+use std::{
+    path::{Path, PathBuf},
+    time::Duration,
+};
+
+use cloud::{
+    Caller, Cause, Http, Kept, Pages, Service, Trouble,
+    json::{self, items, redirected, text},
+};
+use google_cloud_auth::credentials::{
+    self, CacheableResource, Credentials, external_account, impersonated, service_account,
+    user_account,
+};
+use reqwest::{Method, Url, header::HeaderMap};
+use serde_json::Value;
+
+/// The library renews tokens. The file is read again after so long: somebody may have replaced the key.
+const LASTING: Duration = Duration::from_secs(3_600);
+const TOKEN: Duration = Duration::from_secs(20);
+
+/// One API of Google.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Api {
+    pub(crate) service: Service,
+    /// What paths begin with.
+    pub(crate) base: &'static str,
+}
+
+/// See the module.
+pub(crate) struct Session {
+    pub(crate) http: Http,
+    endpoint: Option<Url>,
+    file: Option<PathBuf>,
+    credentials: Kept<Credentials>,
+}
+
+impl Api {
+    /// The URL of a path, whose parts stay text.
+    pub(crate) fn url(self, path: &[&str], query: &[(&str, &str)]) -> Url {
+        let mut url = Url::parse(self.base).expect("the base is a URL");
+        url.path_segments_mut().expect("it has a path").extend(path);
+        if !query.is_empty() {
+            url.query_pairs_mut().extend_pairs(query);
+        }
+        url
+    }
+}
+
+impl Session {
+    pub(crate) fn new(http: Http, endpoint: Option<Url>, file: Option<PathBuf>) -> Self {
+        Self { http, endpoint, file, credentials: Kept::default() }
+    }
+
+    /// Makes a call: a POST if it has a body. The answer must be of this `kind`, unless that is empty.
+    pub(crate) async fn call(
+        &self,
+        caller: &Caller,
+        api: Api,
+        (url, kind): (&Url, &str),
+        body: Option<&Value>,
+    ) -> Result<Value, Trouble> {
+        let attempt = async || {
+            let method = if body.is_some() { Method::POST } else { Method::GET };
+            let request = self
+                .http
+                .request(method, redirected(url.clone(), self.endpoint.as_ref()))
+                .headers(self.headers().await?);
+            let reply = self
+                .http
+                .send(body.into_iter().fold(request, |request, body| request.json(body)))
+                .await?;
+            let answer = json::body(&self.http, &reply, cause);
+            if answer.as_ref().is_err_and(|trouble| trouble.cause == Cause::Credentials) {
+                self.credentials.forget();
+            }
+            // An empty list has no `items`, so nothing else tells it from an answer of somebody else.
+            answer.and_then(|answer| {
+                if text(&answer["kind"]).starts_with(kind) {
+                    Ok(answer)
+                } else {
+                    Err(Trouble::garbled("it is not from Google"))
+                }
+            })
+        };
+        caller.call(api.service, attempt).await
+    }
+
+    /// Follows the pages of a list, and takes the items from each.
+    pub(crate) async fn list(
+        &self,
+        caller: &Caller,
+        api: Api,
+        (url, kind): (&Url, &str),
+        mut take: impl FnMut(&mut Value) -> Vec<Value>,
+    ) -> Result<Vec<Value>, Trouble> {
+        let (mut pages, mut all) = (Pages::default(), Vec::new());
+        loop {
+            let mut url = url.clone();
+            if let Some(token) = pages.token() {
+                url.query_pairs_mut().append_pair("pageToken", &token);
+            }
+            let mut page = self.call(caller, api, (&url, kind), None).await?;
+            all.extend(take(&mut page));
+            if !pages.go_on(page["nextPageToken"].as_str(), all.len())? {
+                return Ok(all);
+            }
+        }
+    }
+
+    async fn headers(&self) -> Result<HeaderMap, Trouble> {
+        let credentials =
+            self.credentials.get(async { Ok((load(self.file.as_deref())?, LASTING)) }).await?;
+        let asked =
+            tokio::time::timeout(TOKEN, credentials.headers(hyper::http::Extensions::new())).await;
+        let trouble = match asked {
+            Ok(Ok(CacheableResource::New { data, .. })) => return Ok(data),
+            Ok(Ok(CacheableResource::NotModified)) => Trouble::new(Cause::Denied, "no token"),
+            Ok(Err(error)) => Trouble::of(Cause::Denied, NONE, &error),
+            Err(_) => Trouble::new(Cause::Denied, format!("{NONE}: nobody answers")),
+        };
+        // The library gives up for good on credentials that were refused.
+        self.credentials.forget();
+        Err(trouble)
+    }
+}
+
+const NONE: &str = "no token; see `credentials_file` or GOOGLE_APPLICATION_CREDENTIALS";
+
+/// Takes a list out of a page.
+pub(crate) fn taken(page: &mut Value, key: &str) -> Vec<Value> {
+    page.get_mut(key).and_then(Value::as_array_mut).map(std::mem::take).unwrap_or_default()
+}
+
+fn load(file: Option<&Path>) -> Result<Credentials, Trouble> {
+    let Some(file) = file else {
+        return credentials::Builder::default()
+            .build()
+            .map_err(|error| Trouble::of(Cause::Denied, NONE, &error));
+    };
+    let unusable = |why: &str| Trouble::new(Cause::Denied, format!("{} {why}", file.display()));
+    let bytes =
+        std::fs::read(file).map_err(|error| unusable(&format!("cannot be read: {error}")))?;
+    // What is wrong with it is not quoted: it holds a key.
+    let key: Value = serde_json::from_slice(bytes.strip_prefix(b"\xef\xbb\xbf").unwrap_or(&bytes))
+        .map_err(|_| unusable("is no JSON in UTF-8"))?;
+    let built = match text(&key["type"]) {
+        "service_account" => service_account::Builder::new(key).build(),
+        "external_account" => external_account::Builder::new(key).build(),
+        "impersonated_service_account" => impersonated::Builder::new(key).build(),
+        "authorized_user" => user_account::Builder::new(key).build(),
+        _ => return Err(unusable("has no `type` of credentials that is known")),
+    };
+    built.map_err(|_| unusable("lacks fields of its `type`; download it again"))
+}
+
+/// Google throttles with 403, too.
+fn cause(error: &Value, by_status: Cause) -> Cause {
+    let mut reasons = items(&error["errors"])
+        .iter()
+        .chain(items(&error["details"]))
+        .map(|one| text(&one["reason"]));
+    let is_throttled = text(&error["status"]) == "RESOURCE_EXHAUSTED"
+        || reasons.any(|reason| {
+            ["rateLimitExceeded", "userRateLimitExceeded", "RATE_LIMIT_EXCEEDED"].contains(&reason)
+        });
+    match by_status {
+        Cause::Throttled(_) => by_status,
+        _ if is_throttled => Cause::Throttled(None),
+        _ => by_status,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use cloud::testing::Answer;
+    use serde_json::json;
+
+    use crate::testing::{Fake, error};
+
+    #[tokio::test]
+    async fn what_is_no_whole_list_is_an_error_and_never_an_empty_one() {
+        let cases = [
+            (error(403, "rateLimitExceeded"), "compute: throttled (rateLimitExceeded"),
+            (error(403, "forbidden"), "a right is missing"),
+            (error(401, "authError"), "credentials are refused"),
+            (error(429, "tooMany").with("retry-after", "60"), "throttled"),
+            (
+                Answer::new(200, json!({"error": {"code": 503, "message": "later"}})),
+                "failed (HTTP 200: later",
+            ),
+            (
+                Answer::new(200, "{\"kind\": \"compute#diskAggregatedList\", \"items\": {"),
+                "makes no sense",
+            ),
+            (Answer::new(200, "{}"), "not from Google"),
+            (
+                Answer::new(
+                    200,
+                    json!({"kind": "compute#diskAggregatedList", "nextPageToken": "again"}),
+                ),
+                "never end",
+            ),
+        ];
+        let tried = cases.map(async |(answer, expected)| {
+            let trouble =
+                Fake::start(move |_| answer.clone()).await.list("volumes").await.unwrap_err();
+            assert!(trouble.to_string().contains(expected), "{trouble} lacks {expected}");
+        });
+        futures_util::future::join_all(tried).await;
+    }
+}

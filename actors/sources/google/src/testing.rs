@@ -1,0 +1,72 @@
+//! A server that answers as Google does, and a source that asks it.
+
+use cloud::{
+    Listing, Provider, Scope, Trouble,
+    testing::{Answer, Request, Server, caller, http, settings},
+};
+use serde_json::{Value, json};
+use tempfile::NamedTempFile;
+
+use crate::{provider::Google, session::Session};
+
+pub(crate) const ZONE: &str =
+    "https://www.googleapis.com/compute/v1/projects/shop/zones/europe-west1-b";
+
+/// A source of the project `shop`, whose tokens and answers come from one server.
+pub(crate) struct Fake {
+    pub(crate) google: Google,
+    _kept: (Server, NamedTempFile),
+}
+
+impl Fake {
+    pub(crate) async fn start(answer: impl Fn(&Request) -> Answer + Send + Sync + 'static) -> Self {
+        let server = Server::start(move |request| match request.header("authorization") {
+            _ if request.path == "/token" => Answer::new(
+                200,
+                json!({"access_token": "sesame", "token_type": "Bearer", "expires_in": 3_600}),
+            ),
+            "Bearer sesame" => answer(request),
+            _ => error(401, "required"),
+        })
+        .await;
+        let file = NamedTempFile::new().unwrap();
+        let key = json!({"type": "authorized_user", "client_id": "c", "client_secret": "s", "refresh_token": "r", "token_uri": format!("{}token", server.url)});
+        std::fs::write(&file, key.to_string()).unwrap();
+        let session = Session::new(http(), Some(server.url.clone()), Some(file.path().to_owned()));
+        let google = Google {
+            session,
+            projects: vec!["shop".to_owned()],
+            zones: Vec::new(),
+            settings: settings(&json!({})),
+        };
+        Self { google, _kept: (server, file) }
+    }
+
+    pub(crate) async fn list(&self, part: &str) -> Result<Listing, Trouble> {
+        self.google.list(&caller("shop", "all"), &Scope::new("shop", "all", part)).await
+    }
+}
+
+pub(crate) fn error(status: u16, reason: &str) -> Answer {
+    Answer::new(
+        status,
+        json!({"error": {"code": status, "message": "so it is", "errors": [{"domain": "global", "reason": reason}]}}),
+    )
+}
+
+/// An aggregated list, with how its path ends.
+pub(crate) fn aggregated(collection: &str, items: &[Value]) -> (String, Value) {
+    let empty = json!({"warning": {"code": "NO_RESULTS_ON_PAGE"}});
+    let page = json!({"kind": "compute#aggregatedList", "items": {"zones/asia-east1-a": empty, "zones/europe-west1-b": {collection: items}}});
+    (format!("/shop/aggregated/{collection}"), page)
+}
+
+/// What a listing makes of these answers, each with how its path ends.
+pub(crate) async fn listed(part: &str, answers: &[(String, Value)]) -> Listing {
+    let answers = answers.to_vec();
+    let fake = Fake::start(move |request| {
+        let found = answers.iter().find(|(path, _)| request.path.ends_with(path));
+        found.map_or_else(|| error(404, "notFound"), |(_, body)| Answer::new(200, body))
+    });
+    fake.await.list(part).await.unwrap()
+}
