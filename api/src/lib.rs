@@ -11,6 +11,7 @@ mod backup;
 mod body;
 mod cluster;
 mod config;
+mod cost;
 mod coverage;
 mod docs;
 mod error;
@@ -39,6 +40,7 @@ mod watch;
 
 pub use access::{Group, People};
 pub use config::{AppliedConfig, Before, ConfigChanges, ConfigFacts, ConfigRefusal, ResourceIds};
+pub use cost::CostHook;
 pub use grpc::{WatchMessage, serve_grpc, v1};
 pub use hosts::{HostName, Hosts};
 pub use limits::Limits;

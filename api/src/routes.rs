@@ -11,8 +11,8 @@ use utoipa_axum::{router::OpenApiRouter, routes};
 
 use crate::{
     access::{self, Call},
-    backup, cluster, config, coverage, docs, events, health, layer, maintenance, metrics, recent,
-    resources, sinks, sources,
+    backup, cluster, config, cost, coverage, docs, events, health, layer, maintenance, metrics,
+    recent, resources, sinks, sources,
     state::ApiState,
     watch,
 };
@@ -91,6 +91,8 @@ fn large_questions(api: &ApiState) -> OpenApiRouter<ApiState> {
     Guarded::new(api)
         .add(Call::ListResources, routes!(resources::list_resources))
         .add(Call::ListSources, routes!(sources::list_sources))
+        .add(Call::GetCost, routes!(cost::get_cost))
+        .add(Call::GetCost, routes!(cost::list_waste))
         .add(Call::ListEvents, routes!(events::list_events))
         .add(Call::ListRecentEvents, routes!(recent::list_recent_events))
         .add(Call::GetClusterHealth, routes!(cluster::get_cluster_health))

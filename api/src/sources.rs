@@ -94,28 +94,37 @@ pub(crate) async fn all(
     api: &ApiState,
     mut query: Query,
 ) -> Result<(Stamp, Vec<Source>), ApiError> {
+    let (consistency, partial) = (query.consistency(), query.partial());
+    query.finish()?;
+    let ((stamp, rows), mut sources) = (declared(api, consistency, partial).await?, Vec::new());
+    for row in rows {
+        let resources = managed(api, row.resource.id()).await?;
+        sources.push(Source { row, resources });
+    }
+    Ok((stamp, sources))
+}
+
+/// The rows of the sources that the caller may see.
+pub(crate) async fn declared(
+    api: &ApiState,
+    consistency: Consistency,
+    partial: bool,
+) -> Result<(Stamp, Vec<Row>), ApiError> {
     // All of them follow upon the one without a name.
     let before = ResourceId::of_source("");
     let question = ListQuery {
         after: Some(before.clone()),
         limit: MOST,
-        consistency: query.consistency(),
-        partial: query.partial(),
+        consistency,
+        partial,
         filter: api.caller().reach().narrow(Filter::default()),
     };
-    query.finish()?;
     let read = api.shards().list(&question).await?;
     let stamp = Stamp::of(&read);
     let named = |row: &Row| row.resource.id().as_str().starts_with(before.as_str());
-    let mut sources = Vec::new();
-    for row in read.value.rows.into_iter().take_while(named) {
-        let kind = api.kinds().of(&row.resource.spec.check);
-        if kind.is_some_and(|kind| kind.is_source) {
-            let resources = managed(api, row.resource.id()).await?;
-            sources.push(Source { row, resources });
-        }
-    }
-    Ok((stamp, sources))
+    let is_source =
+        |row: &Row| api.kinds().of(&row.resource.spec.check).is_some_and(|kind| kind.is_source);
+    Ok((stamp, read.value.rows.into_iter().take_while(named).filter(is_source).collect()))
 }
 
 /// How many resources a source manages in each health. This node has by now what the source's row was read with.

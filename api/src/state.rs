@@ -17,6 +17,7 @@ use tokio_util::sync::CancellationToken;
 use crate::{
     access::{Caller, Pace, People},
     config::{self, AppliedConfig, ConfigFacts},
+    cost::CostHook,
     hosts::Hosts,
     layer::LargeReads,
     limits::Limits,
@@ -80,6 +81,8 @@ pub struct Hooks {
     pub read_config: ReadConfig,
     /// What is done with the subscriptions of a sink.
     pub subscriptions: SubscriptionHook,
+    /// How a source is asked about money.
+    pub cost: CostHook,
     /// What else must hold before the node is ready.
     pub readiness: Readiness,
     /// The kinds of check that there are.
@@ -163,6 +166,7 @@ impl Default for Hooks {
                 let detail = format!("this node runs no sink {:?}", call.sink);
                 Box::pin(async { Err(SubscriptionFault::NotFound(detail)) })
             }),
+            cost: Arc::new(|_, _| Box::pin(async { Err("this node runs no sources".to_owned()) })),
             readiness: Arc::new(Vec::new),
             kinds: Kinds::default(),
             short_of_memory: Arc::new(|_| None),

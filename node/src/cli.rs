@@ -10,6 +10,7 @@ mod check;
 mod client;
 mod cluster;
 mod config;
+mod cost;
 mod coverage;
 mod describe;
 mod error;
@@ -71,6 +72,7 @@ pub(crate) fn execute(cli: Cli) -> ExitCode {
         Command::Events(EventsCommand::Verify { files, .. }) if !files.is_empty() => {
             verify::run(&files, &output)
         }
+        Command::Sources(args) if args.dry_run => waited(sources::rehearse(&args, &output)),
         Command::Backup(command) if !matches!(command, BackupCommand::Create { .. }) => {
             waited(backup::offline(&command, &output))
         }
@@ -121,7 +123,8 @@ async fn ask(command: Command, client: &Client, output: &Output) -> Result<Verdi
         Command::Config(ConfigCommand::Status) => config::status(client, output).await,
         Command::Config(ConfigCommand::Diff { file }) => config::diff(file, client, output).await,
         Command::Sinks { command } => sinks::run(command.as_ref(), client, output).await,
-        Command::Sources => sources::run(client, output).await,
+        Command::Sources(_) => sources::run(client, output).await,
+        Command::Cost(args) => cost::run(&args, client, output).await,
         Command::Subscriptions(args) => subscriptions::run(&args, client, output).await,
         Command::Cluster(command) => cluster::run(&command, client, output).await,
         Command::Token(command) => token::run(&command, client, output).await,

@@ -4,6 +4,7 @@
 mod announce;
 mod banner;
 mod cluster;
+mod cost;
 mod elsewhere;
 mod hooks;
 mod limits;
@@ -18,6 +19,8 @@ mod telemetry;
 mod threads;
 mod unfinished;
 mod wiring;
+
+pub(crate) use wiring::probes;
 
 use std::{process::ExitCode, sync::Arc};
 
@@ -217,9 +220,11 @@ async fn serve(
     let probes = wiring::probes(&config, config.auth.is_some())?;
     // Beside those of its own shards.
     let lent = (descriptors.probes / 4).max(16);
+    let sources = cost::Sources::default();
+    let own = elsewhere::Own::of(&config);
     let settings = Settings {
         shards: shards.clone(),
-        build_probe: elsewhere::build_probe(probes, elsewhere::Own::of(&config), lent, shards),
+        build_probe: elsewhere::build_probe(probes, own, lent, (shards, &sources)),
         places: descriptors.probes,
         sinks: wiring::sinks(&config, shards).await?,
         metrics: metrics.actors.clone(),
@@ -234,7 +239,8 @@ async fn serve(
     let tokens = [draining.clone(), stop.clone()];
     let hooks = hooks::hooks(&actors, &reloader, shards, &metrics, guards, tokens);
     let access = config.auth.as_ref().map(|auth| Access { people: auth.people.clone() });
-    let mut hooks = Hooks { hosts: names::hosts(&config), tls, access, ..hooks };
+    let mut hooks =
+        Hooks { hosts: names::hosts(&config), tls, access, cost: sources.hook(shards), ..hooks };
     if let Some(calls) = config.auth.as_ref().and_then(|auth| auth.calls_per_second) {
         hooks.limits.calls_per_second = calls;
     }

@@ -64,6 +64,8 @@ calls! {
     DeleteResource: Needs::Some(Change),
     PutMaintenance: Needs::Some(Change),
     DeleteMaintenance: Needs::Some(Change),
+    // A bill has charges that belong to no resource.
+    GetCost: Needs::All(See),
     // The monitor itself.
     GetMetrics: Needs::All(See),
     GetCluster: Needs::All(See),

@@ -19,9 +19,11 @@ pub(crate) use super::certs::CertsArgs;
 use super::client::{Credentials, SOCKET};
 pub(crate) use super::cluster::ClusterCommand;
 pub(crate) use super::config::ConfigCommand;
+pub(crate) use super::cost::CostArgs;
 pub(crate) use super::events::Kind;
 pub(crate) use super::replay::ReplayArgs;
 pub(crate) use super::sinks::SinksCommand;
+pub(crate) use super::sources::SourcesArgs;
 pub(crate) use super::subscriptions::SubscriptionsArgs;
 pub(crate) use super::token::TokenCommand;
 use crate::config::Origins;
@@ -135,8 +137,9 @@ pub(crate) enum Command {
         command: Option<SinksCommand>,
     },
     /// Show what finds resources by itself, how well it sees, and how many it manages; exits 1 if one does not see
-    #[command(after_help = "Example:\n  bellwether sources")]
-    Sources,
+    Sources(SourcesArgs),
+    /// Show what clouds charge, by owner, resource or day, and what costs money for nothing
+    Cost(CostArgs),
     /// Show and change who consumes events in Apache Pulsar
     Subscriptions(SubscriptionsArgs),
     /// Found a cluster of several nodes, show its state, and add or remove nodes

@@ -1,7 +1,14 @@
 //! `bellwether sources`: what finds resources by itself, and how well it sees.
 
+mod rehearsal;
+
+use std::path::PathBuf;
+
+use clap::Args;
+use model::cost::money;
 use serde_json::Value;
 
+pub(super) use self::rehearsal::rehearse;
 use super::{
     args::Format,
     client::{Client, Query},
@@ -14,21 +21,40 @@ use super::{
 
 const SOURCES: [&str; 4] = ["api", "v1", "infrastructure", "sources"];
 
+/// `bellwether sources`.
+#[derive(Debug, Clone, Args)]
+#[command(after_help = "Examples:\n  \
+    bellwether sources                                    how well each sees, and what it spends a day\n  \
+    bellwether sources --dry-run --config my.yaml         the same before it runs")]
+pub(crate) struct SourcesArgs {
+    /// Ask no node: list once from here, with this shell's credentials, and make no call that costs money
+    #[arg(long, requires = "config")]
+    pub(crate) dry_run: bool,
+    /// The configuration whose sources are tried
+    #[arg(short, long, value_name = "FILE", requires = "dry_run")]
+    config: Option<PathBuf>,
+}
+
 /// Shows the sources. Exits 1 if one of them does not see.
 pub(super) async fn run(client: &Client, output: &Output) -> Result<Verdict, CliError> {
     let sources = client.get(&SOURCES, &[], &Query::new()).await?.body;
-    if items(&sources).is_empty() && output.format == Format::Table {
+    show(&sources, output)
+}
+
+fn show(sources: &Value, output: &Output) -> Result<Verdict, CliError> {
+    if items(sources).is_empty() && output.format == Format::Table {
         note("there are no sources; declare some below `sources:` in the configuration");
         return Ok(Verdict::Good);
     }
     let names = |sources: &Value| items(sources).iter().map(|one| shown(&one["name"])).collect();
-    output.show(&sources, names, |output| output.table(&table(&sources)))?;
+    output.show(sources, names, |output| output.table(&table(sources)))?;
     let is_blind = |one: &Value| matches!(text(one, "health_status"), "CRITICAL" | "UNKNOWN");
-    Ok(if items(&sources).iter().any(is_blind) { Verdict::Bad } else { Verdict::Good })
+    Ok(if items(sources).iter().any(is_blind) { Verdict::Bad } else { Verdict::Good })
 }
 
 fn table(sources: &Value) -> TableView {
-    let now = now();
+    let (now, none) = (now(), || "-".to_owned());
+    let daily = |source: &Value, name: &str| source["metrics"]["extra"][name].as_f64();
     let mut table = TableView::new(&[
         "NAME",
         "KIND",
@@ -36,6 +62,8 @@ fn table(sources: &Value) -> TableView {
         "UPDATED",
         "RESOURCES",
         "NOT HEALTHY",
+        "CALLS/DAY",
+        "USD/DAY",
         "REASON",
     ]);
     for source in items(sources) {
@@ -52,9 +80,16 @@ fn table(sources: &Value) -> TableView {
             text(source, "health_status"),
             &age_of(text(source, "last_updated"), now),
             &grouped(all),
-            &if unwell.is_empty() { "-".to_owned() } else { unwell.join(", ") },
+            &if unwell.is_empty() { none() } else { unwell.join(", ") },
+            &daily(source, "calls_per_day")
+                .map_or_else(none, |calls| money(calls).replace(".00", "")),
+            &daily(source, "usd_per_day").map_or_else(none, money),
             text(source, "reason"),
         ]);
+    }
+    if items(sources).iter().all(|source| daily(source, "calls_per_day").is_none()) {
+        table.leave_out("CALLS/DAY");
+        table.leave_out("USD/DAY");
     }
     table
 }

@@ -16,6 +16,7 @@ use raft::Shards;
 use serde_json::Value;
 use tokio::time::Instant;
 
+use super::cost::Sources;
 use crate::config::{Config, Node};
 use region::{InRegion, Lent};
 
@@ -39,15 +40,24 @@ impl Own {
 
 /// Makes the probes of this node, and has others make those that are theirs. Makes theirs for them, too, so many at
 /// once.
-pub(super) fn build_probe(probes: Probes, own: Own, places: usize, shards: &Shards) -> BuildProbe {
+pub(super) fn build_probe(
+    probes: Probes,
+    own: Own,
+    places: usize,
+    (shards, sources): (&Shards, &Sources),
+) -> BuildProbe {
     let probes = Arc::new(probes);
     let lent = Arc::new(Lent::new(Arc::clone(&probes), own.clone(), places));
     let (hosts, name) = (Arc::clone(&probes), own.name.clone());
+    let asked = sources.clone();
     shards.lend_checks(Box::new(move |what, within| {
         let (hosts, name, lent) = (Arc::clone(&hosts), name.clone(), Arc::clone(&lent));
-        let deadline = Instant::now() + within;
+        let (asked, deadline) = (asked.clone(), Instant::now() + within);
         async move {
             let document: Value = serde_json::from_slice(&what).map_err(|e| e.to_string())?;
+            if Sources::is_meant(&document) {
+                return asked.answer_peer(document).await;
+            }
             let finding = if Lent::is_meant(&document) {
                 lent.examine(&document, deadline).await
             } else {
@@ -57,7 +67,7 @@ pub(super) fn build_probe(probes: Probes, own: Own, places: usize, shards: &Shar
         }
         .boxed()
     }));
-    let shards = shards.clone();
+    let (shards, sources) = (shards.clone(), sources.clone());
     Arc::new(move |spec, origin| {
         if let Some(node) = spec.check.node().filter(|node| **node != *own.name) {
             let what = spec.check.to_json().to_string().into_bytes();
@@ -66,7 +76,7 @@ pub(super) fn build_probe(probes: Probes, own: Own, places: usize, shards: &Shar
         let region = spec.probe_region.as_ref();
         match region.filter(|region| own.region.as_ref() != Some(*region)) {
             Some(region) => Arc::new(InRegion::new(&shards, region, spec)),
-            None => probes.build(spec, origin),
+            None => sources.noted(&spec.id, probes.build(spec, origin)),
         }
     })
 }

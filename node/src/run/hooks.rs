@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use actors::Actors;
-use api::{Hooks, Hosts, Limits, ReadinessCheck};
+use api::{Hooks, Limits, ReadinessCheck};
 use raft::{DiskRoom, Shards};
 use tokio_util::sync::CancellationToken;
 
@@ -41,10 +41,8 @@ pub(super) fn hooks(
         kinds: KINDS,
         short_of_memory: Arc::new(move |expected| memory.shortage(expected)),
         shutdown,
-        hosts: Hosts::default(),
-        tls: None,
-        access: None,
         limits: Limits { connections: descriptors.connections, ..Limits::default() },
+        ..Hooks::default()
     }
 }
 

@@ -9,7 +9,7 @@ use raft::Shards;
 use crate::{config::Config, kinds::CHECKS};
 
 /// `guarded` says whether the node's surroundings are closed to checks of the API.
-pub(super) fn probes(config: &Config, guarded: bool) -> Result<Probes, ProbesError> {
+pub(crate) fn probes(config: &Config, guarded: bool) -> Result<Probes, ProbesError> {
     let secrets = config.secrets.iter().map(|(name, secret)| {
         let (file, origins) = (secret.file.clone(), secret.origins.clone());
         (name.clone(), Secret { file, origins })

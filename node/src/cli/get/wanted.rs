@@ -1,4 +1,4 @@
-//! What can be typed for a type of resource: its own name, or what kubectl calls it.
+//! What can be typed for a type of resource: its own name, or what kubectl or a cloud calls it.
 
 use model::ResourceType::{
     self, KubernetesCluster, KubernetesNode, KubernetesPod, Namespace, Service, StorageVolume,
@@ -14,7 +14,7 @@ pub(super) struct Wanted {
 }
 
 /// Each in the singular and in short, with the type and the beginning of the ids.
-const WORDS: [(&str, &str, ResourceType, &str); 13] = [
+const WORDS: [(&str, &str, ResourceType, &str); 19] = [
     ("cluster", "", KubernetesCluster, ""),
     ("node", "no", KubernetesNode, ""),
     ("pod", "po", KubernetesPod, ""),
@@ -28,6 +28,12 @@ const WORDS: [(&str, &str, ResourceType, &str); 13] = [
     ("cronjob", "cj", Workload, "cronjob:"),
     ("horizontalpodautoscaler", "hpa", Workload, "hpa:"),
     ("persistentvolumeclaim", "pvc", StorageVolume, "pvc:"),
+    ("instance", "vm", ResourceType::CloudInstance, ""),
+    ("volume", "", StorageVolume, ""),
+    ("balancer", "lb", ResourceType::LoadBalancer, ""),
+    ("target", "", ResourceType::Endpoint, "target:"),
+    ("group", "", Workload, "group:"),
+    ("budget", "", Service, "budget:"),
 ];
 
 impl Wanted {

@@ -1,0 +1,93 @@
+//! Questions about money. A source keeps its bill in memory, so the node that leads its shard is asked.
+
+use std::{
+    collections::HashMap,
+    sync::{Arc, Weak},
+    time::Duration,
+};
+
+use api::CostHook;
+use kit::Probe;
+use model::{
+    ResourceId,
+    cost::{Answer, Question},
+};
+use parking_lot::Mutex;
+use raft::Shards;
+use serde_json::{Value, json};
+use tokio::{runtime::Handle, sync::Semaphore};
+
+/// The key of a question among what nodes ask each other to examine.
+const KEY: &str = "cost";
+/// Below the deadline of a request.
+const PATIENCE: Duration = Duration::from_secs(8);
+/// A large bill keeps a processor busy for a second.
+static TURNS: Semaphore = Semaphore::const_new(2);
+
+/// The probes of the sources that run here. A cheap clone.
+#[derive(Clone, Default)]
+pub(super) struct Sources(Arc<Mutex<HashMap<ResourceId, Weak<dyn Probe>>>>);
+
+impl Sources {
+    /// Takes note of a probe if it is a source, for as long as its actor holds it.
+    pub(super) fn noted(&self, id: &ResourceId, probe: Arc<dyn Probe>) -> Arc<dyn Probe> {
+        if probe.source().is_some() {
+            let mut all = self.0.lock();
+            all.retain(|_, probe| probe.strong_count() > 0);
+            all.insert(id.clone(), Arc::downgrade(&probe));
+        }
+        probe
+    }
+
+    /// How the API asks.
+    pub(super) fn hook(&self, shards: &Shards) -> CostHook {
+        // Nothing may block on the runtime of clients.
+        let (sources, shards, runtime) = (self.clone(), shards.clone(), Handle::current());
+        Arc::new(move |id, question| {
+            let (sources, shards, runtime) = (sources.clone(), shards.clone(), runtime.clone());
+            Box::pin(async move {
+                let shard = shards.shard_of(&id);
+                let leader = shards
+                    .status()
+                    .into_iter()
+                    .find(|status| status.shard == shard)
+                    .and_then(|status| status.leader);
+                match leader.ok_or("no node leads its shard")? {
+                    node if node == shards.node_id() => {
+                        sources.answer(&runtime, &id, question).await
+                    }
+                    node => {
+                        let what = json!({KEY: (id, question)}).to_string().into_bytes();
+                        let answer = shards.examine_on(node, what, (PATIENCE, PATIENCE)).await?;
+                        serde_json::from_slice(&answer).map_err(|error| error.to_string())
+                    }
+                }
+            })
+        })
+    }
+
+    /// Whether another node asks about money.
+    pub(super) fn is_meant(document: &Value) -> bool {
+        document.get(KEY).is_some()
+    }
+
+    pub(super) async fn answer_peer(&self, mut document: Value) -> Result<Vec<u8>, String> {
+        let (id, question) =
+            serde_json::from_value(document[KEY].take()).map_err(|error| error.to_string())?;
+        serde_json::to_vec(&self.answer(&Handle::current(), &id, question).await?)
+            .map_err(|error| error.to_string())
+    }
+
+    async fn answer(
+        &self,
+        runtime: &Handle,
+        id: &ResourceId,
+        question: Question,
+    ) -> Result<Answer, String> {
+        let source = self.0.lock().get(id).and_then(Weak::upgrade).and_then(|probe| probe.source());
+        let source = source.ok_or("it does not run; see `bellwether sources`")?;
+        let turn = TURNS.acquire().await;
+        let answer = runtime.spawn_blocking(move || (source.cost(&question), turn).0).await;
+        answer.map(Option::unwrap_or_default).map_err(|crash| crash.to_string())
+    }
+}
