@@ -135,15 +135,14 @@ fn spent(answer: &Value) -> TableView {
     let mut add = |name: &str, row: &Value, bar: &str| {
         table.row([name, &format!("{:>width$} {}", money(cost(row)), text(row, "currency")), bar]);
     };
-    for row in rows {
-        let largest = rows
-            .iter()
-            .filter(|other| other["currency"] == row["currency"])
-            .map(cost)
-            .fold(0.0, f64::max);
-        add(row["key"].as_str().unwrap_or(nameless), row, &bar(cost(row) / largest));
+    for total in totals {
+        let own = || rows.iter().filter(|row| row["currency"] == total["currency"]);
+        let largest = own().map(cost).fold(0.0, f64::max);
+        own().for_each(|row| {
+            add(row["key"].as_str().unwrap_or(nameless), row, &bar(cost(row) / largest))
+        });
+        add("total", total, "");
     }
-    totals.iter().for_each(|total| add("total", total, ""));
     table
 }
 
@@ -226,8 +225,8 @@ mod tests {
         let expected = "OWNER       COST\n\
             shop        1,200.00 EUR  ████████████████████████\n\
             (untagged)     75.00 EUR  █▌\n\
-            shop           -3.00 USD\n\
             total       1,275.00 EUR\n\
+            shop           -3.00 USD\n\
             total          -3.00 USD\n";
         assert_eq!(spent(&answer).render(false, None), expected);
     }

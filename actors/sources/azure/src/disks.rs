@@ -18,6 +18,8 @@ fn row(state: &str) -> State {
     match state {
         "Unattached" => State::well("not attached"),
         "Attached" => State::well("in use"),
+        // Older answers lack it, and it says nothing of health.
+        "" => State::default(),
         "Reserved" | "Frozen" | "ActiveSAS" | "ActiveSASFrozen" | "ReadyToUpload"
         | "ActiveUpload" => State::well(state.to_lowercase()),
         other => State::strange("state", other),

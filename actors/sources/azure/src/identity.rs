@@ -83,10 +83,13 @@ impl Identity {
 
     /// Why there is no token.
     pub(crate) fn refused(&self, error: &azure_core::Error) -> Trouble {
-        let words = error.to_string();
+        let (words, what) =
+            (error.to_string(), format!("no token for `identity: {}`", self.sort()));
         // Entra ID names the cause by a number, and sentences follow that name the application.
-        let words = words.find("AADSTS").map_or(words.as_str(), |at| &words[at..]);
-        Trouble::said(Cause::Denied, &format!("no token for identity `{}`", self.sort()), words)
+        match words.find("AADSTS") {
+            Some(at) => Trouble::said(Cause::Denied, &what, &words[at..]),
+            None => Trouble::of(Cause::Denied, &what, error),
+        }
     }
 
     fn sort(&self) -> &str {

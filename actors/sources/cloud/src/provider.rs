@@ -71,6 +71,14 @@ impl Scope {
         Self { account: account.to_owned(), region: region.to_owned(), part: part.to_owned() }
     }
 
+    /// Where it is, for people.
+    pub(crate) fn place(&self) -> String {
+        match self.region.as_str() {
+            Self::EVERYWHERE => self.account.clone(),
+            region => format!("{} in {region}", self.account),
+        }
+    }
+
     pub(crate) fn of_feed(feed: &str) -> Option<Self> {
         let (account, rest) = feed.split_once('/')?;
         let (region, part) = rest.split_once('/')?;

@@ -252,7 +252,7 @@ fn these(names: &[&str]) -> Says {
 async fn a_region_that_fails_keeps_its_states_for_a_while_and_harms_no_other() {
     for (says, reason) in [
         (Says::No, "a in east: fog"),
-        (Says::Nothing, "has not answered for 2m"),
+        (Says::Nothing, "a in east: no answer for 2m"),
         (Says::Nonsense, "has crashed"),
     ] {
         let bench = Bench::of(&[("east", these(&["e"])), ("west", these(&["w"]))]).await;

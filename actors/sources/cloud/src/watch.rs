@@ -156,10 +156,7 @@ fn tell(scope: &Scope, trouble: Option<&Trouble>, failures: u32) -> u32 {
 
 /// Takes in a listing, or why there is none.
 pub(crate) fn take_in(cloud: &Cloud, scope: &Scope, listed: Result<Listing, Trouble>) {
-    let place = |trouble: Trouble| match scope.region.as_str() {
-        Scope::EVERYWHERE => trouble.at(&scope.account),
-        region => trouble.at(format_args!("{} in {region}", scope.account)),
-    };
+    let place = |trouble: Trouble| trouble.at(scope.place());
     let listing = match listed {
         Ok(listing) => listing,
         Err(trouble) => return cloud.inventory.write().miss(scope, place(trouble)),

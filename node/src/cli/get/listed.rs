@@ -12,18 +12,24 @@ use super::super::{
     text::{age_of, now},
 };
 
-/// Resources with their ids.
+/// Resources with their ids, and with their names if a cloud has given them ids such as `i-0a1b`.
 pub(super) fn table(rows: &[Value]) -> TableView {
     let now = now();
-    let mut table = TableView::new(&["ID", "TYPE", "STATUS", "SINCE", "REASON"]);
+    let mut table = TableView::new(&["ID", "NAME", "TYPE", "STATUS", "SINCE", "REASON"]);
     for row in rows {
         table.row([
             text(row, "resource_id"),
+            text(row, "name"),
             text(row, "resource_type"),
             text(row, "health_status"),
             &age_of(text(row, "health_since"), now),
             &reason(row, now),
         ]);
+    }
+    let is_of_cloud =
+        |row: &Value| row["labels"]["cloud"].is_string() && row["check"]["source"].is_object();
+    if !rows.iter().any(is_of_cloud) {
+        table.leave_out("NAME");
     }
     table
 }

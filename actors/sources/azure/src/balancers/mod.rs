@@ -51,7 +51,16 @@ pub(crate) async fn list(azure: &Azure, caller: &Caller) -> Result<Listing, Trou
         let targets = listing.part(targets);
         let balancer = thing(
             row,
-            targets.as_ref().map(|targets| state(row, targets)).map_err(Trouble::clone),
+            targets
+                .as_ref()
+                .map(|targets| {
+                    if is_spared(caller, row) {
+                        State::well("a dry run does not ask")
+                    } else {
+                        state(row, targets)
+                    }
+                })
+                .map_err(Trouble::clone),
         )?;
         let targets: Vec<_> =
             targets.into_iter().flatten().map(|found| target(&balancer, found)).collect();
@@ -69,9 +78,14 @@ fn unchecked(row: &Value) -> Option<&'static str> {
     }
 }
 
+/// Asking for a load balancer costs money.
+fn is_spared(caller: &Caller, row: &Value) -> bool {
+    caller.is_rehearsal() && type_of(row) == BALANCER
+}
+
 async fn targets(session: &Session, caller: &Caller, row: &Value) -> Result<Vec<Target>, Trouble> {
     let id = text(&row["id"]);
-    if unchecked(row).is_some() || caller.is_rehearsal() && type_of(row) == BALANCER {
+    if unchecked(row).is_some() || is_spared(caller, row) {
         return Ok(Vec::new());
     }
     if type_of(row) == GATEWAY {

@@ -130,7 +130,12 @@ async fn read(
         }
         Export::Read(sheet, dollars) => (vec![(String::new(), Arc::from(sheet))], dollars),
     };
-    Ok((Book::new(sheets, today, |exported| cloud.provider.billed_as(exported)), dollars))
+    let book = Book::new(sheets, today, |exported| cloud.provider.billed_as(exported));
+    // That is what an export leaves that has failed.
+    let empty = || {
+        Trouble::new(Cause::Refused, format!("the export has no charges of the last {DAYS} days"))
+    };
+    book.last_day.map(|_| (book, dollars)).ok_or_else(empty)
 }
 
 async fn judge(cloud: &Arc<Cloud>, cost: &Cost) {

@@ -147,7 +147,7 @@ impl Inventory {
                     ),
                 }
             };
-            let sight = shelf.sight_now(ttl, unasked);
+            let sight = shelf.sight_now(scope, ttl, unasked);
             self.has_turned |= sight != shelf.sight;
             shelf.sight = sight;
         }

@@ -6,7 +6,7 @@ use kit::source::Sight;
 use model::{Millis, ResourceId};
 use tokio::time::Instant;
 
-use crate::{Trouble, metrics::Meters};
+use crate::{Scope, Trouble, metrics::Meters};
 
 /// The shards give up on a feed that has said nothing for a minute, and then know no reason. This is sooner.
 const FIRST_ANSWER: Duration = Duration::from_secs(45);
@@ -83,7 +83,12 @@ impl Shelf {
     }
 
     /// Whether it sees by now. `unasked` says why nobody makes the listing.
-    pub(super) fn sight_now(&self, ttl: Duration, unasked: impl FnOnce() -> String) -> Sight {
+    pub(super) fn sight_now(
+        &self,
+        scope: &Scope,
+        ttl: Duration,
+        unasked: impl FnOnce() -> String,
+    ) -> Sight {
         let (since, limit) =
             self.answered.map_or((self.began, ttl.min(FIRST_ANSWER)), |at| (at, ttl));
         // An empty listing may be made seldom.
@@ -96,7 +101,7 @@ impl Shelf {
             _ if since.elapsed() < limit => Sight::Opening,
             _ if !self.is_asked => Sight::Blind(unasked()),
             Some((trouble, _)) => Sight::Blind(trouble.to_string()),
-            None => Sight::Blind(format!("the cloud has not answered for {}", Millis::of(limit))),
+            None => Sight::Blind(format!("{}: no answer for {}", scope.place(), Millis::of(limit))),
         }
     }
 }
