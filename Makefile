@@ -1,4 +1,4 @@
-.PHONY: help run cluster pulsar-demo kubernetes-demo deploy-demo regions-demo package image test verify fix chaos chaos-mutants soak coverage fuzz bench profile
+.PHONY: help run cluster pulsar-demo kubernetes-demo clouds-demo deploy-demo regions-demo package image test verify fix chaos chaos-mutants soak coverage fuzz bench profile
 
 help: ## Say what there is to make (the default)
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-15s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -14,6 +14,9 @@ pulsar-demo: ## Show what a consumer in Pulsar sees while a target and the leade
 
 kubernetes-demo: ## Show what a person sees of a Kubernetes cluster while a node dies; KEEP=1 lets it run on
 	@KEEP='$(KEEP)' scripts/kubernetes-demo
+
+clouds-demo: ## Show what a person sees of three clouds while instances fail and a region goes dark; KEEP=1 lets it run on
+	@KEEP='$(KEEP)' AZURE_EXAMPLES='$(AZURE_EXAMPLES)' scripts/clouds-demo
 
 deploy-demo: ## Show the Helm chart on real kubelets, through losses, an upgrade and scaling; needs root
 	@KEEP='$(KEEP)' scripts/deploy-demo

@@ -6,6 +6,7 @@
 pub mod binary;
 pub mod broker;
 pub mod client;
+pub mod clouds;
 pub mod cluster;
 pub mod component;
 pub mod config;

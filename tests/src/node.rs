@@ -264,6 +264,8 @@ impl Node {
                 command.env_remove(name);
             }
         }
+        // No node of a test finds the credentials of this machine, or reaches a cloud with them.
+        command.envs(crate::clouds::NOWHERE);
         command.current_dir(self.dir.path()).stdin(Stdio::null()).env("NO_COLOR", "1");
         command
     }

@@ -1,6 +1,7 @@
 //! Kubernetes as the source of resources, on a real control plane with simulated nodes.
 
 mod annotated;
+mod machines;
 mod plane;
 mod reports;
 mod rights;

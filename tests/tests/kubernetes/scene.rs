@@ -29,12 +29,24 @@ pub(crate) struct Scene {
 impl Scene {
     /// Some nodes that are known to be well; none where this machine cannot have a control plane.
     pub(crate) async fn open(nodes: &[&str]) -> Result<Option<Self>> {
+        Self::beside(nodes, "", &[]).await
+    }
+
+    /// The same with another source, and what that needs in the environment.
+    pub(crate) async fn beside(
+        nodes: &[&str],
+        other: &str,
+        variables: &[(&str, String)],
+    ) -> Result<Option<Self>> {
         let Some(plane) = plane().await? else { return Ok(None) };
         add_nodes(&plane, nodes).await?;
         plane.api().apply(&namespace("shop")).await?;
         let kubeconfig = plane.kubeconfig(User::Admin, None)?;
         let source = json!({"kubernetes": {"name": "test", "kubeconfig_file": kubeconfig}});
-        let node = Node::start(&Config::new().extra(&format!("sources: [{source}]"))).await?;
+        let mut node =
+            Node::prepare(&Config::new().extra(&format!("sources: [{source}, {other}]")))?;
+        variables.iter().for_each(|(name, value)| node.launcher().set(name, value));
+        node.launch().await?;
         let scene = Self { plane, node, reports: None };
         for name in nodes {
             scene.until(&format!("node:test:{name}"), "HEALTHY").await?;
@@ -81,7 +93,13 @@ impl Scene {
         .await
     }
 
-    async fn row(&self, what: &str, id: &str, is_so: impl Fn(&Value) -> bool) -> Result<()> {
+    /// Waits until a resource is so.
+    pub(crate) async fn row(
+        &self,
+        what: &str,
+        id: &str,
+        is_so: impl Fn(&Value) -> bool,
+    ) -> Result<()> {
         let client = self.node.client();
         eventually(what, PATIENCE, async || {
             let row = client.resource(id).await?;

@@ -1,0 +1,27 @@
+//! Runs three clouds with a small company in them until it is told to stop. Once they serve, it prints what a shell
+//! needs to reach them. `AZURE_EXAMPLES` may name a folder with Microsoft's published example answers.
+
+use std::io::Write;
+
+use anyhow::Result;
+use bellwether_tests::clouds::Clouds;
+use tokio::signal::unix::{SignalKind, signal};
+
+#[tokio::main]
+async fn main() -> Result<()> {
+    let (mut interrupted, mut told) =
+        (signal(SignalKind::interrupt())?, signal(SignalKind::terminate())?);
+    let clouds = Clouds::start(Clouds::available().await?).await?;
+    clouds.populate().await?;
+    if let Some(folder) = std::env::var_os("AZURE_EXAMPLES").filter(|folder| !folder.is_empty()) {
+        clouds.add_azure_examples(folder.as_ref())?;
+    }
+    let exports =
+        clouds.environment().into_iter().map(|(name, value)| format!("export {name}='{value}'\n"));
+    write!(std::io::stdout(), "{}", exports.collect::<String>())?;
+    tokio::select! {
+        _ = interrupted.recv() => {}
+        _ = told.recv() => {}
+    }
+    Ok(())
+}

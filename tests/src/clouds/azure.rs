@@ -1,0 +1,154 @@
+//! As much of Azure as a source calls: subscriptions, Resource Graph, metrics, and a container with a bill.
+
+use std::{fs, path::Path};
+
+use anyhow::{Context, Result};
+use parking_lot::Mutex;
+use reqwest::Url;
+use serde_json::{Value, json};
+
+use super::{
+    SUBSCRIPTION,
+    answers::{Answer, Asked},
+};
+
+/// Rows of a page. It is small, so that there are several.
+const PAGE: usize = 5;
+const BILL: &str = "focus/part_0_0001.csv";
+const WRITTEN: &str = "Tue, 01 Dec 2026 00:00:00 GMT";
+
+/// See the module.
+#[derive(Default)]
+pub(super) struct Azure {
+    /// Resources and their health, as Resource Graph has them.
+    pub(super) rows: Mutex<Vec<Value>>,
+    pub(super) bill: Mutex<String>,
+}
+
+/// A row of Resource Graph.
+pub(super) fn row(sort: &str, name: &str, properties: &Value) -> Value {
+    json!({"id": format!("/subscriptions/{SUBSCRIPTION}/resourceGroups/shop/providers/{sort}/{name}"), "name": name, "type": sort.to_lowercase(),
+        "location": "westeurope", "tags": {"env": "prod"}, "properties": properties})
+}
+
+/// What Resource Health says of a row.
+pub(super) fn health(of: &Value, properties: &Value) -> Value {
+    let sort = "microsoft.resourcehealth/availabilitystatuses";
+    json!({"id": format!("{}/providers/{sort}/current", of["id"].as_str().unwrap_or_default()), "name": "current", "type": sort, "properties": properties})
+}
+
+impl Azure {
+    pub(super) fn answer(&self, asked: &Asked) -> Answer {
+        let body: Value = serde_json::from_slice(&asked.body).unwrap_or_default();
+        let url = Url::parse(&format!("http://azure{}", asked.uri)).expect("a path makes a URL");
+        let parameter = |name: &str| {
+            url.query_pairs()
+                .find(|(key, _)| key == name)
+                .map(|(_, value)| value.into_owned())
+                .unwrap_or_default()
+        };
+        let bill = self.bill.lock().clone();
+        Answer::json(
+            200,
+            &match asked.action().as_str() {
+                "subscriptions" => {
+                    json!({"value": [{"subscriptionId": SUBSCRIPTION, "state": "Enabled"}]})
+                }
+                "resources" => self.query(&body),
+                "metrics" => json!({"value": [metric("DipAvailability", 100.0)]}),
+                "metrics:getBatch" => {
+                    let all: Vec<Value> = parameter("metricnames")
+                        .split(',')
+                        .map(|name| metric(name, 30.0))
+                        .collect();
+                    let each = body["resourceids"]
+                        .as_array()
+                        .into_iter()
+                        .flatten()
+                        .map(|id| json!({"resourceid": id, "value": all}));
+                    json!({"values": each.collect::<Vec<_>>()})
+                }
+                _ if parameter("comp") == "list" => return Answer::new(200, listed(bill.len())),
+                _ if url.path().ends_with(BILL) => {
+                    return Answer::new(200, bill).with("last-modified", WRITTEN).with("etag", "1");
+                }
+                _ => return asked.error([(404, "NotFound"); 3], "No such resource"),
+            },
+        )
+    }
+
+    fn query(&self, asked: &Value) -> Value {
+        let (query, all) = (asked["query"].as_str().unwrap_or_default(), self.rows.lock());
+        let found: Vec<&Value> = all
+            .iter()
+            .filter(|row| {
+                query.contains(&format!(
+                    "'{}'",
+                    row["type"].as_str().unwrap_or_default().to_lowercase()
+                ))
+            })
+            .collect();
+        let from = asked["options"]["$skipToken"]
+            .as_str()
+            .and_then(|token| token.parse().ok())
+            .unwrap_or(0);
+        let rows: Vec<_> = found.iter().skip(from).take(PAGE).collect();
+        let next = (from + PAGE < found.len()).then(|| (from + PAGE).to_string());
+        json!({"totalRecords": found.len(), "count": rows.len(), "resultTruncated": "false", "data": rows, "$skipToken": next})
+    }
+
+    /// Adds the resources of Microsoft's published example answers (azure-rest-api-specs), in folders named after
+    /// their providers. Lists of Resource Manager lack what Resource Graph joins to them: each machine gets the
+    /// example's instance view and availability.
+    pub(super) fn add_examples(&self, folder: &Path) -> Result<()> {
+        let read = |name: &str| -> Result<Value> {
+            let path = folder.join(format!("Microsoft.{name}.json"));
+            let text = fs::read_to_string(&path)
+                .with_context(|| format!("cannot read {}", path.display()))?;
+            Ok(serde_json::from_str::<Value>(&text)?["responses"]["200"]["body"].take())
+        };
+        let view = read("Compute/VirtualMachine_Get_InstanceView")?;
+        let available = read("ResourceHealth/AvailabilityStatuses_ListBySubscriptionId")?["value"]
+            [0]["properties"]
+            .take();
+        for list in LISTS {
+            for mut row in read(list)?["value"].as_array().cloned().unwrap_or_default() {
+                row["id"] = within_ours(row["id"].as_str().unwrap_or_default()).into();
+                if row["type"].as_str().is_some_and(|sort| sort.ends_with("/virtualMachines")) {
+                    row["properties"]["instanceView"] = view.clone();
+                    self.rows.lock().push(health(&row, &available));
+                }
+                self.rows.lock().push(row);
+            }
+        }
+        Ok(())
+    }
+}
+
+const LISTS: [&str; 7] = [
+    "Compute/VirtualMachine_ListBySubscription_ByLocation",
+    "Compute/VirtualMachineScaleSet_ListBySubscription_ByLocation",
+    "Compute/VirtualMachineScaleSetVM_List_WithResiliencyView",
+    "Compute/Disk_ListBySubscription",
+    "Network/LoadBalancerListAll",
+    "Sql/ListVCoreDatabasesByServer",
+    "DBforPostgreSQL/ServersListBySubscription",
+];
+
+/// An example's id in our subscription, without the braces of its placeholders.
+fn within_ours(id: &str) -> String {
+    let rest = id.splitn(4, '/').nth(3).unwrap_or_default();
+    format!("/subscriptions/{SUBSCRIPTION}/{}", rest.replace(['{', '}'], ""))
+}
+
+fn metric(name: &str, value: f64) -> Value {
+    json!({"name": {"value": name}, "errorCode": "Success",
+        "timeseries": [{"metadatavalues": [{"name": {"value": "backendipaddress"}, "value": "10.0.0.4"}, {"name": {"value": "backendport"}, "value": "443"}], "data": [{"average": value, "total": value}]}]})
+}
+
+fn listed(length: usize) -> String {
+    format!(
+        "<EnumerationResults><Blobs><Blob><Name>{BILL}</Name><Properties><Last-Modified>{WRITTEN}</Last-Modified><Etag>1</Etag>\
+         <Content-Length>{length}</Content-Length><Content-Type>text/csv</Content-Type></Properties></Blob></Blobs></EnumerationResults>"
+    )
+}

@@ -1,0 +1,50 @@
+//! What the manual tells people to write.
+
+use std::{collections::BTreeSet, fs};
+
+use anyhow::{Context, Result, ensure};
+use bellwether_tests::{Config, Node, component::root};
+use serde_json::Value;
+
+#[test]
+fn the_configuration_on_each_page_is_valid() -> Result<()> {
+    for page in ["clouds", "aws", "google", "azure"] {
+        let text = fs::read_to_string(root().join(format!("docs/{page}.md")))?;
+        let (yaml, _) = text
+            .split_once("```yaml\n")
+            .and_then(|(_, rest)| rest.split_once("```"))
+            .context("no example")?;
+        let node = Node::prepare(&Config::new().extra(yaml))?;
+        let checked = node.cli(&["check", "config", &node.config_file().display().to_string()])?;
+        ensure!(checked.status.success(), "{page}: {}", String::from_utf8_lossy(&checked.stderr));
+    }
+    Ok(())
+}
+
+/// Calls name their action in quotes, for errors.
+#[test]
+fn the_policy_for_aws_allows_each_call_that_the_source_can_make_and_no_other() -> Result<()> {
+    let policy: Value =
+        serde_json::from_str(&fs::read_to_string(root().join("deploy/clouds/aws-account.json"))?)?;
+    let actions = policy["Statement"][0]["Action"]
+        .as_array()
+        .context("no actions")?
+        .iter()
+        .filter_map(Value::as_str);
+    let allowed: BTreeSet<String> =
+        actions.filter_map(|action| Some(action.split_once(':')?.1.to_owned())).collect();
+    let (mut paths, mut called) = (vec![root().join("actors/sources/aws/src")], BTreeSet::new());
+    while let Some(path) = paths.pop() {
+        if path.is_dir() {
+            paths.extend(fs::read_dir(path)?.flatten().map(|entry| entry.path()));
+            continue;
+        }
+        let text = fs::read_to_string(&path)?;
+        let named = text.split("(caller, (").skip(1).filter_map(|rest| rest.split('"').nth(1));
+        called.extend(named.map(str::to_owned));
+    }
+    // Everybody may ask who they are.
+    called.remove("GetCallerIdentity");
+    ensure!(called == allowed, "{:?}", called.symmetric_difference(&allowed));
+    Ok(())
+}

@@ -1,0 +1,51 @@
+//! A node, and the instance of a cloud that it is.
+
+use anyhow::Result;
+use bellwether_tests::{
+    clouds::{ACCOUNTS, Cloud, Clouds, Fault, Rule},
+    control::skip,
+};
+use serde_json::json;
+
+use crate::scene::Scene;
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_dead_machine_is_the_one_cause_of_its_node() -> Result<()> {
+    let clouds = match Clouds::available().await {
+        Ok(programs) => Clouds::start(programs).await?,
+        Err(why) => {
+            skip("clouds", &why.to_string());
+            return Ok(());
+        }
+    };
+    let machine =
+        clouds.moto.within(ACCOUNTS[0], "eu-west-1").run(1, "worker", "prod").await?.swap_remove(0);
+    let source =
+        Clouds::source(Cloud::Aws, &json!({"kinds": ["instances"], "refresh": "2s", "ttl": "1m"}));
+    let Some(mut scene) =
+        Scene::beside(&["n1", "n2", "n3"], &source.to_string(), &clouds.environment()).await?
+    else {
+        return Ok(());
+    };
+    let (node, instance) = ("node:test:n1", format!("instance:{}:{machine}", ACCOUNTS[0]));
+    let known_as = json!({"spec": {"providerID": format!("aws:///eu-west-1a/{machine}")}});
+    scene.plane.api().patch("/api/v1/nodes/n1", &known_as).await?;
+    scene
+        .row("the node depends on its instance", node, |row| row["depends_on"][0] == instance)
+        .await?;
+
+    scene.listen().await?;
+    clouds.proxy.set([Rule::new(Cloud::Aws, Fault::Failing(machine))]);
+    scene.until(&instance, "CRITICAL").await?;
+    scene
+        .plane
+        .api()
+        .patch("/api/v1/nodes/n1", &json!({"metadata": {"labels": {"power": "off"}}}))
+        .await?;
+    scene
+        .row("the node follows from its instance", node, |row| {
+            row["suppressed_by"]["resource_id"] == instance
+        })
+        .await?;
+    scene.told("a dead machine", &[]).await
+}
