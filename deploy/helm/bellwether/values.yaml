@@ -84,6 +84,9 @@ service:
   type: ClusterIP
   annotations: {}
 
+# What gives the pods an identity at a cloud, such as `eks.amazonaws.com/role-arn`.
+serviceAccountAnnotations: {}
+
 # Added to those of the pods.
 podAnnotations: {}
 podLabels: {}

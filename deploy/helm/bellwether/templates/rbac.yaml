@@ -4,6 +4,9 @@ kind: ServiceAccount
 metadata:
   name: {{ $name }}
   {{- include "bellwether.metadata" . | nindent 2 }}
+  {{- with .Values.serviceAccountAnnotations }}
+  annotations: {{- toYaml . | nindent 4 }}
+  {{- end }}
 {{- if .Values.kubernetes.name }}
 ---
 # What Bellwether may see of a Kubernetes cluster: it changes nothing, and reads no Secrets, ConfigMaps or logs.

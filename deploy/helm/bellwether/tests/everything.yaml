@@ -14,6 +14,7 @@ persistence: { size: 100Gi, storageClass: fast, whenScaled: Delete }
 networkPolicy: { enabled: true, clients: [{ namespaceSelector: { matchLabels: { team: sre } } }] }
 serviceMonitor: { enabled: true, labels: { release: prometheus }, tokenSecret: { name: scrape } }
 service: { type: LoadBalancer, annotations: { example.org/internal: "true" } }
+serviceAccountAnnotations: { eks.amazonaws.com/role-arn: "arn:aws:iam::123456789012:role/bellwether" }
 podAnnotations: { example.org/note: "yes" }
 podLabels: { team: sre }
 env: [{ name: HTTPS_PROXY, value: "http://proxy.example:3128" }]
