@@ -3,6 +3,7 @@
 mod bit_flip;
 mod broker;
 mod clock;
+mod clouds;
 mod crashes;
 mod disk_full;
 mod disk_lost;
@@ -78,6 +79,7 @@ pub const ALL: &[Scenario] = &[
     broker::EMPTIED,
     broker::REFUSING,
     kubernetes::KUBERNETES,
+    clouds::CLOUDS,
     dns::DNS,
     memory::SHORT,
     memory::SHORT_OF_THREE,

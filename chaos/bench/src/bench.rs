@@ -5,6 +5,7 @@ use futures_util::future::LocalBoxFuture;
 use crate::{plan::Plan, report::Outcome};
 
 mod checks;
+mod clouds;
 mod events;
 mod failover;
 mod http;
@@ -56,6 +57,7 @@ pub fn all() -> Vec<Bench> {
         writes::BENCH,
         writes::three::BENCH,
         events::BENCH,
+        clouds::BENCH,
         idle::BENCH,
     ]
 }

@@ -9,6 +9,9 @@ use serde::{Deserialize, Serialize};
 pub struct Objects {
     /// The name of the source that watches the API: a part of the ids of all that it finds.
     pub source: String,
+    /// What stands in the ids instead, if the API is that of clouds.
+    #[serde(default)]
+    pub accounts: Vec<String>,
     /// By the resource's id.
     pub there: BTreeMap<String, Object>,
 }
@@ -26,6 +29,8 @@ impl Objects {
     /// Whether a resource is an object of the API, and not the source or the API as a whole.
     #[must_use]
     pub fn include(&self, id: &str) -> bool {
-        id.contains(&format!(":{}:", self.source))
+        std::iter::once(&self.source)
+            .chain(&self.accounts)
+            .any(|part| id.contains(&format!(":{part}:")))
     }
 }

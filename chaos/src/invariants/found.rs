@@ -57,7 +57,7 @@ mod tests {
         let object = |well| Object { well, reborn: false };
         let there = pods.map(|(id, well)| (id.to_owned(), object(well))).into();
         let mut history = well();
-        history.objects = Some(Objects { source: "c".to_owned(), there });
+        history.objects = Some(Objects { source: "c".to_owned(), there, ..Objects::default() });
         let shown = [("pod:c:a", "HEALTHY"), ("pod:c:b", "UNKNOWN"), ("pod:c:d", "WARNING")];
         history.state.rows.extend(shown.map(|(id, health)| Row {
             id: id.to_owned(),

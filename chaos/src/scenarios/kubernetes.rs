@@ -13,9 +13,7 @@ use std::{
 use anyhow::{Context, Result, ensure};
 use futures_util::future::{BoxFuture, FutureExt, join};
 use harness::{
-    Client, Proxy,
-    cluster::name,
-    component, eventually,
+    Client, Proxy, component, eventually,
     kubernetes::{ControlPlane, Part},
 };
 use rand::RngExt;
@@ -23,9 +21,9 @@ use serde_json::{Value, json};
 use tokio::{runtime::Handle, task::block_in_place};
 
 use self::churn::Churn;
-use super::leader_kill::kill_for_a_while;
+use super::leader_kill::{kill_for_a_while, watcher};
 use crate::{
-    arena::{Arena, groups},
+    arena::Arena,
     mechanism::Mechanism,
     scenario::{Fault, Scenario},
     workload::Workload,
@@ -145,26 +143,11 @@ async fn hurt(plane: &mut ControlPlane, way: &Proxy, arena: &mut Arena) -> Resul
 /// Some time goes by; in every other round the node dies meanwhile that watches.
 async fn meanwhile(arena: &mut Arena) -> Result<()> {
     if arena.random().random_bool(0.5) {
-        let watcher = watcher(arena).await?;
+        let watcher = watcher(arena, SOURCE).await?;
         return kill_for_a_while(arena, watcher).await;
     }
     let span = arena.random().random_range(500..4_000);
     arena.run(Duration::from_millis(span)).await
-}
-
-/// The node that leads the source's shard.
-async fn watcher(arena: &mut Arena) -> Result<usize> {
-    let (client, id) = (arena.node().client(), format!("source:{SOURCE}"));
-    let source =
-        eventually("the source is shown", FOUND, async || client.resource(&id).await).await?;
-    let shown = arena.cluster_shown().await?;
-    let shard = format!("shard {}", source["shard"]);
-    let group = groups(&shown).find(|(name, _)| *name == shard);
-    let leader = group.map(|(_, group)| &group["leader"]).context("its shard is not shown")?;
-    let mut nodes = shown["nodes"].as_array().into_iter().flatten();
-    let node = nodes.find(|node| node["node_id"] == *leader).context("nobody leads its shard")?;
-    let mut places = 0..arena.nodes().len();
-    places.find(|n| node["name"] == name(*n)).with_context(|| format!("an unknown node: {node}"))
 }
 
 /// Objects change and go while nobody gets through, and whoever watches on is told 410 (Gone).

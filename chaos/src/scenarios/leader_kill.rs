@@ -2,13 +2,13 @@
 
 use std::time::Duration;
 
-use anyhow::Result;
+use anyhow::{Context, Result};
 use futures_util::future::{BoxFuture, FutureExt};
 use harness::cluster::name;
 use rand::RngExt;
 
 use crate::{
-    arena::Arena,
+    arena::{Arena, groups},
     scenario::{Fault, Scenario},
 };
 
@@ -45,4 +45,21 @@ pub(super) async fn kill_for_a_while(arena: &mut Arena, n: usize) -> Result<()> 
     arena.run(away).await?;
     arena.start_at(n).await?;
     arena.whole().await
+}
+
+/// The node that leads a source's shard.
+pub(super) async fn watcher(arena: &mut Arena, source: &str) -> Result<usize> {
+    let (client, id) = (arena.node().client(), format!("source:{source}"));
+    let source = harness::eventually("the source is shown", Duration::from_secs(60), async || {
+        client.resource(&id).await
+    })
+    .await?;
+    let shown = arena.cluster_shown().await?;
+    let shard = format!("shard {}", source["shard"]);
+    let group = groups(&shown).find(|(name, _)| *name == shard);
+    let leader = group.map(|(_, group)| &group["leader"]).context("its shard is not shown")?;
+    let mut nodes = shown["nodes"].as_array().into_iter().flatten();
+    let node = nodes.find(|node| node["node_id"] == *leader).context("nobody leads its shard")?;
+    let mut places = 0..arena.nodes().len();
+    places.find(|n| node["name"] == name(*n)).with_context(|| format!("an unknown node: {node}"))
 }

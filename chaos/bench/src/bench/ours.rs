@@ -40,18 +40,30 @@ pub(super) struct Ours {
 impl Ours {
     /// Starts a fresh node and waits until it is ready.
     pub(super) async fn start(plan: &Plan, config: &Config) -> Result<Self> {
-        let mut node = Self::launch(plan, config, free_port()?)?;
+        Self::start_with(plan, config, &[]).await
+    }
+
+    /// The same with variables in its environment.
+    pub(super) async fn start_with(
+        plan: &Plan,
+        config: &Config,
+        variables: &[(&str, String)],
+    ) -> Result<Self> {
+        let words = variables.iter().map(|(name, value)| format!("{name}={value}"));
+        let env: Vec<String> =
+            (!variables.is_empty()).then(|| "env".to_owned()).into_iter().chain(words).collect();
+        let mut node = Self::launch(plan, config, free_port()?, &env)?;
         node.ready().await?;
         Ok(node)
     }
 
     /// Starts a fresh node on a port and does not wait for it.
-    fn launch(plan: &Plan, config: &Config, port: u16) -> Result<Self> {
+    fn launch(plan: &Plan, config: &Config, port: u16, below: &[String]) -> Result<Self> {
         let (binary, directory) = (binary::path()?, plan.directory("bellwether-")?);
         let base = fs::canonicalize(directory.path())?;
         let http = ([127, 0, 0, 1], port).into();
         fs::write(base.join("bellwether.yaml"), config.render(&base, http))?;
-        let process = spawn(&[], &binary, &directory)?;
+        let process = spawn(below, &binary, &directory)?;
         Ok(Self { process, binary, directory, port })
     }
 

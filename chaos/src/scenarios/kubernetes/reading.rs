@@ -31,7 +31,7 @@ pub(super) async fn read(api: &Api, source: &str, reborn: &BTreeSet<String>) -> 
             there.insert(id, Object { well, reborn });
         }
     }
-    Ok(Objects { source: source.to_owned(), there })
+    Ok(Objects { source: source.to_owned(), there, ..Objects::default() })
 }
 
 fn is_well(kind: &str, object: &Value, silent: &BTreeSet<String>) -> Option<bool> {

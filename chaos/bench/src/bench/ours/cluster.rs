@@ -57,7 +57,7 @@ impl Cluster {
                 certificates: certificates.path().canonicalize()?,
             };
             let config = config.clone().grpc(place.grpc.port()).member(membership);
-            nodes.push(Ours::launch(plan, &config, place.http.port())?);
+            nodes.push(Ours::launch(plan, &config, place.http.port(), &[])?);
         }
         let peer_ports = peers.iter().map(std::net::SocketAddr::port).collect();
         let grpc = places.iter().map(|place| format!("http://{}", place.grpc)).collect();

@@ -1,0 +1,211 @@
+//! 15: what it costs to know 10,000 instances in 20 accounts of AWS, with a metric of each; beside
+//! yet-another-cloudwatch-exporter, on the same answers.
+//!
+//! moto takes minutes for these answers, so a first run of each side records them, and the pairs get them at once.
+
+use std::{
+    fs,
+    path::Path,
+    process::Command,
+    time::{Duration, Instant, SystemTime},
+};
+
+use anyhow::{Result, ensure};
+use futures_util::FutureExt;
+use harness::{
+    Config,
+    clouds::{Clouds, Count, aws::role},
+};
+use model::{Millis, WallTime};
+use serde_json::{Value, json};
+
+use super::{Bench, ours::Ours};
+use crate::{
+    component,
+    plan::{Plan, Side},
+    ports::free_port,
+    process::Process,
+    report::{Outcome, Row},
+};
+
+pub(super) const BENCH: Bench = Bench {
+    number: 15,
+    name: "clouds",
+    about: "10,000 instances in 20 accounts: calls, time, memory, money; beside yet-another-cloudwatch-exporter",
+    run: |plan| run(plan).boxed_local(),
+};
+
+const ACCOUNTS: usize = 20;
+const REGION: &str = "eu-west-1";
+const PATIENCE: Duration = Duration::from_secs(1_200);
+const LOOK: Duration = Duration::from_millis(200);
+/// What CloudWatch charges for a series, times the rounds of a day.
+const USD_A_DAY: f64 = 0.01 / 1_000.0 * 288.0;
+
+/// What one side did in one pair, from its start.
+struct Figures {
+    /// Until it knew all instances, and until it had the metric of each, in seconds.
+    seconds: [f64; 2],
+    cpu_seconds: f64,
+    bytes: u64,
+    count: Count,
+}
+
+async fn run(plan: &Plan) -> Result<Outcome> {
+    let (clouds, peer) =
+        (Clouds::start(Clouds::available().await?).await?, component::find("yace").await?);
+    let accounts: Vec<String> = (1..=ACCOUNTS).map(|n| format!("1000000000{n:02}")).collect();
+    let each = if plan.quick { 25 } else { 500 };
+    for account in &accounts {
+        plan.progress(&format!("15 clouds: making {each} instances in {account}"));
+        fill(&clouds, account, each).await?;
+    }
+    clouds.proxy.record();
+    let (all, roles): (_, Vec<Value>) =
+        (each * ACCOUNTS, accounts.iter().map(|account| role(account)).collect());
+    let mut measured = [Vec::new(), Vec::new()];
+    for (pair, order) in std::iter::once((0, [Side::Ours, Side::Peer]))
+        .chain(plan.pairs().map(|(pair, order)| (pair + 1, order)))
+    {
+        for side in order {
+            plan.progress(&format!(
+                "15 clouds: {}, {side:?}",
+                if pair == 0 { "recording".to_owned() } else { format!("pair {pair}") }
+            ));
+            let figures = match side {
+                Side::Ours => ours(plan, &clouds, &roles, all).await?,
+                Side::Peer => exporter(plan, (&clouds, &peer), &roles, all).await?,
+            };
+            measured[side as usize].extend((pair > 0).then_some(figures));
+        }
+    }
+    Ok(outcome(&measured, all))
+}
+
+async fn fill(clouds: &Clouds, account: &str, count: usize) -> Result<()> {
+    let (moto, since) = (clouds.moto.within(account, REGION), SystemTime::UNIX_EPOCH.elapsed()?);
+    let (ids, now) = (moto.run(count, "web", "prod").await?, WallTime(0).plus(Millis::of(since)));
+    // Whenever a side is recorded, a point is within what it asks for.
+    let times = (0..5).map(|n| now.plus(Millis::from_secs(540 * n)).minus(Millis::from_secs(480)));
+    let points: Vec<_> = times
+        .flat_map(|at| ids.iter().map(move |id| (id.as_str(), "CPUUtilization", at, 42.0)))
+        .collect();
+    moto.report("AWS/EC2", &points).await
+}
+
+async fn ours(plan: &Plan, clouds: &Clouds, roles: &[Value], all: usize) -> Result<Figures> {
+    // One round, whatever the clock says; the money is that of a round every five minutes.
+    let metrics = json!({"only": ["cpu_usage_percent"], "usd_per_day": 1_000, "every": "10m"});
+    let source = json!({"aws": {"regions": [REGION], "accounts": roles, "kinds": ["instances"], "refresh": "20m", "metrics": metrics}});
+    let (_, began) = (clouds.proxy.take_count(), Instant::now());
+    let node = Ours::start_with(
+        plan,
+        &Config::new().extra(&format!("sources: [{source}]")),
+        &clouds.environment(),
+    )
+    .await?;
+    let healthy = "resource_type=\"CLOUD_INSTANCE\",health_status=\"HEALTHY\"";
+    let known = until(began, all, async || {
+        Ok(node.metrics().await?.sum("bellwether_resources", healthy) as usize)
+    })
+    .await?;
+    let measured = async || {
+        let text = reqwest::get(format!("http://{}/metrics/resources", node.address()))
+            .await?
+            .text()
+            .await?;
+        Ok(text.lines().filter(|line| line.contains("cpu_usage") && !line.starts_with('#')).count())
+    };
+    // Reading all rows takes processor time: not before the last batch has been asked for.
+    until(began, all, async || Ok(usize::try_from(clouds.proxy.count().series)?)).await?;
+    figures(clouds, &node.process, [known, until(began, all, measured).await?])
+}
+
+async fn exporter(
+    plan: &Plan,
+    (clouds, program): (&Clouds, &Path),
+    roles: &[Value],
+    all: usize,
+) -> Result<Figures> {
+    let (directory, port) = (plan.directory("yace-")?, free_port()?);
+    let roles: Vec<Value> = roles.iter().map(|role| json!({"roleArn": role["role_arn"]})).collect();
+    let metric =
+        json!({"name": "CPUUtilization", "statistics": ["Average"], "period": 300, "length": 600});
+    let job = json!({"type": "AWS/EC2", "regions": [REGION], "roles": roles, "metrics": [metric]});
+    fs::write(
+        directory.path().join("config.yml"),
+        json!({"apiVersion": "v1alpha1", "discovery": {"jobs": [job]}}).to_string(),
+    )?;
+    let mut command = Command::new(program);
+    command.current_dir(directory.path()).envs(clouds.environment()).env("AWS_REGION", REGION);
+    command.args([
+        format!("--listen-address=127.0.0.1:{port}"),
+        "--scraping-interval=3600".to_owned(),
+    ]);
+    let (_, began) = (clouds.proxy.take_count(), Instant::now());
+    let process = Process::start("yace", &mut command, &directory.path().join("log"))?;
+    let measured = async || {
+        let text = reqwest::get(format!("http://127.0.0.1:{port}/metrics")).await?.text().await?;
+        Ok(text
+            .lines()
+            .filter(|line| {
+                line.starts_with("aws_ec2_cpuutilization_average") && line.ends_with(" 42")
+            })
+            .count())
+    };
+    // It shows nothing until it has everything.
+    figures(clouds, &process, [until(began, all, measured).await?; 2])
+}
+
+fn figures(clouds: &Clouds, process: &Process, seconds: [f64; 2]) -> Result<Figures> {
+    Ok(Figures {
+        seconds,
+        cpu_seconds: process.cost()?.cpu_seconds,
+        bytes: process.proportional_bytes()?,
+        count: clouds.proxy.take_count(),
+    })
+}
+
+/// The seconds until something has counted so many.
+async fn until(began: Instant, all: usize, count: impl AsyncFn() -> Result<usize>) -> Result<f64> {
+    loop {
+        let counted = count().await;
+        if counted.as_ref().is_ok_and(|counted| *counted >= all) {
+            return Ok(began.elapsed().as_secs_f64());
+        }
+        ensure!(began.elapsed() < PATIENCE, "{counted:?} of {all} after {PATIENCE:?}");
+        tokio::time::sleep(LOOK).await;
+    }
+}
+
+#[expect(clippy::cast_precision_loss, reason = "counts are far below 2^53")]
+fn outcome([ours, peers]: &[Vec<Figures>; 2], all: usize) -> Outcome {
+    let row = |metric: &str, of: fn(&Figures) -> f64| {
+        Row::new(format!("{all} instances"), metric)
+            .samples(ours.iter().map(of).collect(), peers.iter().map(of).collect())
+    };
+    let rows = vec![
+        row("s until all are known", |figures| figures.seconds[0]),
+        row("s until all have their metric", |figures| figures.seconds[1]),
+        row("CPU s until then", |figures| figures.cpu_seconds),
+        row("PSS MiB", |figures| figures.bytes as f64 / 1_048_576.0),
+        row("calls", |figures| figures.count.calls.values().sum::<u64>() as f64),
+        row("USD a day for a metric every 5 min", |figures| {
+            let listed = figures.count.calls.get("ListMetrics").copied().unwrap_or_default();
+            (figures.count.series + listed) as f64 * USD_A_DAY
+        }),
+    ];
+    let calls = |side: &str, all: &[Figures]| {
+        format!(
+            "calls of {side}: {:?}",
+            all.first().map(|one| &one.count.calls).cloned().unwrap_or_default()
+        )
+    };
+    let notes = vec![
+        "ours also reads each instance's state and status checks, decides its health, and stores it durably; the peer knows tags and metrics".to_owned(),
+        "money: list prices for the series and ListMetrics calls that the proxy has counted".to_owned(),
+        calls("ours", ours),
+        calls("the peer", peers),
+    ];
+    Outcome { rows, notes, ..Outcome::default() }
+}

@@ -1,0 +1,188 @@
+//! Row 19: a cloud throttles, fails, lies or is silent, and meanwhile the node that watches it is killed. Nothing in any
+//! of the three clouds is ever wrong or gone.
+
+use std::{
+    collections::BTreeMap,
+    time::{Duration, Instant},
+};
+
+use anyhow::{Result, ensure};
+use futures_util::future::{BoxFuture, FutureExt};
+use harness::{
+    Client,
+    clouds::{ACCOUNTS, Cloud, Clouds, Fault as Wrong, PROJECT, Rule, SUBSCRIPTION, World},
+    component, eventually,
+};
+use rand::RngExt;
+use serde_json::{Value, json};
+use tokio::{runtime::Handle, task::block_in_place};
+
+use super::leader_kill::{kill_for_a_while, watcher};
+use crate::{
+    arena::Arena,
+    history::{Object, Objects},
+    mechanism::Mechanism,
+    scenario::{Fault, Scenario},
+    workload::Workload,
+};
+
+pub(super) const CLOUDS: Scenario = Scenario {
+    row: 19,
+    name: "clouds",
+    fault: "a cloud throttles, fails, cuts its answers or is silent, and the node that watches it is killed",
+    invariants: "AEPLCMUF",
+    nodes: 3,
+    // The clouds need processors, too.
+    workload: Workload::LITTLE,
+    needs: &[Mechanism { name: "clouds", probe }],
+    begin: |site| {
+        let clouds = block_in_place(|| Handle::current().block_on(start()))?;
+        for node in site.nodes.iter_mut() {
+            clouds.environment().iter().for_each(|(name, value)| node.launcher().set(name, value));
+        }
+        Ok(Box::new(Watched { clouds, found: BTreeMap::new() }))
+    },
+    ..Scenario::USUAL
+};
+
+const PATIENCE: Duration = Duration::from_secs(90);
+const LOOK: Duration = Duration::from_millis(300);
+/// Each in turn, and whether no listing gets through it. Their number has no factor 3, so each meets each cloud.
+const FAULTS: [(Wrong, bool); 11] = [
+    (Wrong::Dark, true),
+    (Wrong::Throttled, true),
+    (Wrong::EndsEarly, false),
+    (Wrong::CutOff, true),
+    (Wrong::Expired, false),
+    (Wrong::ErrorInside, true),
+    (Wrong::Revoked, true),
+    (Wrong::Strange, false),
+    (Wrong::Disabled, true),
+    (Wrong::ClockOff, false),
+    (Wrong::Broken, true),
+];
+
+fn probe() -> Result<(), String> {
+    ["moto", "gcplocal"]
+        .into_iter()
+        .try_for_each(|name| component::find_now(name).map(drop).map_err(|why| why.to_string()))
+}
+
+async fn start() -> Result<Clouds> {
+    let clouds = Clouds::start(Clouds::available().await?).await?;
+    clouds.populate().await?;
+    Ok(clouds)
+}
+
+struct Watched {
+    clouds: Clouds,
+    /// The ids of all that the clouds have, each with its cloud and region.
+    found: BTreeMap<String, (Cloud, String)>,
+}
+
+impl Fault for Watched {
+    fn round<'a>(&'a mut self, arena: &'a mut Arena) -> BoxFuture<'a, Result<()>> {
+        async move {
+            if self.found.is_empty() {
+                self.found = declare(&arena.node().client()).await?;
+            }
+            let turn = arena.round() as usize + usize::from(arena.history.seed.to_le_bytes()[0]);
+            self.hurt(arena, Cloud::ALL[turn % 3], &FAULTS[turn % FAULTS.len()]).await?;
+            self.clouds.proxy.set([]);
+            let there = self
+                .found
+                .keys()
+                .map(|id| (id.clone(), Object { well: Some(true), reborn: false }))
+                .collect();
+            let accounts =
+                ACCOUNTS.into_iter().chain([PROJECT, SUBSCRIPTION]).map(str::to_owned).collect();
+            arena.history.objects = Some(Objects { source: "clouds".to_owned(), accounts, there });
+            let all_well = self.found.keys().map(|id| (id.clone(), "HEALTHY")).collect();
+            until(arena, "the clouds are healed", &all_well).await
+        }
+        .boxed()
+    }
+}
+
+impl Watched {
+    async fn hurt(
+        &self,
+        arena: &mut Arena,
+        cloud: Cloud,
+        (fault, blinds): &(Wrong, bool),
+    ) -> Result<()> {
+        let region = if cloud == Cloud::Aws && *blinds { "us-east-1" } else { "" };
+        let what = format!("{fault:?} at {cloud:?} {region}");
+        let rule = Rule::new(cloud, fault.clone()).only(region);
+        // Two whole lists without a resource are its removal.
+        let instances =
+            ["Action=DescribeInstances", "europe-west1-b/instances", "compute/virtualmachines'"]
+                [cloud as usize];
+        let rule = if *fault == Wrong::EndsEarly { rule.only(instances).times(1) } else { rule };
+        let (_, watcher) = (self.clouds.proxy.take_count(), watcher(arena, cloud.kind()).await?);
+        arena.fault(&what);
+        self.clouds.proxy.set([rule]);
+        let moment = arena.random().random_range(0..4_000);
+        arena.run(Duration::from_millis(moment)).await?;
+        kill_for_a_while(arena, watcher).await?;
+        if *blinds {
+            let is_struck = |(of, at): &(Cloud, String)| *of == cloud && at.contains(region);
+            let expected = self.found.iter().map(|(id, place)| {
+                (id.clone(), if is_struck(place) { "UNKNOWN" } else { "HEALTHY" })
+            });
+            until(arena, &what, &expected.collect()).await?;
+        } else {
+            arena.run(Duration::from_secs(6)).await?;
+        }
+        ensure!(self.clouds.proxy.take_count().struck > 0, "{what} has struck no call");
+        Ok(())
+    }
+}
+
+/// Declares the sources, and waits until they have found everything.
+async fn declare(client: &Client) -> Result<BTreeMap<String, (Cloud, String)>> {
+    let mut found = BTreeMap::new();
+    for (cloud, size) in Cloud::ALL.into_iter().zip(World::SIZES) {
+        let (id, check) = (
+            format!("source:{}", cloud.kind()),
+            Clouds::source(cloud, &json!({"refresh": "2s", "ttl": "12s"})),
+        );
+        client
+            .put_until_acknowledged(
+                &id,
+                &json!({"type": "SERVICE", "name": cloud.kind(), "check": check}),
+                &id,
+                PATIENCE,
+            )
+            .await?;
+        let rows = eventually("the source has found everything", PATIENCE, async || {
+            let rows = client.list(&format!("managed_by={id}")).await?;
+            ensure!(rows.len() == size, "{id} has found {} of {size}", rows.len());
+            Ok::<_, anyhow::Error>(rows)
+        });
+        let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
+        found.extend(
+            rows.await?
+                .iter()
+                .map(|row| (text(&row["resource_id"]), (cloud, text(&row["region"])))),
+        );
+    }
+    Ok(found)
+}
+
+/// Waits until all resources are as expected, or the time is up, and notes how they are shown then.
+async fn until(arena: &mut Arena, under: &str, expected: &BTreeMap<String, &str>) -> Result<()> {
+    let (client, began) = (arena.node().client(), Instant::now());
+    let is_expected = |row: &Value| {
+        row["resource_id"]
+            .as_str()
+            .and_then(|id| expected.get(id))
+            .is_some_and(|status| row["health_status"] == *status)
+    };
+    while began.elapsed() < PATIENCE
+        && !client.list("labels=cloud").await.is_ok_and(|rows| rows.iter().all(is_expected))
+    {
+        arena.run(LOOK).await?;
+    }
+    arena.sight(under, expected).await
+}
