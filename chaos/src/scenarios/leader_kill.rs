@@ -4,7 +4,10 @@ use std::time::Duration;
 
 use anyhow::{Context, Result};
 use futures_util::future::{BoxFuture, FutureExt};
-use harness::cluster::name;
+use harness::{
+    cluster::{name, status},
+    eventually,
+};
 use rand::RngExt;
 
 use crate::{
@@ -50,16 +53,18 @@ pub(super) async fn kill_for_a_while(arena: &mut Arena, n: usize) -> Result<()> 
 /// The node that leads a source's shard.
 pub(super) async fn watcher(arena: &mut Arena, source: &str) -> Result<usize> {
     let (client, id) = (arena.node().client(), format!("source:{source}"));
-    let source = harness::eventually("the source is shown", Duration::from_secs(60), async || {
-        client.resource(&id).await
+    let count = arena.nodes().len();
+    // A shard may lack a leader for a moment, as always.
+    eventually("a node leads the source's shard", Duration::from_secs(60), async || {
+        let (source, shown) = (client.resource(&id).await?, status(&client).await?);
+        let shard = format!("shard {}", source["shard"]);
+        let group = groups(&shown).find(|(name, _)| *name == shard);
+        let leader = group.map(|(_, group)| &group["leader"]).context("its shard is not shown")?;
+        let mut nodes = shown["nodes"].as_array().into_iter().flatten();
+        let node = nodes.find(|node| node["node_id"] == *leader).context("nobody leads it")?;
+        (0..count)
+            .find(|n| node["name"] == name(*n))
+            .with_context(|| format!("an unknown node: {node}"))
     })
-    .await?;
-    let shown = arena.cluster_shown().await?;
-    let shard = format!("shard {}", source["shard"]);
-    let group = groups(&shown).find(|(name, _)| *name == shard);
-    let leader = group.map(|(_, group)| &group["leader"]).context("its shard is not shown")?;
-    let mut nodes = shown["nodes"].as_array().into_iter().flatten();
-    let node = nodes.find(|node| node["node_id"] == *leader).context("nobody leads its shard")?;
-    let mut places = 0..arena.nodes().len();
-    places.find(|n| node["name"] == name(*n)).with_context(|| format!("an unknown node: {node}"))
+    .await
 }
