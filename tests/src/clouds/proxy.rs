@@ -42,6 +42,8 @@ pub struct Count {
     pub calls: BTreeMap<String, u64>,
     /// Series that CloudWatch was asked for, and would charge for.
     pub series: u64,
+    /// Calls that no recorded answer was there for.
+    pub fresh: u64,
     /// Calls that a fault has struck.
     pub struck: u64,
 }
@@ -169,14 +171,7 @@ impl Shared {
     }
 
     async fn recorded(&self, asked: &Asked) -> Answer {
-        // The times that metrics are asked for differ, and nothing else.
-        let what = if asked.action() == "GetMetricData" {
-            asked.text().matches("i-").count().to_string()
-                + between(&asked.text(), "i-", "Period").unwrap_or_default()
-        } else {
-            asked.text()
-        };
-        let key = format!("{} {} {} {what}", asked.credential(), asked.uri, asked.action());
+        let key = self.state.lock().same_as(asked);
         if let Some(answer) =
             self.state.lock().recorded.as_ref().and_then(|recorded| recorded.get(&key))
         {
@@ -186,6 +181,7 @@ impl Shared {
             self.fresh(asked).await.unwrap_or_else(|error| Answer::new(502, error.to_string()));
         let mut state = self.state.lock();
         state.note_key(asked, &answer);
+        state.count.fresh += 1;
         state
             .recorded
             .iter_mut()
@@ -251,6 +247,19 @@ impl State {
             if action == "GetMetricData" { body.matches("MetricName").count() as u64 } else { 0 };
         *self.count.calls.entry(action).or_default() += 1;
         (faults, self.expired.contains(asked.credential()))
+    }
+
+    /// What calls have in common that get the same answer. Keys, names of sessions and times differ from run to run.
+    fn same_as(&self, asked: &Asked) -> String {
+        let (action, body) = (asked.action(), asked.text());
+        let what = match action.as_str() {
+            "AssumeRole" => between(&body, "RoleArn=", "&").unwrap_or_default().to_owned(),
+            "GetMetricData" => body.matches("MetricName").count().to_string(),
+            _ => body,
+        };
+        let account = self.issued.get(asked.credential()).map_or("", |(_, account)| account);
+        let program = asked.header("user-agent").split('/').next().unwrap_or_default();
+        format!("{program} {account} {} {action} {what}", asked.uri)
     }
 
     fn note_key(&mut self, asked: &Asked, answer: &Answer) {

@@ -76,6 +76,8 @@ async fn run(plan: &Plan) -> Result<Outcome> {
                 Side::Ours => ours(plan, &clouds, &roles, all).await?,
                 Side::Peer => exporter(plan, (&clouds, &peer), &roles, all).await?,
             };
+            let fresh = figures.count.fresh;
+            ensure!(pair == 0 || fresh == 0, "{side:?} has waited for moto in {fresh} calls");
             measured[side as usize].extend((pair > 0).then_some(figures));
         }
     }
