@@ -139,7 +139,7 @@ fn spent(answer: &Value) -> TableView {
         let own = || rows.iter().filter(|row| row["currency"] == total["currency"]);
         let largest = own().map(cost).fold(0.0, f64::max);
         own().for_each(|row| {
-            add(row["key"].as_str().unwrap_or(nameless), row, &bar(cost(row) / largest))
+            add(row["key"].as_str().unwrap_or(nameless), row, &bar(cost(row) / largest));
         });
         add("total", total, "");
     }
