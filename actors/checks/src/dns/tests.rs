@@ -187,11 +187,17 @@ async fn a_truncated_answer_is_asked_for_again_over_tcp() {
 
 /// A server that answers over UDP and, on the same port, over TCP.
 async fn server_of_both(
-    udp: impl Fn(&[u8]) -> Vec<Vec<u8>> + Send + 'static,
+    udp: impl Fn(&[u8]) -> Vec<Vec<u8>> + Clone + Send + 'static,
     tcp: impl Fn(&[u8]) -> Vec<u8> + Send + 'static,
 ) -> SocketAddr {
-    let address = server(udp).await;
-    let listener = TcpListener::bind(address).await.expect("the same port is free");
+    // A port that is free for UDP may be that of another test's connection.
+    let (address, listener) = loop {
+        let address = server(udp.clone()).await;
+        match TcpListener::bind(address).await {
+            Err(error) if error.kind() == std::io::ErrorKind::AddrInUse => {}
+            bound => break (address, bound.expect("loopback takes listeners")),
+        }
+    };
     tokio::spawn(async move {
         while let Ok((mut stream, _)) = listener.accept().await {
             let length = stream.read_u16().await.expect("the probe asks well");
