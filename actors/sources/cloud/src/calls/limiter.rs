@@ -9,6 +9,8 @@ use tokio::time::{Instant, sleep_until};
 const SLOWEST: f64 = 1.0 / 32.0;
 /// Each call that passes gives back this share.
 const RECOVERY: f64 = 1.0 / 20.0;
+/// Whoever waits looks so often whether the rate has changed.
+const LOOK: Duration = Duration::from_secs(1);
 /// A cloud that asks for more is asked again all the same.
 const LONGEST_PAUSE: Duration = Duration::from_secs(15 * 60);
 
@@ -17,36 +19,36 @@ const LONGEST_PAUSE: Duration = Duration::from_secs(15 * 60);
 pub(super) struct Limiter {
     full: f64,
     pace: Mutex<Pace>,
+    /// When the last call was made. Its lock is the queue.
+    last: tokio::sync::Mutex<Option<Instant>>,
 }
 
-#[derive(Debug)]
+#[derive(Debug, Clone, Copy)]
 struct Pace {
     share: f64,
-    next: Instant,
     not_before: Instant,
 }
 
 impl Limiter {
     /// One for so many calls a second.
     pub(super) fn new(per_second: f64) -> Self {
-        let now = Instant::now();
-        Self { full: per_second, pace: Mutex::new(Pace { share: 1.0, next: now, not_before: now }) }
+        let pace = Mutex::new(Pace { share: 1.0, not_before: Instant::now() });
+        Self { full: per_second, pace, last: None.into() }
     }
 
-    /// Returns when a call may be made.
+    /// Returns when a call may be made. Only the first in the queue waits for a time, so that those behind it gain by
+    /// a rate that has recovered.
     pub(super) async fn turn(&self) {
+        let mut last = self.last.lock().await;
         loop {
-            let at = {
-                let mut pace = self.pace.lock();
-                let at = pace.next.max(pace.not_before).max(Instant::now());
-                pace.next = at + Duration::from_secs_f64(1.0 / (self.full * pace.share));
-                at
-            };
-            sleep_until(at).await;
-            // A pause that was asked for meanwhile holds for those who wait, too.
-            if self.pace.lock().not_before <= at {
+            let (now, Pace { share, not_before }) = (Instant::now(), *self.pace.lock());
+            let gap = Duration::from_secs_f64(1.0 / (self.full * share));
+            let at = last.map_or(now, |last| last + gap).max(not_before);
+            if at <= now {
+                *last = Some(now);
                 return;
             }
+            sleep_until(at.min(now + LOOK)).await;
         }
     }
 
@@ -85,6 +87,18 @@ mod tests {
         assert_eq!(millis_for(&limiter, 10).await, 2_000);
         (0..10).for_each(|_| limiter.passed());
         assert_eq!(millis_for(&limiter, 10).await, 1_000);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn calls_that_have_queued_while_it_was_slow_gain_by_its_recovery() {
+        let (limiter, began) = (Limiter::new(2.5), Instant::now());
+        (0..9).for_each(|_| limiter.throttled(None));
+        let calls = (0..72).map(async |_| {
+            limiter.turn().await;
+            limiter.passed();
+        });
+        futures_util::future::join_all(calls).await;
+        assert!(began.elapsed() < Duration::from_secs(60), "{:?}", began.elapsed());
     }
 
     #[tokio::test(start_paused = true)]

@@ -35,7 +35,7 @@ const HOLDS: u32 = 3;
 const LOOK: Duration = Duration::from_secs(1);
 /// The plan needs to know all resources. A listing that hangs delays the first round by so long.
 const FIRST_PLAN: Duration = Duration::from_secs(120);
-/// A batch that has failed and was surely not charged is tried again, at last after so long.
+/// A batch that has failed is tried again if it was free or money is left, at last after so long.
 const AGAIN: Duration = Duration::from_secs(300);
 
 /// What metrics have cost on one day. The plan keeps the budget only for as long as the resources stay the same.
@@ -43,6 +43,13 @@ const AGAIN: Duration = Duration::from_secs(300);
 pub(crate) struct Purse(Mutex<Option<(Day, f64)>>);
 
 impl Purse {
+    /// Whether so much is left beyond all that the plan needs in a day.
+    fn can_spare(&self, cloud: &Cloud, dollars: f64) -> bool {
+        let planned = plan(cloud, &cloud.inventory.read()).daily.dollars;
+        let spent = self.0.lock().map_or(0.0, |(_, spent)| spent);
+        spent + planned + dollars <= cloud.settings.metrics.usd_per_day
+    }
+
     /// Takes money out, unless today's is spent. A negative amount is given back.
     fn pay(&self, cloud: &Cloud, dollars: f64) -> Result<(), Trouble> {
         let (today, mut purse) = (Day::of(cloud.clock.now()), self.0.lock());
@@ -150,7 +157,11 @@ async fn read(
                         .for_each(|(id, name, value)| inventory.read(id, name, value, until));
                 }
                 Err(why) => {
-                    if was_free(why.cause, quote) && cloud.purse.pay(&cloud, -quote.dollars).is_ok()
+                    let is_refunded = was_free(why.cause, quote)
+                        && cloud.purse.pay(&cloud, -quote.dollars).is_ok();
+                    if is_refunded
+                        || why.cause != Cause::Refused
+                            && cloud.purse.can_spare(&cloud, quote.dollars)
                     {
                         failed.push(batch);
                     }
