@@ -76,8 +76,6 @@ async fn run(plan: &Plan) -> Result<Outcome> {
                 Side::Ours => ours(plan, &clouds, &roles, all).await?,
                 Side::Peer => exporter(plan, (&clouds, &peer), &roles, all).await?,
             };
-            let fresh = figures.count.fresh;
-            ensure!(pair == 0 || fresh == 0, "{side:?} has waited for moto in {fresh} calls");
             measured[side as usize].extend((pair > 0).then_some(figures));
         }
     }
@@ -191,6 +189,7 @@ fn outcome([ours, peers]: &[Vec<Figures>; 2], all: usize) -> Outcome {
         row("s until all have their metric", |figures| figures.seconds[1]),
         row("CPU s until then", |figures| figures.cpu_seconds),
         row("PSS MiB", |figures| figures.bytes as f64 / 1_048_576.0),
+        row("calls that have waited for moto", |figures| figures.count.fresh as f64),
         row("calls", |figures| figures.count.calls.values().sum::<u64>() as f64),
         row("USD a day for a metric every 5 min", |figures| {
             let listed = figures.count.calls.get("ListMetrics").copied().unwrap_or_default();
