@@ -22,7 +22,7 @@ use crate::{
     access::Asked,
     error::{ApiError, Kind},
     headers::Stamp,
-    query::{Query, number, text},
+    query::{Query, number},
     sources,
     state::ApiState,
 };
@@ -60,11 +60,8 @@ pub(crate) async fn get_cost(Asked(api): Asked, mut query: Query) -> Result<Resp
     );
     let from = query.take("from", str::parse).unwrap_or_else(|| to.first_of_month());
     let owner =
-        query.take(
-            "owner",
-            |owner| if owner.is_empty() { Ok(String::new()) } else { text(1_024)(owner) },
-        );
-    let asked = Spent { by, from, to, owner, resource: query.take("resource", text(1_024)) };
+        query.take("owner", |owner| if owner.is_empty() { Ok(String::new()) } else { name(owner) });
+    let asked = Spent { by, from, to, owner, resource: query.take("resource", name) };
     let (limit, partial) = rest(query)?;
     let earliest = today.plus(-DAYS);
     if from > to || from < earliest {
@@ -90,6 +87,12 @@ pub(crate) async fn list_waste(Asked(api): Asked, query: Query) -> Result<Respon
     let (limit, partial) = rest(query)?;
     let (stamp, answers) = ask(&api, &Question::Waste, partial).await?;
     Ok((stamp, Json(WasteListView::of(answers, limit))).into_response())
+}
+
+/// The name of an owner or a resource.
+fn name(text: &str) -> Result<String, &'static str> {
+    let fits = (1..=256).contains(&text.chars().count());
+    fits.then(|| text.to_owned()).ok_or("expected 1 to 256 characters")
 }
 
 /// `limit` and `partial`.
