@@ -85,13 +85,22 @@ impl FromRequest<ApiState> for LargeJsonBody {
 
 async fn document(request: Request, most: usize, patience: Duration) -> Result<Value, ApiError> {
     is_json(request.headers())?;
-    let bytes = timeout(patience, read(request, most)).await.map_err(|_| {
-        ApiError::new(Kind::SlowRequest, "the body did not arrive in time; send it again")
-    })??;
+    let bytes = whole(request, most, patience).await?;
     strict::parse(&bytes).map_err(|e| {
         let detail = if bytes.is_empty() { "the body is empty".to_owned() } else { e };
         ApiError::invalid_at("", format!("{detail}; expected one JSON document (RFC 8259)"))
     })
+}
+
+/// A body of any kind.
+pub(crate) async fn whole(
+    request: Request,
+    most: usize,
+    patience: Duration,
+) -> Result<Bytes, ApiError> {
+    timeout(patience, read(request, most)).await.map_err(|_| {
+        ApiError::new(Kind::SlowRequest, "the body did not arrive in time; send it again")
+    })?
 }
 
 fn is_json(headers: &HeaderMap) -> Result<(), ApiError> {

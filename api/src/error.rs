@@ -15,7 +15,7 @@ use model::decode::{Problem as FieldProblem, Problems};
 
 pub(crate) use kind::Kind;
 pub(crate) use mapping::refusal;
-pub(crate) use problem::{FieldView, ProblemView, render};
+pub(crate) use problem::{FieldView, OwnBody, ProblemView, render};
 
 /// The most faults that one answer lists: a body of a mebibyte can have hundreds of thousands.
 const MOST: usize = 100;

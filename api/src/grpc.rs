@@ -11,6 +11,7 @@ mod fault;
 mod guard;
 mod health;
 mod maintenance;
+mod otlp;
 mod reply;
 mod resources;
 mod serve;

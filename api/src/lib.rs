@@ -26,6 +26,7 @@ mod maintenance;
 mod metrics;
 mod path;
 mod pieces;
+mod prometheus;
 mod query;
 mod recent;
 mod resources;

@@ -14,6 +14,7 @@ mod observe_many;
 mod policy;
 mod read;
 mod remove;
+mod series;
 mod write;
 
 pub(crate) use declaration::check_regions;
@@ -27,6 +28,7 @@ pub(crate) use observe_many::*;
 pub(crate) use policy::*;
 pub(crate) use read::*;
 pub(crate) use remove::*;
+pub(crate) use series::*;
 
 use model::ResourceId;
 

@@ -12,7 +12,7 @@ use utoipa_axum::{router::OpenApiRouter, routes};
 use crate::{
     access::{self, Call},
     backup, cluster, config, cost, coverage, docs, events, health, layer, maintenance, metrics,
-    recent, resources, sinks, sources,
+    prometheus, recent, resources, sinks, sources,
     state::ApiState,
     watch,
 };
@@ -28,7 +28,8 @@ pub fn router(state: ApiState) -> Router {
         .layer(middleware::from_fn_with_state(state.clone(), layer::deadline))
         .merge(streams(&state).layer(shed.clone()))
         .merge(large_writes(&state).layer(shed))
-        .merge(unhurried(&state));
+        .merge(unhurried(&state))
+        .merge(samples(&state));
     let (routes, description) = routes.split_for_parts();
     routes
         .layer(Extension(docs::document(description, &state.kinds().schema())))
@@ -55,6 +56,7 @@ fn questions(api: &ApiState) -> OpenApiRouter<ApiState> {
         .add(Call::PushObservation, routes!(resources::push_observation))
         .add(Call::PushObservations, routes!(resources::push_observations))
         .add(Call::GetNodeMetrics, routes!(resources::get_node_metrics))
+        .add(Call::GetResourceSeries, routes!(resources::get_resource_series))
         .add(Call::ListMaintenance, routes!(maintenance::list_maintenance))
         .add(Call::GetMaintenance, routes!(maintenance::get_maintenance))
         .add(Call::PutMaintenance, routes!(maintenance::put_maintenance))
@@ -138,4 +140,10 @@ fn unhurried(api: &ApiState) -> OpenApiRouter<ApiState> {
         .add(Call::ApplyConfiguration, routes!(config::put_config))
         .add(Call::ApplyConfiguration, routes!(config::roll_back))
         .done()
+}
+
+/// What speaks the protocols of Prometheus and OpenTelemetry. The history bounds its time and memory.
+fn samples(api: &ApiState) -> OpenApiRouter<ApiState> {
+    let add = |routes: Guarded, (call, path, route)| routes.add_undescribed(call, path, route);
+    prometheus::routes().into_iter().fold(Guarded::new(api), add).done()
 }

@@ -83,6 +83,8 @@ pub struct Hooks {
     pub subscriptions: SubscriptionHook,
     /// How a source is asked about money.
     pub cost: CostHook,
+    /// Its samples; without them, questions about the past are refused.
+    pub history: Option<history::History>,
     /// What else must hold before the node is ready.
     pub readiness: Readiness,
     /// The kinds of check that there are.
@@ -167,6 +169,7 @@ impl Default for Hooks {
                 Box::pin(async { Err(SubscriptionFault::NotFound(detail)) })
             }),
             cost: Arc::new(|_, _| Box::pin(async { Err("this node runs no sources".to_owned()) })),
+            history: None,
             readiness: Arc::new(Vec::new),
             kinds: Kinds::default(),
             short_of_memory: Arc::new(|_| None),

@@ -29,6 +29,7 @@ mod planned;
 mod power_cut;
 mod replica;
 mod restart;
+mod samples;
 mod slow_disk;
 mod starved;
 mod torn_tail;
@@ -45,6 +46,7 @@ pub const ALL: &[Scenario] = &[
     held::KILL_TIMERS,
     leader_kill::LEADER,
     restart::LEADER_POINTS,
+    samples::SAMPLES,
     follower_kill::FOLLOWER,
     majority_kill::MAJORITY,
     leader_pause::PAUSE,

@@ -24,8 +24,10 @@ mod offsets;
 mod output;
 mod pending;
 mod quantity;
+mod query;
 mod replay;
 mod rows;
+mod series;
 mod sinks;
 mod sources;
 mod subscriptions;
@@ -124,6 +126,8 @@ async fn ask(command: Command, client: &Client, output: &Output) -> Result<Verdi
         Command::Config(ConfigCommand::Diff { file }) => config::diff(file, client, output).await,
         Command::Sinks { command } => sinks::run(command.as_ref(), client, output).await,
         Command::Sources(_) => sources::run(client, output).await,
+        Command::Query(args) => query::run(&args, client, output).await,
+        Command::Series(command) => series::run(&command, client, output).await,
         Command::Cost(args) => cost::run(&args, client, output).await,
         Command::Subscriptions(args) => subscriptions::run(&args, client, output).await,
         Command::Cluster(command) => cluster::run(&command, client, output).await,

@@ -8,6 +8,7 @@ mod cycles;
 mod files;
 #[cfg(any(test, fuzzing))]
 pub(crate) mod fuzzing;
+mod history;
 mod home;
 mod merge;
 mod overrides;
@@ -82,6 +83,8 @@ pub(crate) struct Config {
     pub(crate) peers: Peers,
     /// Where events go.
     pub(crate) sinks: Vec<Sink>,
+    /// How samples are kept, scraped and sent on.
+    pub(crate) history: ::history::Settings,
     /// Secrets by name.
     pub(crate) secrets: BTreeMap<String, Secret>,
     /// Where checks of the API may connect to.
@@ -266,6 +269,7 @@ fn decode(
     let secrets = secrets::decode(&mut root, &place, problems);
     let targets = targets::decode(&mut root, problems);
     let sinks = sinks::decode(&mut root, &place, problems);
+    let history = history::decode(&mut root, &place, problems);
     let decoder = SpecDecoder {
         kinds: KINDS,
         defaults: &defaults,
@@ -298,6 +302,7 @@ fn decode(
         auth,
         peers,
         sinks,
+        history,
         secrets,
         targets,
         sections,

@@ -26,6 +26,7 @@ use std::{process::ExitCode, sync::Arc};
 
 use actors::{Actors, Settings};
 use api::{Access, ApiState, Certificates, Hooks};
+use history::History;
 use raft::{Options, Shards};
 use tokio::net::TcpListener;
 use tokio_util::sync::CancellationToken;
@@ -73,6 +74,8 @@ enum RunError {
     Actors(#[from] actors::StartError),
     #[error("the API ended: {0}")]
     Api(std::io::Error),
+    #[error("the history cannot start: {0}")]
+    History(std::io::Error),
     #[error("signals cannot be received: {0}")]
     Signals(std::io::Error),
 }
@@ -140,9 +143,14 @@ async fn try_run(args: RunArgs) -> Result<(), RunError> {
     let announcement =
         network.as_ref().and_then(|network| network.announcement(&config, shards.node_id()));
     let member = Member::start(others, (facts, joined.as_ref(), announcement), &stop);
-    let served =
-        serve(config, origins, &shards, ((listener, grpc, shown), signals, descriptors), metrics)
-            .await;
+    let served = async {
+        let history = wiring::history(&config, &shards).map_err(RunError::History)?;
+        let doors = ((listener, grpc, shown), signals, descriptors);
+        let served = serve(config, origins, (&shards, &history), doors, metrics).await;
+        history.stop().await;
+        served
+    };
+    let served = served.await;
     member.stop();
     shards.close().await;
     stop.cancel();
@@ -203,7 +211,7 @@ impl ApiListener {
 async fn serve(
     mut config: Config,
     origins: crate::config::Origins,
-    shards: &Shards,
+    (shards, history): (&Shards, &History),
     ((listener, grpc, tls), mut signals, descriptors): (
         (ApiListener, Option<ApiListener>, Option<Certificates>),
         signals::Signals,
@@ -224,7 +232,7 @@ async fn serve(
     let own = elsewhere::Own::of(&config);
     let settings = Settings {
         shards: shards.clone(),
-        build_probe: elsewhere::build_probe(probes, own, lent, (shards, &sources)),
+        build_probe: elsewhere::build_probe(probes, own, lent, (shards, &sources, history)),
         places: descriptors.probes,
         sinks: wiring::sinks(&config, shards).await?,
         metrics: metrics.actors.clone(),
@@ -237,7 +245,7 @@ async fn serve(
     metrics.reloaded(stored);
     let guards = (memory, descriptors);
     let tokens = [draining.clone(), stop.clone()];
-    let hooks = hooks::hooks(&actors, &reloader, shards, &metrics, guards, tokens);
+    let hooks = hooks::hooks(&actors, &reloader, (shards, history), &metrics, guards, tokens);
     let access = config.auth.as_ref().map(|auth| Access { people: auth.people.clone() });
     let mut hooks =
         Hooks { hosts: names::hosts(&config), tls, access, cost: sources.hook(shards), ..hooks };
@@ -319,6 +327,7 @@ fn options(
             None => Arc::clone(&alone.transport),
         },
         alone: network.is_none(),
+        keeps_journal: true,
         joins: joined.map(cluster::joins),
         ..alone
     }

@@ -10,6 +10,7 @@ mod context;
 mod events;
 mod feed;
 mod found;
+mod journal;
 mod maintenance;
 mod nodes;
 mod observe;
@@ -60,12 +61,15 @@ pub(crate) fn apply(
     if trim::is_due(context.state) {
         trim::trim(&mut context)?;
     }
+    let former = context.wall();
     term::advance(&mut context, &proposal.stamp);
     tick::fire_due(&mut context);
     let mut replies = Vec::with_capacity(proposal.envelopes.len());
     for envelope in proposal.envelopes.iter() {
         replies.push(once(&mut context, envelope)?);
     }
+    journal::repeat(&mut context, former);
+    journal::write(&mut context);
     context.finish();
     Ok(replies)
 }
@@ -147,6 +151,8 @@ fn dispatch(context: &mut Context<'_>, command: &Command) -> Reply {
         }
         Command::ReplaceNode { node, left } => nodes::replace(context, *node, *left),
         Command::Turn(change) => turns::apply(context, *change),
+        Command::Samples(batch) => journal::samples(context, batch),
+        Command::Forwarded { receiver, upto } => journal::forwarded(context, receiver, upto),
     }
 }
 
@@ -172,6 +178,8 @@ fn is_for_meta(command: &Command) -> bool {
             | Command::StandNode { .. }
             | Command::ReplaceNode { .. }
             | Command::Turn(_)
+            | Command::Samples(_)
+            | Command::Forwarded { .. }
     )
 }
 

@@ -230,6 +230,15 @@ pub enum Command {
         /// How many had left when it was looked whether this one may; see [`Command::StandNode`].
         left: usize,
     },
+    /// `meta`: a batch of samples, which only the history can read.
+    Samples(Arc<[u8]>),
+    /// `meta`: how far samples were sent on.
+    Forwarded {
+        /// To whom.
+        receiver: String,
+        /// The last index of each group.
+        upto: Vec<u64>,
+    },
 }
 
 /// What a group learns at its founding.

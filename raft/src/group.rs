@@ -140,6 +140,7 @@ pub(crate) struct Shared {
     /// A group without members becomes one of this node alone, rather than wait to be asked in.
     pub(crate) founds: bool,
     pub(crate) shortening: Shortening,
+    pub(crate) keeps_journal: bool,
 }
 
 impl Shared {
@@ -252,7 +253,9 @@ impl Group {
 pub(crate) async fn load(group: u64, shared: &Shared) -> Result<Arc<Replica>, OpenError> {
     let (disk, fatal) = (Arc::clone(&shared.disk), Arc::clone(&shared.fatal));
     let loaded = shared.workers.applier.beside(move || Replica::load(group, disk, fatal)).await;
-    loaded.flatten().map_err(|error| OpenError::Corrupt(error.to_string()))
+    let replica = loaded.flatten().map_err(|error| OpenError::Corrupt(error.to_string()))?;
+    replica.state.write().keeps_journal = shared.keeps_journal;
+    Ok(replica)
 }
 
 async fn start(

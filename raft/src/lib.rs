@@ -62,6 +62,7 @@ pub use group::{
 pub use node::{
     Joins, Options,
     config::{Application, ConfigOutcome, NewConfig},
+    journal::JournalPage,
     maintain::MaintenanceOutcome,
     query::{
         AuditPage, Change, ChangePage, ConfigStatus, ConfigVersion, Consistency, Contents,
@@ -72,7 +73,8 @@ pub use node::{
 };
 pub use shards::{Author, Shards};
 pub use state::{
-    AuditLine, ChangeKind, Filter, FilterFields, NodeRecord, OutboxRecord, SinkCursor, Turn, Turns,
+    AuditLine, ChangeKind, Filter, FilterFields, Gap, JournalEntry, NodeRecord, OutboxRecord,
+    Reading, Shot, SinkCursor, Turn, Turns,
     acquaintance::{Acquaintance, Stranger},
 };
 pub use store::{

@@ -2,6 +2,7 @@
 //! that every shard takes over.
 
 pub(crate) mod config;
+pub(crate) mod journal;
 mod level;
 pub(crate) mod maintain;
 mod open;
@@ -94,6 +95,7 @@ impl Groups {
             turns: Turns::default(),
             founds: identity.is_founder() && (options.alone || !identity.founded),
             shortening: open::shortening(&options),
+            keeps_journal: options.keeps_journal,
         };
         let total = identity.shards + 1;
         let marks = side_file.map(Marks::new);

@@ -8,6 +8,7 @@ mod author;
 mod backup;
 mod changes;
 mod documents;
+mod journal;
 mod leads;
 mod nodes;
 mod resources;

@@ -8,6 +8,7 @@ mod audit;
 mod change;
 mod filter;
 mod index;
+mod journal;
 mod latest;
 mod load;
 mod nodes;
@@ -39,6 +40,8 @@ pub use change::ChangeKind;
 pub(crate) use change::ChangeRecord;
 pub use filter::{Filter, FilterFields};
 pub(crate) use index::Index;
+pub(crate) use journal::Forwarded;
+pub use journal::{Gap, JournalEntry, Reading, Shot};
 pub(crate) use latest::{Latest, place_of};
 pub(crate) use load::{StoredSpec, check, load, verify};
 pub use nodes::NodeRecord;
@@ -193,6 +196,8 @@ impl Record for StoredConfig {
 /// All that a group knows.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct State {
+    /// Whether this node keeps a history. It decides nothing that replicas share.
+    pub(crate) keeps_journal: bool,
     pub(crate) head: Head,
     /// The last applied log index; what is in memory goes exactly this far.
     pub(crate) applied: u64,

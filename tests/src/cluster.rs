@@ -223,6 +223,22 @@ pub fn name(n: usize) -> String {
     format!("n{}", n + 1)
 }
 
+/// The place of the node that leads `meta`, once one does.
+///
+/// # Errors
+/// None does within a minute.
+pub async fn leader_of_meta(client: &Client) -> Result<usize> {
+    eventually("meta has a leader", Duration::from_secs(60), async || {
+        let shown = status(client).await?;
+        let nodes = shown["nodes"].as_array().map(Vec::as_slice).unwrap_or_default();
+        let leader = nodes.iter().find(|node| node["node_id"] == shown["meta"]["leader"]);
+        (0..nodes.len())
+            .find(|n| leader.is_some_and(|node| node["name"] == name(*n)))
+            .context("none is shown")
+    })
+    .await
+}
+
 /// The cluster as a node shows it.
 ///
 /// # Errors

@@ -48,6 +48,7 @@ calls! {
     GetResourcePolicy: Needs::Some(See),
     GetResourceMetrics: Needs::Some(See),
     GetNodeMetrics: Needs::Some(See),
+    GetResourceSeries: Needs::Some(See),
     GetClusterHealth: Needs::Some(See),
     ListSources: Needs::Some(See),
     ListEvents: Needs::Some(See),
@@ -66,6 +67,10 @@ calls! {
     DeleteMaintenance: Needs::Some(Change),
     // A bill has charges that belong to no resource.
     GetCost: Needs::All(See),
+    // Most series belong to no resource, either.
+    QuerySamples: Needs::All(See),
+    WriteSamples: Needs::All(Report),
+    CompactHistory: Needs::All(Manage),
     // The monitor itself.
     GetMetrics: Needs::All(See),
     GetCluster: Needs::All(See),
@@ -125,6 +130,9 @@ impl Call {
         }
         if path.starts_with("/grpc.reflection.") {
             return Some(Self::Reflection);
+        }
+        if path.starts_with("/opentelemetry.") {
+            return Some(Self::WriteSamples);
         }
         METHODS.iter().find(|(known, _)| *known == path).map(|(_, call)| *call)
     }

@@ -84,6 +84,23 @@ fn no_answer(shards: &[ShardId]) -> String {
     format!("{noun} {} {verb} not answer; try again", named.join(", "))
 }
 
+impl From<history::Unavailable> for ApiError {
+    fn from(history::Unavailable(why): history::Unavailable) -> Self {
+        Self::new(Kind::Unavailable, why)
+    }
+}
+
+impl From<history::WriteError> for ApiError {
+    fn from(error: history::WriteError) -> Self {
+        let kind = match error {
+            history::WriteError::Unavailable(_) => Kind::Unavailable,
+            history::WriteError::Unreadable(wire::Fault::TooLarge(_)) => Kind::TooLarge,
+            history::WriteError::Unreadable(wire::Fault::Malformed(_)) => Kind::Invalid,
+        };
+        Self::new(kind, error.to_string())
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use axum::http::StatusCode;

@@ -45,6 +45,10 @@ pub(crate) struct FieldView {
     detail: String,
 }
 
+/// Marks an error whose body another protocol prescribes.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct OwnBody;
+
 /// Writes the body of an error; other answers pass unchanged.
 pub(crate) fn render(mut response: Response, request_id: &str) -> Response {
     if let Some(error) = response.extensions_mut().remove::<ApiError>() {
@@ -52,7 +56,10 @@ pub(crate) fn render(mut response: Response, request_id: &str) -> Response {
     }
     let status = response.status();
     let is_error = status.is_client_error() || status.is_server_error();
-    if is_error && response.headers().get(CONTENT_TYPE) != Some(&CONTENT) {
+    if is_error
+        && response.extensions().get::<OwnBody>().is_none()
+        && response.headers().get(CONTENT_TYPE) != Some(&CONTENT)
+    {
         let kind = Kind::of_status(status);
         return with_body(response, &ApiError::new(kind, foreign_detail(kind)), request_id);
     }

@@ -7,6 +7,7 @@ use tokio::net::TcpListener;
 use tokio_util::sync::CancellationToken;
 use tonic::{codec::CompressionEncoding, server::NamedService, service::Routes};
 use tonic_health::{pb::health_server::HealthServer, server::HealthReporter};
+use wire::otlp::MetricsServiceServer;
 
 use super::{
     cluster::Clusters,
@@ -14,6 +15,7 @@ use super::{
     coverage::Coverage,
     health::{Teller, Watchable},
     maintenance::Windows,
+    otlp::Otlp,
     resources::Resources,
     sources::Sources,
     surround::surround,
@@ -91,6 +93,8 @@ fn add_services(mut routes: tonic::service::RoutesBuilder, state: &ApiState) -> 
     routes.add_service(limited!(ClusterServiceServer, Clusters(state()), limits));
     routes.add_service(limited!(CoverageServiceServer, Coverage(state()), limits));
     routes.add_service(limited!(MaintenanceServiceServer, Windows(state()), limits));
+    let otlp = limited!(MetricsServiceServer, Otlp(state()), limits);
+    routes.add_service(otlp.max_decoding_message_size(wire::otlp::MOST_BYTES));
     let described = || {
         tonic_reflection::server::Builder::configure()
             .register_encoded_file_descriptor_set(v1::DESCRIPTION)

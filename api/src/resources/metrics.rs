@@ -6,7 +6,9 @@ use axum::{
 };
 use model::{ResourceId, ResourceType};
 use raft::{Consistency, Filter, ListQuery, Read, Row};
+use serde::Serialize;
 
+use super::{SeriesView, Span};
 use crate::{
     access::Asked,
     error::{ApiError, Kind},
@@ -26,19 +28,33 @@ const NODES: [ResourceType; 2] = [ResourceType::KubernetesNode, ResourceType::Ho
     params(
         ("node_id" = String, Path, description = "The node's id or name", min_length = 1, max_length = 200, pattern = r"^[^\x00-\x1f\x7f-\x9f]+$"),
         ("consistency" = Option<String>, Query, description = "`linearizable` (the default) or `stale`", pattern = "^(linearizable|stale)$"),
+        Span,
     ),
-    responses((status = 200, description = "What was measured last", body = MetricsView))
+    responses((status = 200, description = "What was measured last; with `from`, `to` or `step` also `resource_id` and `series`", body = MetricsView))
 )]
 pub(crate) async fn get_node_metrics(
     Asked(api): Asked,
     NamePath(name): NamePath,
     mut query: Query,
 ) -> Result<Response, ApiError> {
-    let consistency = query.consistency();
+    let (consistency, span) = (query.consistency(), Span::read(&mut query));
     query.finish()?;
     let read = find_node(&api, &name, consistency).await?;
     let metrics = MetricsView::of(&read.value.resource.state.metrics);
-    Ok((Stamp::of(&read), Json(metrics)).into_response())
+    let past = if span == Span::default() {
+        None
+    } else {
+        Some(span.of(&api, read.value.resource.id()).await?)
+    };
+    Ok((Stamp::of(&read), Json(Both { metrics, past })).into_response())
+}
+
+#[derive(Serialize)]
+struct Both<M> {
+    #[serde(flatten)]
+    metrics: M,
+    #[serde(flatten)]
+    past: Option<SeriesView>,
 }
 
 /// The row of a node with this id or name.

@@ -1,6 +1,6 @@
 //! Routes that nobody reaches but whom the table lets in.
 
-use axum::middleware;
+use axum::{middleware, routing::MethodRouter};
 use model::access::Role;
 use serde_json::json;
 use utoipa::openapi::{extensions::ExtensionsBuilder, path::Operation};
@@ -37,6 +37,17 @@ impl Guarded {
         let guard = middleware::from_fn_with_state((self.api.clone(), call), guard);
         let routes = self.routes.routes((schemas, paths, methods.route_layer(guard)));
         Self { routes, ..self }
+    }
+
+    /// One whose protocol others describe.
+    pub(super) fn add_undescribed(
+        self,
+        call: Call,
+        path: &str,
+        methods: MethodRouter<ApiState>,
+    ) -> Self {
+        let guard = middleware::from_fn_with_state((self.api.clone(), call), guard);
+        Self { routes: self.routes.route(path, methods.route_layer(guard)), ..self }
     }
 
     pub(super) fn done(self) -> OpenApiRouter<ApiState> {

@@ -24,6 +24,7 @@ const ROUTES: &[(&str, &str)] = &[
     ("get", "/api/v1/infrastructure/maintenance/{name}"),
     ("put", "/api/v1/infrastructure/maintenance/{name}"),
     ("delete", "/api/v1/infrastructure/maintenance/{name}"),
+    ("get", "/api/v1/dashboard/metrics/{id}"),
     ("get", "/api/v1/cost"),
     ("get", "/api/v1/cost/waste"),
     ("get", "/api/v1/coverage"),

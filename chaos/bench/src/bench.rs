@@ -10,11 +10,13 @@ mod events;
 mod failover;
 mod http;
 mod idle;
+mod ingest;
 mod kubernetes;
 mod latency;
 mod memory;
 mod ours;
 mod pair_of_clusters;
+mod promql;
 mod queries;
 mod restart;
 mod subscribers;
@@ -46,6 +48,8 @@ pub fn all() -> Vec<Bench> {
         latency::BENCH,
         latency::three::BENCH,
         latency::published::BENCH,
+        ingest::BENCH,
+        promql::BENCH,
         checks::BENCH,
         memory::BENCH,
         memory::followers::BENCH,

@@ -5,3 +5,4 @@
 
 pub mod etcd;
 pub mod pulsar;
+pub(crate) mod stores;

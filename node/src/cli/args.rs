@@ -21,7 +21,9 @@ pub(crate) use super::cluster::ClusterCommand;
 pub(crate) use super::config::ConfigCommand;
 pub(crate) use super::cost::CostArgs;
 pub(crate) use super::events::Kind;
+pub(crate) use super::query::QueryArgs;
 pub(crate) use super::replay::ReplayArgs;
+pub(crate) use super::series::SeriesCommand;
 pub(crate) use super::sinks::SinksCommand;
 pub(crate) use super::sources::SourcesArgs;
 pub(crate) use super::subscriptions::SubscriptionsArgs;
@@ -138,6 +140,11 @@ pub(crate) enum Command {
     },
     /// Show what finds resources by itself, how well it sees, and how many it manages; exits 1 if one does not see
     Sources(SourcesArgs),
+    /// Ask the history in PromQL, and draw the answer
+    Query(QueryArgs),
+    /// Show who makes series
+    #[command(subcommand)]
+    Series(SeriesCommand),
     /// Show what clouds charge, by owner, resource or day, and what costs money for nothing
     Cost(CostArgs),
     /// Show and change who consumes events in Apache Pulsar

@@ -72,12 +72,13 @@ impl Refusal {
     /// Reads a problem document (RFC 9457); other bodies are quoted in part.
     pub(crate) fn read(status: StatusCode, retry_after: Option<&str>, body: &[u8]) -> Self {
         let problem: Value = serde_json::from_slice(body).unwrap_or(Value::Null);
-        let mut detail = match problem["detail"].as_str().or(problem["title"].as_str()) {
-            Some(detail) => detail.to_owned(),
-            None => format!(
-                "the answer is {status} without a problem document; is this a Bellwether node?"
-            ),
-        };
+        let mut detail =
+            match ["detail", "title", "error"].iter().find_map(|key| problem[key].as_str()) {
+                Some(detail) => detail.to_owned(),
+                None => format!(
+                    "the answer is {status} without a problem document; is this a Bellwether node?"
+                ),
+            };
         let errors = problem["errors"].as_array().map(Vec::as_slice).unwrap_or_default();
         for error in errors {
             let text = |key: &str| error[key].as_str().unwrap_or_default();

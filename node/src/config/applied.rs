@@ -26,8 +26,8 @@ use super::{
 use crate::kinds::KINDS;
 
 /// Sections that each node has for itself, beside those of kinds.
-const OWN: [&str; 9] =
-    ["cluster", "node", "listen", "peers", "tls", "auth", "sinks", "secrets", "targets"];
+const OWN: [&str; 10] =
+    ["cluster", "node", "listen", "peers", "tls", "auth", "sinks", "secrets", "targets", "history"];
 
 /// The document is one entry of the log, which has to fit into a message between nodes.
 const MOST_MIB: usize = 64;

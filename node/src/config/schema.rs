@@ -49,6 +49,7 @@ pub(crate) fn schema() -> Value {
                 "type": ["object", "null"], "maxProperties": MAX_TEMPLATES,
                 "additionalProperties": resource::template()},
             "sinks": sinks(),
+            "history": history::schema(),
             "secrets": secrets(),
             "targets": targets(),
             "resources": {"description": "What is watched.", "type": ["array", "null"],

@@ -7,6 +7,7 @@ use std::{collections::BTreeSet, sync::Arc, time::Duration};
 use actors::BuildProbe;
 use checks::{Probes, host::HostCheck};
 use futures_util::future::{BoxFuture, FutureExt};
+use history::History;
 use kit::{Finding, Probe};
 use model::{
     CheckSpec, Miss, ResourceId, ResourceSpec, ResourceType, check::Runs, kind::Check,
@@ -44,16 +45,19 @@ pub(super) fn build_probe(
     probes: Probes,
     own: Own,
     places: usize,
-    (shards, sources): (&Shards, &Sources),
+    (shards, sources, history): (&Shards, &Sources, &History),
 ) -> BuildProbe {
     let probes = Arc::new(probes);
     let lent = Arc::new(Lent::new(Arc::clone(&probes), own.clone(), places));
     let (hosts, name) = (Arc::clone(&probes), own.name.clone());
-    let asked = sources.clone();
+    let (asked, history) = (sources.clone(), history.clone());
     shards.lend_checks(Box::new(move |what, within| {
         let (hosts, name, lent) = (Arc::clone(&hosts), name.clone(), Arc::clone(&lent));
-        let (asked, deadline) = (asked.clone(), Instant::now() + within);
+        let (asked, history, deadline) = (asked.clone(), history.clone(), Instant::now() + within);
         async move {
+            if history::is_peer_request(&what) {
+                return history.answer_peer(&what).await.map_err(|why| why.to_string());
+            }
             let document: Value = serde_json::from_slice(&what).map_err(|e| e.to_string())?;
             if Sources::is_meant(&document) {
                 return asked.answer_peer(document).await;

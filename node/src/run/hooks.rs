@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use actors::Actors;
 use api::{Hooks, Limits, ReadinessCheck};
+use history::History;
 use raft::{DiskRoom, Shards};
 use tokio_util::sync::CancellationToken;
 
@@ -15,7 +16,7 @@ use crate::{config::applied, kinds::KINDS};
 pub(super) fn hooks(
     actors: &Arc<Actors>,
     reloader: &Arc<Reloader>,
-    shards: &Shards,
+    (shards, history): (&Shards, &History),
     metrics: &NodeMetrics,
     (memory, descriptors): (Memory, Descriptors),
     [draining, shutdown]: [CancellationToken; 2],
@@ -23,7 +24,8 @@ pub(super) fn hooks(
     let [declaring, reloading, knowing, reading] = [(); 4].map(|()| Arc::clone(reloader));
     let roomy = shards.clone();
     Hooks {
-        registry: metrics.registry(shards, &memory),
+        registry: metrics.registry(shards, &memory, history),
+        history: Some(history.clone()),
         declarations: Arc::new(move || declaring.declarations()),
         reload: Arc::new(move || {
             let reloaded = reloading.reload();

@@ -151,8 +151,10 @@ struct Fixed(Vec<(&'static str, serde_json::Value)>);
 
 impl Fixed {
     fn of(config: &Config) -> Self {
-        const SECTIONS: [&str; 9] =
-            ["cluster", "node", "listen", "peers", "tls", "auth", "sinks", "secrets", "targets"];
+        const SECTIONS: [&str; 10] = [
+            "cluster", "node", "listen", "peers", "tls", "auth", "sinks", "secrets", "targets",
+            "history",
+        ];
         let of_kinds = KINDS.sections().map(|section| section.name);
         let all = SECTIONS.into_iter().chain(of_kinds);
         Self(all.map(|name| (name, config.document[name].clone())).collect())

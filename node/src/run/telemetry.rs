@@ -33,7 +33,12 @@ impl NodeMetrics {
     }
 
     /// A registry of all of them.
-    pub(super) fn registry(&self, shards: &Shards, memory: &Memory) -> Arc<Registry> {
+    pub(super) fn registry(
+        &self,
+        shards: &Shards,
+        memory: &Memory,
+        history: &history::History,
+    ) -> Arc<Registry> {
         let mut registry = Registry::default();
         self.publishing.register(&mut registry);
         let own = registry.sub_registry_with_prefix("bellwether");
@@ -45,6 +50,7 @@ impl NodeMetrics {
         own.register("build", "The version that runs", Info::new(version));
         registry.register_collector(Box::new(Syncs(shards.clone())));
         registry.register_collector(Box::new(Guards(shards.clone(), memory.clone())));
+        registry.register_collector(Box::new(history.clone()));
         registry.register_collector(Box::new(Process));
         Arc::new(registry)
     }

@@ -1,8 +1,9 @@
-//! Makes the probes and sinks that the configuration asks for.
+//! Makes the probes, the sinks and the history that the configuration asks for.
 
 use std::sync::Arc;
 
 use checks::{ProbeSettings, Probes, ProbesError, Reach, Secret};
+use history::History;
 use kit::sink::{EventSink, Opening, SinkError};
 use raft::Shards;
 
@@ -27,6 +28,19 @@ fn reach(config: &Config) -> Reach {
     let listen = &config.listen;
     let own = [listen.http, listen.grpc(), listen.peer].map(|address| address.port());
     Reach::new(config.targets.allow.clone(), own.to_vec())
+}
+
+/// What a node is taken to have that is told of no limit.
+const USUAL_MEMORY: u64 = 8 << 30;
+
+pub(super) fn history(config: &Config, shards: &Shards) -> std::io::Result<History> {
+    let memory = super::memory::limit(config.node.memory_limit).unwrap_or(USUAL_MEMORY);
+    History::start(
+        shards.clone(),
+        config.history.clone(),
+        config.node.data_dir.join("history"),
+        memory,
+    )
 }
 
 /// Opens all sinks, one after the other.

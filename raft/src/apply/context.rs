@@ -4,9 +4,10 @@ use std::{collections::BTreeSet, io, sync::Arc};
 
 use model::{Resource, ResourceId, Revision, ShardId, ShardTime, Term, WallTime, cursor::Position};
 
+use super::journal;
 use crate::{
     command::Reply,
-    state::{State, StoredRequest, StoredSpec, Unpaged, place_of},
+    state::{JournalEntry, State, StoredRequest, StoredSpec, Unpaged, place_of},
     store::{
         disk::{Batch, Space, View},
         keys::{Keys, Kind},
@@ -24,6 +25,10 @@ pub(crate) struct Context<'a> {
     pub(crate) revision: Revision,
     place: u32,
     dirty: BTreeSet<ResourceId>,
+    /// What the history is to learn of this entry.
+    pub(super) journal: JournalEntry,
+    /// When the metrics of the row were measured that is updated next, if they are new.
+    pub(super) measured: Option<WallTime>,
 }
 
 impl<'a> Context<'a> {
@@ -34,7 +39,8 @@ impl<'a> Context<'a> {
         batch: &'a mut Batch,
         (term, revision): (Term, Revision),
     ) -> Self {
-        Self { state, view, keys, batch, term, revision, place: 0, dirty: BTreeSet::new() }
+        let (dirty, journal) = Default::default();
+        Self { state, view, keys, batch, term, revision, place: 0, dirty, journal, measured: None }
     }
 
     pub(crate) fn now(&self) -> ShardTime {
@@ -111,7 +117,8 @@ impl<'a> Context<'a> {
         self.state.latest.moved(former, position, id.clone());
         self.set_timers(&resource);
         let row = Arc::new(resource);
-        self.state.resources.insert(id.clone(), Arc::clone(&row));
+        let before = self.state.resources.insert(id.clone(), Arc::clone(&row));
+        journal::changed(self, before.as_deref(), Some(&row));
         self.dirty.insert(id);
         row
     }
@@ -147,6 +154,7 @@ impl<'a> Context<'a> {
     /// Takes a resource out of the state and the store.
     pub(crate) fn drop_resource(&mut self, id: &ResourceId) -> Option<Arc<Resource>> {
         let resource = self.state.resources.remove(id)?;
+        journal::changed(self, Some(&resource), None);
         self.state.index.remove(&resource);
         self.state.timers.set_silence(id, None);
         self.state.timers.set_step(id, None);

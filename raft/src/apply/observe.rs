@@ -76,13 +76,14 @@ fn result(
 
 /// Remembers what was measured and when, for display and staleness.
 pub(super) fn note(
-    context: &Context<'_>,
+    context: &mut Context<'_>,
     resource: &mut Resource,
     metrics: &Metrics,
     observed_at: WallTime,
 ) {
     // A prober's clock that runs ahead must not show times that have not come.
     let shown = observed_at.min(context.wall());
+    context.measured = Some(shown);
     resource.state.metrics = metrics.clone();
     resource.state.last_updated = resource.state.last_updated.max(shown);
     resource.state.heard = context.now();

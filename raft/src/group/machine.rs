@@ -12,7 +12,7 @@ use std::{
 };
 
 use futures_util::{Stream, StreamExt};
-use model::{Revision, Term};
+use model::{Revision, Term, WallTime};
 use openraft::{
     EntryPayload, RaftSnapshotBuilder,
     storage::{ApplyResponder, EntryResponder, RaftStateMachine},
@@ -25,11 +25,11 @@ use crate::{
     apply,
     base::name::GroupName,
     failpoint,
-    state::{self, State},
+    state::{self, Gap, State},
     store::{
         disk::{Batch, Disk, Fatal, Space, View},
         keys::{Keys, Kind},
-        record::encode,
+        record::{decode, encode},
         snapshot::{self, SnapshotBytes},
         types::{
             Applied, Entry, LogId, Members, Replies, SnapshotMeta, StoredLogId, StoredMembershipOf,
@@ -151,12 +151,35 @@ impl Replica {
         let value = encode(&key, &applied);
         batch.put(Space::State, key, value);
         let mut state = self.state.write();
+        let keeps_journal = state.keeps_journal;
+        if keeps_journal {
+            // The journal so far would not be written again after a crash.
+            self.disk.flush_applied()?;
+            self.note_gap(
+                &mut batch,
+                state.head.wall,
+                (state.applied, applied.last.map_or(0, |id| id.index)),
+            )?;
+        }
         self.disk.write(&batch)?;
         // A snapshot stands in for purged entries, so it must be as durable as they were.
         self.disk.sync()?;
         *state = load(self.disk.view().as_ref(), self.keys)?;
+        state.keeps_journal = keeps_journal;
         *self.stored.lock() = applied;
         self.applied.send_replace(Revision(state.applied));
+        Ok(())
+    }
+
+    /// A snapshot has no samples: the history must get those of its entries from a peer.
+    fn note_gap(&self, batch: &mut Batch, wall: WallTime, hole: (u64, u64)) -> io::Result<()> {
+        let key = Keys::gap(self.keys.group());
+        let former: Option<Gap> =
+            self.disk.get(Space::State, &key)?.map(|bytes| decode(&key, &bytes)).transpose()?;
+        let mut gap = former.unwrap_or_default();
+        gap.widen(hole, wall);
+        let value = encode(&key, &gap);
+        batch.put(Space::State, key, value);
         Ok(())
     }
 }

@@ -47,6 +47,8 @@ pub struct Options {
     pub transport: Arc<dyn PeerTransport>,
     /// Where a fresh directory does not found a cluster but becomes a node of one that exists.
     pub joins: Option<Joins>,
+    /// Whether apply writes a journal. Somebody must then read and shorten it.
+    pub keeps_journal: bool,
     #[cfg(test)]
     pub(crate) simulated: Option<Simulated>,
 }
@@ -85,6 +87,7 @@ impl Options {
             alone: true,
             transport: Arc::new(Alone),
             joins: None,
+            keeps_journal: false,
             #[cfg(test)]
             simulated: None,
         }

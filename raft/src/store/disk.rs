@@ -130,6 +130,11 @@ pub trait Disk: View + 'static {
         0
     }
 
+    /// About how much of the device the keys `from <= key < to` take.
+    fn size(&self, _space: Space, _from: &[u8], _to: &[u8]) -> u64 {
+        0
+    }
+
     /// Writes out what is held in memory, so that the room is freed that RocksDB's log takes for it.
     ///
     /// # Errors

@@ -62,7 +62,16 @@ pub(crate) enum Kind {
     Unpaged = 0x59,
     /// Which node may be away for a restart, and which wait for that, in `meta` (`Turns`).
     Turns = 0x5a,
+    /// `[receiver]` how far samples were sent on, in `meta` (`Forwarded`).
+    Forwarded = 0x5b,
+    /// `[group][index]` what an entry means for the history, in [`OWN`] (`JournalEntry`).
+    Journal = 0x60,
+    /// `[group]` which entries the journal lacks, in [`OWN`] (`Gap`).
+    Gap = 0x61,
 }
+
+/// Stands in place of a group before what belongs to this node alone.
+const OWN: Keys = Keys { group: u64::MAX - 1 };
 
 /// Builds the keys of one group.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -134,6 +143,16 @@ impl Keys {
         let mut key = self.number(Kind::Staged, version);
         key.extend(part.to_be_bytes());
         key
+    }
+
+    pub(crate) fn journal(group: u64, index: u64) -> Vec<u8> {
+        let mut key = OWN.number(Kind::Journal, group);
+        key.extend(index.to_be_bytes());
+        key
+    }
+
+    pub(crate) fn gap(group: u64) -> Vec<u8> {
+        OWN.number(Kind::Gap, group)
     }
 
     /// The whole group, in either space.

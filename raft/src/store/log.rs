@@ -106,7 +106,7 @@ impl LogStore {
     /// in the log.
     pub(crate) fn members_from(&self, index: u64) -> io::Result<Option<Members>> {
         let end = self.last().map_or(0, |last| last.index + 1);
-        let entries = if index < end { self.stored(index, end)? } else { Vec::new() };
+        let entries = if index < end { self.stored(index, end, usize::MAX)? } else { Vec::new() };
         Ok(entries.iter().rev().find_map(|entry| match &entry.payload {
             EntryPayload::Membership(members) => Some(members.into()),
             _ => None,
@@ -120,7 +120,8 @@ impl LogStore {
         tokio::task::spawn_blocking(lowering).await.map_err(io::Error::other)?
     }
 
-    fn stored(&self, from: u64, to: u64) -> io::Result<Vec<Entry>> {
+    /// It ends with the entry that makes them `most_bytes`.
+    fn stored(&self, from: u64, to: u64, mut most_bytes: usize) -> io::Result<Vec<Entry>> {
         let mut found = Vec::new();
         let mut problem = None;
         let (low, high) = (self.keys.number(Kind::Entry, from), self.keys.number(Kind::Entry, to));
@@ -129,7 +130,12 @@ impl LogStore {
         ) {
             Ok(entry) => {
                 found.push(entry.into());
-                std::ops::ControlFlow::Continue(())
+                most_bytes = most_bytes.saturating_sub(bytes.len());
+                if most_bytes > 0 {
+                    std::ops::ControlFlow::Continue(())
+                } else {
+                    std::ops::ControlFlow::Break(())
+                }
             }
             Err(damaged) => {
                 problem = Some(damaged);
@@ -139,6 +145,9 @@ impl LogStore {
         problem.map_or(Ok(found), |damaged| Err(damaged.into()))
     }
 }
+
+/// About the bytes that one message to a replica takes.
+const MESSAGE: usize = 512 << 10;
 
 /// Whoever applies or sends entries would pass over one that is missing in silence.
 fn without_holes(entries: Vec<Entry>) -> io::Result<Vec<Entry>> {
@@ -176,9 +185,20 @@ impl RaftLogReader<TypeConfig> for LogStore {
             return Ok(held);
         }
         // What is held may not have reached the disk yet, so it is never looked for there.
-        let mut entries = self.stored(from, first)?;
+        let mut entries = self.stored(from, first, usize::MAX)?;
         entries.append(&mut held);
         without_holes(entries)
+    }
+
+    /// For a replica that lags: hundreds of entries with samples would be read for the few that one message takes.
+    async fn limited_get_log_entries(
+        &mut self,
+        from: u64,
+        to: u64,
+    ) -> Result<Vec<Entry>, io::Error> {
+        let (first, held) = self.tail.lock().get(from, to);
+        let stored = if from < first { self.stored(from, first, MESSAGE)? } else { Vec::new() };
+        without_holes(if stored.is_empty() { held } else { stored })
     }
 
     async fn read_vote(&mut self) -> Result<Option<Vote<LeaderId>>, io::Error> {

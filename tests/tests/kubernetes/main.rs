@@ -6,6 +6,7 @@ mod plane;
 mod reports;
 mod rights;
 mod scene;
+mod scraped;
 mod support;
 mod table;
 mod troubles;

@@ -37,8 +37,11 @@ fn the_schema_has_exactly_the_keys_of_the_decoders() {
         "thresholds": {"m": {"warning": 1}}, "flapping": {"changes": 2, "window": "1m"}});
     let document = json!({"cluster": {}, "node": {}, "listen": {"tls": {}}, "auth": {"oidc": {"roles": [{}]}}, "defaults": {},
         "sinks": [{"file": {"path": "x"}}, {"pulsar": {"url": "x", "topic": "x", "tls": {}, "oauth2": {}}}], "secrets": {"s": {"file": "x"}},
+        "history": {"limits": {}, "rollups": [{}], "remote_write": [{}], "scrape_configs": [{"relabel_configs": [{}],
+            "kubernetes_sd_configs": [{}]}]},
         "targets": {}, "resources": [resource]});
     let item = "/properties/resources/items";
+    let job = "/properties/history/properties/scrape_configs/items";
     for (document_at, schema_at) in [
         ("", ""),
         ("/cluster", "/properties/cluster"),
@@ -55,6 +58,18 @@ fn the_schema_has_exactly_the_keys_of_the_decoders() {
         ("/sinks/1/pulsar/tls", "/properties/sinks/items/properties/pulsar/properties/tls"),
         ("/sinks/1/pulsar/oauth2", "/properties/sinks/items/properties/pulsar/properties/oauth2"),
         ("/targets", "/properties/targets"),
+        ("/history", "/properties/history"),
+        ("/history/limits", "/properties/history/properties/limits"),
+        ("/history/remote_write/0", "/properties/history/properties/remote_write/items"),
+        ("/history/scrape_configs/0", job),
+        (
+            "/history/scrape_configs/0/relabel_configs/0",
+            &format!("{job}/properties/relabel_configs/items"),
+        ),
+        (
+            "/history/scrape_configs/0/kubernetes_sd_configs/0",
+            &format!("{job}/properties/kubernetes_sd_configs/items"),
+        ),
         ("/secrets/s", "/properties/secrets/additionalProperties"),
         ("/resources/0", item),
         (

@@ -25,7 +25,7 @@ use crate::{
 };
 
 /// How many kinds of commands there are. A new one has to be made in [`Any::command`], too.
-const KINDS: u8 = 31;
+const KINDS: u8 = 33;
 
 fn kind(command: &Command) -> u8 {
     match command {
@@ -60,6 +60,8 @@ fn kind(command: &Command) -> u8 {
         Command::Applied(_) => 28,
         Command::Turn(_) => 29,
         Command::ReplaceNode { .. } => 30,
+        Command::Samples(_) => 31,
+        Command::Forwarded { .. } => 32,
     }
 }
 
@@ -344,6 +346,8 @@ impl Any {
                 let end = TurnChange::End(run.node);
                 Command::Turn(self.pick(&[TurnChange::Wait(run), TurnChange::Give(run), end]))
             }
+            31 => Command::Samples(self.text().into_bytes().into()),
+            32 => Command::Forwarded { receiver: self.text(), upto: vec![self.number()] },
             30 => {
                 let left = self.pick(&[0, 1, usize::MAX]);
                 Command::ReplaceNode { node: NodeId(self.number()), left }

@@ -225,6 +225,13 @@ impl Disk for RocksDisk {
         [Space::Log, Space::State].map(held).into_iter().filter_map(Result::ok).flatten().sum()
     }
 
+    fn size(&self, space: Space, from: &[u8], to: &[u8]) -> u64 {
+        self.db
+            .get_approximate_sizes_cf(self.family(space), &[rocksdb::Range::new(from, to)])
+            .iter()
+            .sum()
+    }
+
     fn flush(&self) -> io::Result<()> {
         let families = [Space::Log, Space::State].map(|space| self.family(space));
         families.into_iter().try_for_each(|family| self.db.flush_cf(family)).map_err(other)

@@ -118,6 +118,7 @@ fn weight(entry: &Entry) -> usize {
         Command::Observe(reports) => reports.len(),
         Command::StageConfig { specs, .. } => specs.len(),
         Command::SetConfig(document) => of_document(document),
+        Command::Samples(batch) => batch.len() / DOCUMENT_UNIT,
         Command::Applied(step) => match &**step {
             Applied::Document { document, .. } => of_document(document),
             Applied::Stage { specs, .. } => specs.len(),

@@ -1,0 +1,26 @@
+//! OpenTelemetry's `MetricsService`.
+
+use tonic::{Request, Response, Status};
+use wire::otlp;
+
+use super::guard::small;
+use crate::{prometheus::history, state::ApiState};
+
+pub(super) struct Otlp(pub(super) ApiState);
+
+#[tonic::async_trait]
+impl otlp::MetricsService for Otlp {
+    async fn export(
+        &self,
+        request: Request<otlp::Request>,
+    ) -> Result<Response<otlp::Response>, Status> {
+        small(Box::pin(async {
+            let (history, request) = (history(&self.0)?, request.into_inner());
+            let _turn = history.turn_to_write().await?;
+            Ok(Response::new(otlp::response(
+                &history.write(move || otlp::translate(&request)).await?,
+            )))
+        }))
+        .await
+    }
+}

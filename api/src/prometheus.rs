@@ -1,0 +1,102 @@
+//! Prometheus's HTTP API, remote write and OTLP, over the history.
+//!
+//! These have the parameters, answers and errors that their own specifications give them, so the description of this
+//! node's API leaves them out. Unknown parameters are passed over, as Prometheus does.
+
+mod failure;
+mod json;
+mod labels;
+mod params;
+mod query;
+mod status;
+mod write;
+
+use axum::{
+    body::Body,
+    http::header::CONTENT_TYPE,
+    response::{IntoResponse, Response},
+    routing::{MethodRouter, get, post},
+};
+use history::{Asking, History};
+
+use crate::{
+    access::Call,
+    error::{ApiError, Kind},
+    state::ApiState,
+};
+use failure::Failure;
+use params::Params;
+pub(crate) use params::time;
+
+/// Each route, with the call that it is.
+pub(crate) fn routes() -> Vec<(Call, &'static str, MethodRouter<ApiState>)> {
+    let reads = [
+        ("/api/v1/query", get(query::instant).post(query::instant)),
+        ("/api/v1/query_range", get(query::range).post(query::range)),
+        ("/api/v1/query_exemplars", get(query::exemplars).post(query::exemplars)),
+        ("/api/v1/series", get(labels::series).post(labels::series)),
+        ("/api/v1/labels", get(labels::names).post(labels::names)),
+        ("/api/v1/label/{name}/values", get(labels::values)),
+        ("/api/v1/metadata", get(labels::metadata)),
+        ("/api/v1/rules", get(status::rules)),
+        ("/api/v1/targets", get(status::targets)),
+        ("/api/v1/status/buildinfo", get(status::build)),
+        ("/api/v1/status/tsdb", get(status::store)),
+        ("/federate", get(query::federate)),
+    ];
+    let others = [
+        (Call::WriteSamples, "/api/v1/write", post(write::remote)),
+        (Call::WriteSamples, "/api/v1/otlp/v1/metrics", post(write::otlp)),
+        (Call::CompactHistory, "/api/v1/admin/tsdb/compact", post(status::compact)),
+    ];
+    reads.map(|(path, route)| (Call::QuerySamples, path, route)).into_iter().chain(others).collect()
+}
+
+/// The history of the node.
+pub(crate) fn history(api: &ApiState) -> Result<&History, ApiError> {
+    api.hooks()
+        .history
+        .as_ref()
+        .ok_or_else(|| ApiError::new(Kind::NotFound, "this node keeps no history"))
+}
+
+/// Answers by the store, or has the engine of `history.read_url` answer. `question` gives the JSON of `data`.
+async fn answer(
+    api: &ApiState,
+    params: Params,
+    question: impl FnOnce(&Params, &Asking<'_>, &mut json::Notes) -> Result<String, Failure>
+    + Send
+    + 'static,
+) -> Result<Response, Failure> {
+    let history = history(api)?;
+    if let Some(engine) = &history.settings().read_url {
+        let answer = engine.relay(&params.path, params.form(), params.may_post()).await;
+        let answer =
+            answer.map_err(|why| Failure::unavailable(format!("history.read_url: {why}")))?;
+        return Ok(failure::as_it_is((
+            answer.status(),
+            [(CONTENT_TYPE, "application/json")],
+            Body::from_stream(answer.bytes_stream()),
+        )));
+    }
+    here(api, params, question).await
+}
+
+/// The same by the store, whatever is configured.
+async fn here(
+    api: &ApiState,
+    params: Params,
+    question: impl FnOnce(&Params, &Asking<'_>, &mut json::Notes) -> Result<String, Failure>
+    + Send
+    + 'static,
+) -> Result<Response, Failure> {
+    let _under_way = crate::layer::spared(api, 0)?;
+    let patience = params.span("timeout")?.map_or(history::QUERY_TIME, |millis| {
+        std::time::Duration::from_millis(millis.max(0).cast_unsigned())
+    });
+    let asked = history(api)?.ask(patience, move |asking| {
+        let mut notes = json::Notes { warnings: asking.warnings.clone(), infos: Vec::new() };
+        question(&params, &asking, &mut notes).map(|data| json::success(data, &notes))
+    });
+    Ok(([(CONTENT_TYPE, "application/json")], asked.await??).into_response())
+}

@@ -1,0 +1,80 @@
+//! Errors in the shape that clients of Prometheus read.
+
+use axum::{
+    Json,
+    http::{StatusCode, header::RETRY_AFTER},
+    response::{IntoResponse, Response},
+};
+use history::Unavailable;
+use serde_json::json;
+
+use crate::error::{ApiError, OwnBody};
+
+#[derive(Debug)]
+pub(super) struct Failure {
+    status: StatusCode,
+    kind: &'static str,
+    error: String,
+}
+
+/// An answer whose body stays, even if it is an error.
+pub(super) fn as_it_is(answer: impl IntoResponse) -> Response {
+    let mut response = answer.into_response();
+    response.extensions_mut().insert(OwnBody);
+    response
+}
+
+impl Failure {
+    pub(super) fn bad(error: impl Into<String>) -> Self {
+        Self { status: StatusCode::BAD_REQUEST, kind: "bad_data", error: error.into() }
+    }
+
+    pub(super) fn parameter(name: &str, why: impl std::fmt::Display) -> Self {
+        Self::bad(format!("invalid parameter \"{name}\": {why}"))
+    }
+
+    pub(super) fn execution(error: impl Into<String>) -> Self {
+        Self { status: StatusCode::UNPROCESSABLE_ENTITY, kind: "execution", error: error.into() }
+    }
+
+    pub(super) fn unavailable(error: String) -> Self {
+        Self { status: StatusCode::SERVICE_UNAVAILABLE, kind: "unavailable", error }
+    }
+}
+
+impl From<promql::Error> for Failure {
+    fn from(error: promql::Error) -> Self {
+        match error {
+            promql::Error::Invalid(why) => Self::parameter("query", why),
+            promql::Error::Execution(why) => Self::execution(why),
+            promql::Error::Timeout => {
+                Self { kind: "timeout", ..Self::unavailable(error.to_string()) }
+            }
+        }
+    }
+}
+
+impl From<Unavailable> for Failure {
+    fn from(Unavailable(why): Unavailable) -> Self {
+        Self::unavailable(why)
+    }
+}
+
+impl From<ApiError> for Failure {
+    fn from(error: ApiError) -> Self {
+        let status = error.kind().status();
+        let kind = if status.is_server_error() { "unavailable" } else { "bad_data" };
+        Self { status, kind, error: error.detail().to_owned() }
+    }
+}
+
+impl IntoResponse for Failure {
+    fn into_response(self) -> Response {
+        let again = self.status.is_server_error().then_some([(RETRY_AFTER, "1")]);
+        as_it_is((
+            self.status,
+            again,
+            Json(json!({"status": "error", "errorType": self.kind, "error": self.error})),
+        ))
+    }
+}

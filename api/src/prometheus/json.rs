@@ -1,0 +1,127 @@
+//! Answers as Prometheus writes them. Samples are written by hand, since there may be millions.
+
+use std::fmt::Write;
+
+use promql::{Answer, Series};
+use serde_json::{Value, json};
+use series::{Histogram, Labels};
+
+/// What an answer says beside its data.
+#[derive(Debug)]
+pub(super) struct Notes {
+    pub(super) warnings: Vec<String>,
+    pub(super) infos: Vec<String>,
+}
+
+impl Notes {
+    /// Cuts a list to its limit, and says so.
+    pub(super) fn limit<T>(&mut self, all: &mut Vec<T>, most: Option<usize>) {
+        if let Some(most) = most.filter(|most| all.len() > *most) {
+            all.truncate(most);
+            self.warnings.push("results truncated due to limit".to_owned());
+        }
+    }
+}
+
+pub(super) fn success(mut data: String, notes: &Notes) -> String {
+    data.insert_str(0, r#"{"status":"success","data":"#);
+    for (key, notes) in [("warnings", &notes.warnings), ("infos", &notes.infos)] {
+        if !notes.is_empty() {
+            let _ = write!(data, r#","{key}":{}"#, json!(notes));
+        }
+    }
+    data + "}"
+}
+
+pub(super) fn labels(labels: &Labels) -> Value {
+    labels.iter().collect()
+}
+
+fn put_time(out: &mut String, millis: i64) {
+    let _ = match millis % 1_000 {
+        0 => write!(out, "[{},", millis / 1_000),
+        _ => write!(out, "[{},", millis as f64 / 1_000.0),
+    };
+}
+
+fn put_float(out: &mut String, (time, value): (i64, f64)) {
+    put_time(out, time);
+    let _ = match value.abs() {
+        1.0..1e15 if value.fract() == 0.0 => write!(out, "\"{}\"]", value as i64),
+        1e-6..1e21 => write!(out, "\"{value}\"]"),
+        _ => write!(out, "\"{}\"]", promql::text(value)),
+    };
+}
+
+fn put_histogram(out: &mut String, time: i64, histogram: &Histogram) {
+    let mut shown =
+        json!({"count": promql::text(histogram.count), "sum": promql::text(histogram.sum)});
+    let buckets = promql::buckets(histogram).into_iter().map(|bucket| {
+        let closed = [[2, 0], [1, 3]][usize::from(bucket.has_lower)][usize::from(bucket.has_upper)];
+        json!([
+            closed,
+            promql::text(bucket.lower),
+            promql::text(bucket.upper),
+            promql::text(bucket.count)
+        ])
+    });
+    let buckets: Vec<Value> = buckets.collect();
+    if !buckets.is_empty() {
+        shown["buckets"] = buckets.into();
+    }
+    put_time(out, time);
+    let _ = write!(out, "{shown}]");
+}
+
+/// `"key":[item,…]`, or `"key":item` for an instant; nothing if there is none.
+fn put_all<T>(
+    out: &mut String,
+    (key, is_range): (&str, bool),
+    all: impl Iterator<Item = T>,
+    put: impl Fn(&mut String, T),
+) {
+    let mut count = 0;
+    for item in all {
+        out.push(',');
+        if count == 0 {
+            let _ = write!(out, "\"{key}{}", if is_range { "s\":[" } else { "\":" });
+        }
+        put(out, item);
+        count += 1;
+    }
+    out.extend((is_range && count > 0).then_some(']'));
+}
+
+/// The type comes first, because Grafana reads the answer as it arrives.
+pub(super) fn result(answer: &Answer, time: i64) -> String {
+    let (kind, all, is_range): (_, &[Series], _) = match answer {
+        Answer::Scalar(value) => return single("scalar", time, &promql::text(*value)),
+        Answer::Text(text) => return single("string", time, text),
+        Answer::Vector(all) => ("vector", all, false),
+        Answer::Matrix(all) => ("matrix", all, true),
+    };
+    let mut out = format!(r#"{{"resultType":"{kind}","result":["#);
+    for (place, series) in all.iter().enumerate() {
+        let _ = write!(
+            out,
+            r#"{}{{"metric":{}"#,
+            if place == 0 { "" } else { "," },
+            labels(&series.labels)
+        );
+        put_all(&mut out, ("value", is_range), series.samples.floats(), put_float);
+        put_all(
+            &mut out,
+            ("histogram", is_range),
+            series.samples.histograms.iter(),
+            |out, (time, found)| put_histogram(out, *time, found),
+        );
+        out.push('}');
+    }
+    out + "]}"
+}
+
+fn single(kind: &str, time: i64, text: &str) -> String {
+    let mut out = format!(r#"{{"resultType":"{kind}","result":"#);
+    put_time(&mut out, time);
+    format!("{out}{}]}}", json!(text))
+}

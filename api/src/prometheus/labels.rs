@@ -1,0 +1,109 @@
+//! Which series, labels and metrics there are.
+
+use std::collections::BTreeSet;
+
+use axum::{extract::Path, response::Response};
+use serde_json::{Map, Value, json};
+
+use super::{Failure, Params, answer, json};
+use crate::access::Asked;
+
+/// About what a series takes on its way into an answer.
+const SERIES_BYTES: usize = 512;
+
+fn listed(
+    all: BTreeSet<String>,
+    params: &Params,
+    notes: &mut json::Notes,
+) -> Result<String, Failure> {
+    let mut all = Vec::from_iter(all);
+    notes.limit(&mut all, params.limit()?);
+    Ok(json!(all).to_string())
+}
+
+pub(super) async fn names(Asked(api): Asked, params: Params) -> Result<Response, Failure> {
+    answer(&api, params, |params, asking, notes| {
+        listed(asking.store.label_names(&params.selectors()?, &params.range()?), params, notes)
+    })
+    .await
+}
+
+pub(super) async fn values(
+    Asked(api): Asked,
+    Path(name): Path<String>,
+    params: Params,
+) -> Result<Response, Failure> {
+    let name = unescaped(&name).unwrap_or(name);
+    answer(&api, params, move |params, asking, notes| {
+        listed(
+            asking.store.label_values(&name, &params.selectors()?, &params.range()?),
+            params,
+            notes,
+        )
+    })
+    .await
+}
+
+/// `U__http_2e_method` is `http.method`; none if it is not so escaped.
+fn unescaped(name: &str) -> Option<String> {
+    let (mut rest, mut plain) = (name.strip_prefix("U__")?, String::new());
+    while let Some((before, after)) = rest.split_once('_') {
+        let code;
+        (code, rest) = after.split_once('_')?;
+        plain.push_str(before);
+        plain.push(if code.is_empty() {
+            '_'
+        } else {
+            char::from_u32(u32::from_str_radix(code, 16).ok()?)?
+        });
+    }
+    Some(plain + rest)
+}
+
+pub(super) async fn series(Asked(api): Asked, params: Params) -> Result<Response, Failure> {
+    answer(&api, params, |params, asking, notes| {
+        let (selectors, most) = (params.selectors()?, asking.bounds.bytes / SERIES_BYTES);
+        if selectors.is_empty() {
+            return Err(Failure::bad("no match[] parameter provided"));
+        }
+        let found = asking.store.series(&selectors, &params.range()?, most);
+        let mut found = found.map_err(|_| {
+            Failure::execution(format!("the selectors find more than {most} series"))
+        })?;
+        notes.limit(&mut found, params.limit()?);
+        Ok(format!(
+            "[{}]",
+            found
+                .iter()
+                .map(|labels| json::labels(labels).to_string())
+                .collect::<Vec<_>>()
+                .join(",")
+        ))
+    })
+    .await
+}
+
+pub(super) async fn metadata(Asked(api): Asked, params: Params) -> Result<Response, Failure> {
+    answer(&api, params, |params, asking, _| {
+        let wanted = asking
+            .store
+            .metadata()
+            .into_iter()
+            .filter(|(name, _)| params.text("metric").is_none_or(|metric| metric == name));
+        // A negative limit is none.
+        let shown = wanted
+            .take(params.limit().ok().flatten().unwrap_or(usize::MAX))
+            .map(|(name, about)| (name, json!([about])));
+        Ok(Value::Object(shown.collect::<Map<_, _>>()).to_string())
+    })
+    .await
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn an_escaped_name_is_read() {
+        let read = ["U__http_2e_status__code", "job", "U__a_zz_"].map(super::unescaped);
+        assert_eq!(read, [Some("http.status_code".to_owned()), None, None]);
+    }
+}

@@ -1,0 +1,97 @@
+//! What the history says of itself.
+
+use axum::{
+    Json,
+    http::StatusCode,
+    response::{IntoResponse, Response},
+};
+use history::Asking;
+use model::WallTime;
+use promql::{Answer, Query, Steps};
+use serde_json::{Value, json};
+use series::NAME;
+
+use super::{Failure, Params, here, history, json};
+use crate::access::Asked;
+
+/// The release of Prometheus whose language and API these are. Grafana chooses its calls by it.
+const LIKE: &str = "3.14.0";
+/// Without `start`, series count that had a sample within so many milliseconds.
+const ACTIVE: i64 = 3_600_000;
+
+fn success(data: &Value) -> Response {
+    Json(json!({"status": "success", "data": data})).into_response()
+}
+
+fn health(has_run: bool, error: Option<&String>, words: [&'static str; 2]) -> &'static str {
+    if has_run { words[usize::from(error.is_some())] } else { "unknown" }
+}
+
+fn moment(at: Option<i64>) -> String {
+    at.map_or_else(|| "0001-01-01T00:00:00Z".to_owned(), |at| WallTime(at).to_string())
+}
+
+pub(super) async fn build() -> Response {
+    success(
+        &json!({"application": "Bellwether", "version": LIKE, "revision": env!("CARGO_PKG_VERSION"),
+        "branch": "", "buildUser": "", "buildDate": "", "goVersion": ""}),
+    )
+}
+
+pub(super) async fn rules(Asked(api): Asked, params: Params) -> Result<Response, Failure> {
+    let history = history(&api)?;
+    let groups = history
+        .settings()
+        .rules
+        .iter()
+        .zip(history.rule_states())
+        .filter(|_| params.text("type") != Some("alert"));
+    let groups = groups.map(|(group, states)| {
+        let rules = group.rules.iter().zip(&states).map(|(rule, state)| {
+            json!({"type": "recording", "name": rule.record, "query": rule.expr, "labels": json::labels(&rule.labels),
+                "health": health(state.at.is_some(), state.error.as_ref(), ["ok", "err"]), "lastError": state.error.as_deref().unwrap_or(""),
+                "evaluationTime": state.seconds, "lastEvaluation": moment(state.at)})
+        });
+        json!({"name": group.name, "file": "", "interval": group.interval.as_duration().as_secs_f64(), "rules": rules.collect::<Value>()})
+    });
+    Ok(success(&json!({"groups": groups.collect::<Value>()})))
+}
+
+/// Of a target that another node scrapes, `up` tells the health.
+pub(super) async fn targets(Asked(api): Asked, params: Params) -> Result<Response, Failure> {
+    let targets = history(&api)?.targets();
+    here(&api, params, move |params, asking, _| {
+        let found = promql::evaluate(asking.store, &Query::parse("up")?, Steps::at(params.now), &asking.bounds)?;
+        let ups = if let Answer::Vector(all) = found.answer { all } else { Vec::new() };
+        let ups: std::collections::HashMap<_, _> = ups.into_iter().map(|up| (up.labels.with(NAME, ""), up.samples.values == [1.0])).collect();
+        let shown = targets.iter().map(|target| {
+            let up = ups.get(&target.labels).map_or("unknown", |is_up| if *is_up { "up" } else { "down" });
+            json!({"scrapePool": target.job, "scrapeUrl": target.url, "labels": json::labels(&target.labels), "health": up,
+                "lastError": target.error.as_deref().unwrap_or(""), "lastScrape": moment(target.at), "lastScrapeDuration": target.seconds})
+        });
+        Ok(json!({"activeTargets": shown.collect::<Value>(), "droppedTargets": []}).to_string())
+    }).await
+}
+
+pub(super) async fn store(Asked(api): Asked, params: Params) -> Result<Response, Failure> {
+    here(&api, params, |params, Asking { store, .. }, _| {
+        let range = params.time("start")?.unwrap_or(params.now - ACTIVE)..=*params.range()?.end();
+        let (top, usage) = (store.top(&params.selectors()?, &range, params.limit()?.unwrap_or(10).min(10_000)), store.usage());
+        let named = |all: &[(String, u64)]| all.iter().map(|(name, value)| json!({"name": name, "value": value})).collect::<Value>();
+        Ok(json!({
+            "headStats": {"numSeries": top.series, "minTime": range.start(), "maxTime": params.now},
+            "seriesCountByMetricName": named(&top.metrics),
+            "seriesCountByJob": named(&top.jobs),
+            "labelValueCountByLabelName": named(&top.labels),
+            "memoryInBytesByLabelName": named(&top.bytes),
+            "seriesCountByLabelValuePair": named(&top.pairs),
+            "storage": {"series": usage.series, "samples": usage.samples, "parts": usage.parts, "diskBytes": usage.disk_bytes,
+                "memoryBytes": usage.series_bytes + usage.head_bytes, "minTime": usage.oldest},
+        }).to_string())
+    }).await
+}
+
+pub(super) async fn compact(Asked(api): Asked) -> Result<StatusCode, Failure> {
+    history(&api)?.compact().await?;
+    Ok(StatusCode::NO_CONTENT)
+}

@@ -1,0 +1,92 @@
+//! Remote write and OTLP. Senders repeat a 503 and drop what gets a 4xx, so nothing that may pass is a 4xx.
+
+use axum::{
+    body::Bytes,
+    extract::Request,
+    http::{
+        HeaderMap, HeaderName, StatusCode,
+        header::{CONTENT_ENCODING, CONTENT_TYPE},
+    },
+    response::{IntoResponse, Response},
+};
+use series::Admission;
+use wire::{Decoded, Fault, otlp, remote_write};
+
+use super::{failure::as_it_is, history};
+use crate::{
+    access::Asked,
+    body,
+    error::{ApiError, Kind},
+    state::ApiState,
+};
+
+/// The most bytes of a body of remote write, which unpacks to several times as many.
+const MOST_PACKED: usize = 8 << 20;
+
+fn header(headers: &HeaderMap, name: HeaderName) -> String {
+    headers.get(name).and_then(|value| value.to_str().ok()).unwrap_or_default().trim().to_owned()
+}
+
+async fn store(
+    api: &ApiState,
+    (request, most): (Request, usize),
+    decode: impl FnOnce(Bytes) -> Result<Decoded, Fault> + Send + 'static,
+) -> Result<Admission, ApiError> {
+    let history = history(api)?;
+    let _turn = history.turn_to_write().await?;
+    let body =
+        body::whole(request, most, api.limits().request_timeout).await.map_err(
+            |error| match error.kind() {
+                Kind::TooLarge => error,
+                _ => ApiError::new(Kind::Unavailable, error.detail()),
+            },
+        )?;
+    Ok(history.write(move || decode(body)).await?)
+}
+
+pub(super) async fn remote(Asked(api): Asked, request: Request) -> Result<Response, ApiError> {
+    let encoding = header(request.headers(), CONTENT_ENCODING);
+    let version = remote_write::Version::of(&header(request.headers(), CONTENT_TYPE));
+    let Some(version) =
+        version.filter(|_| encoding.is_empty() || encoding.eq_ignore_ascii_case("snappy"))
+    else {
+        return Err(ApiError::new(
+            Kind::MediaType,
+            "expected remote write 1.0 or 2.0: application/x-protobuf, compressed with snappy",
+        ));
+    };
+    let admission =
+        store(&api, (request, MOST_PACKED), move |body| remote_write::decode(version, &body))
+            .await?;
+    let written = [
+        ("x-prometheus-remote-write-samples-written", admission.samples.to_string()),
+        ("x-prometheus-remote-write-histograms-written", admission.histograms.to_string()),
+        ("x-prometheus-remote-write-exemplars-written", admission.exemplars.to_string()),
+    ];
+    Ok(match admission.complaint() {
+        None => (StatusCode::NO_CONTENT, written).into_response(),
+        Some(complaint) => as_it_is((StatusCode::BAD_REQUEST, written, complaint + "\n")),
+    })
+}
+
+pub(super) async fn otlp(Asked(api): Asked, request: Request) -> Result<Response, ApiError> {
+    let [kind, encoding] = [CONTENT_TYPE, CONTENT_ENCODING]
+        .map(|name| header(request.headers(), name).to_ascii_lowercase());
+    let kind = ["application/json", "application/x-protobuf"]
+        .into_iter()
+        .find(|known| kind.starts_with(known));
+    let Some(kind) = kind.filter(|_| ["", "identity", "gzip"].contains(&&*encoding)) else {
+        return Err(ApiError::new(
+            Kind::MediaType,
+            "expected application/x-protobuf or application/json, plain or with gzip",
+        ));
+    };
+    let is_json = kind.ends_with("json");
+    let decode = move |body: Bytes| {
+        let unpacked =
+            (encoding == "gzip").then(|| wire::gunzip(&body, otlp::MOST_BYTES)).transpose()?;
+        otlp::translate(&otlp::parse(unpacked.as_deref().unwrap_or(&body), is_json)?)
+    };
+    let admission = store(&api, (request, otlp::MOST_BYTES), decode).await?;
+    Ok(([(CONTENT_TYPE, kind)], otlp::response_body(&admission, is_json)).into_response())
+}

@@ -1,0 +1,162 @@
+//! `GET /api/v1/dashboard/metrics/{id}`: what was measured of one resource over time.
+
+use std::collections::BTreeMap;
+
+use axum::{
+    Json,
+    response::{IntoResponse, Response},
+};
+use history::{Asking, ITEM, PREFIX};
+use model::{Millis, ResourceId};
+use promql::{Answer, Steps};
+use serde::Serialize;
+use utoipa::{IntoParams, ToSchema};
+
+use super::find;
+use crate::{
+    access::Asked,
+    error::{ApiError, Kind},
+    path::ResourcePath,
+    prometheus::{self, history},
+    query::Query,
+    state::ApiState,
+};
+
+const HOUR: i64 = 3_600_000;
+const MOST_POINTS: i64 = 11_000;
+/// Without a step, a span of up to so long has all its samples, and a longer one so many points.
+const RAW: (i64, i64) = (24 * HOUR, 1_000);
+
+/// What was measured over time.
+#[derive(Debug, Serialize, ToSchema)]
+#[schema(as = ResourceSeries)]
+pub(crate) struct SeriesView {
+    /// The resource.
+    resource_id: String,
+    /// For each metric, pairs of seconds since 1970 and the value.
+    #[schema(value_type = BTreeMap<String, Vec<Vec<f64>>>)]
+    series: BTreeMap<String, Vec<(serde_json::Number, f64)>>,
+}
+
+/// Which time is asked for.
+#[derive(Debug, Default, PartialEq, IntoParams)]
+#[into_params(parameter_in = Query)]
+pub(crate) struct Span {
+    /// RFC 3339, or seconds since 1970; an hour before `to` if absent
+    #[param(value_type = Option<String>, pattern = r"^([0-9]{1,11}(\.[0-9]*)?|[0-9]{4}-.+)$")]
+    from: Option<i64>,
+    /// The same; now if absent
+    #[param(value_type = Option<String>, pattern = r"^([0-9]{1,11}(\.[0-9]*)?|[0-9]{4}-.+)$")]
+    to: Option<i64>,
+    /// Between two points, in seconds or such as `5m`; if absent, each sample of up to a day
+    #[param(value_type = Option<String>, pattern = "^([0-9]{1,9}|([0-9]+(d|h|m|s|ms))+)$")]
+    step: Option<i64>,
+}
+
+impl Span {
+    pub(crate) fn read(query: &mut Query) -> Self {
+        let digits = |text: &str, most: usize| {
+            (1..=most).contains(&text.len()) && text.bytes().all(|byte| byte.is_ascii_digit())
+        };
+        let time = |text: &str| {
+            let (whole, rest) = text.split_once('.').unwrap_or((text, ""));
+            let has_form = digits(whole, 11) && (rest.is_empty() || digits(rest, usize::MAX))
+                || text.split('-').next().is_some_and(|year| digits(year, 4) && year.len() == 4);
+            prometheus::time(text)
+                .filter(|_| has_form)
+                .ok_or("expected RFC 3339, or seconds since 1970")
+        };
+        let step = |text: &str| {
+            let span: Option<Millis> =
+                if digits(text, 9) { format!("{text}s").parse().ok() } else { text.parse().ok() };
+            span.filter(|span| (1..1 << 48).contains(&span.0))
+                .map(|span| span.0.cast_signed())
+                .ok_or("expected seconds, or such as 5m")
+        };
+        Self {
+            from: query.take("from", time),
+            to: query.take("to", time),
+            step: query.take("step", step),
+        }
+    }
+
+    /// The query for a resource, and its steps.
+    fn question(&self, id: &ResourceId, now: i64) -> Result<(String, Steps), ApiError> {
+        let end = self.to.unwrap_or(now);
+        let start = self.from.unwrap_or(end - HOUR);
+        // An id has nothing that needs escaping.
+        let selector = format!(
+            r#"{{resource_id="{id}", __name__=~"{PREFIX}.+", __name__!="{PREFIX}health"}}"#
+        );
+        match self.step.or((end - start > RAW.0).then(|| (end - start) / RAW.1)) {
+            _ if start > end => Err(ApiError::invalid_at("?from", "is after `to`")),
+            None => Ok((
+                format!("{selector}[{}]", Millis((end - start + 1).cast_unsigned())),
+                Steps::at(end),
+            )),
+            Some(step) if (end - start) / step > MOST_POINTS => {
+                Err(ApiError::invalid_at("?step", "gives more than 11,000 points"))
+            }
+            Some(step) => Ok((selector, Steps { start, end, step })),
+        }
+    }
+
+    /// What was measured of a resource in it.
+    pub(crate) async fn of(&self, api: &ApiState, id: &ResourceId) -> Result<SeriesView, ApiError> {
+        let (query, steps) = self.question(id, api.shards().now().0)?;
+        let ask = move |asking: Asking<'_>| {
+            promql::evaluate(asking.store, &promql::Query::parse(&query)?, steps, &asking.bounds)
+        };
+        let outcome =
+            history(api)?.ask(api.limits().write_timeout(), ask).await?.map_err(|error| {
+                ApiError::new(
+                    if error == promql::Error::Timeout {
+                        Kind::Unavailable
+                    } else {
+                        Kind::Unprocessable
+                    },
+                    error.to_string(),
+                )
+            })?;
+        // A resource whose labels have changed has several series for one metric.
+        let mut metrics: BTreeMap<String, BTreeMap<i64, f64>> = BTreeMap::new();
+        for series in if let Answer::Matrix(all) = outcome.answer { all } else { Vec::new() } {
+            let name =
+                format!("{}:{}", &series.labels.name()[PREFIX.len()..], series.labels.get(ITEM));
+            metrics
+                .entry(name.trim_end_matches(':').to_owned())
+                .or_default()
+                .extend(series.samples.floats().filter(|(_, value)| value.is_finite()));
+        }
+        let seconds = |time: i64| {
+            serde_json::Number::from_f64(time as f64 / 1_000.0)
+                .filter(|_| time % 1_000 != 0)
+                .unwrap_or((time / 1_000).into())
+        };
+        let series = metrics.into_iter().map(|(name, points)| {
+            (name, points.into_iter().map(|(time, value)| (seconds(time), value)).collect())
+        });
+        Ok(SeriesView { resource_id: id.to_string(), series: series.collect() })
+    }
+}
+
+/// Reads what was measured of a resource over time.
+#[utoipa::path(
+    get, path = "/api/v1/dashboard/metrics/{id}", tag = "resources", operation_id = "getResourceSeries",
+    params(
+        ("id" = String, Path, description = "The resource's id", max_length = 200, pattern = "^[A-Za-z0-9._:@-]{1,200}$"),
+        Span,
+    ),
+    responses((status = 200, description = "Its metrics", body = SeriesView))
+)]
+pub(crate) async fn get_resource_series(
+    Asked(api): Asked,
+    ResourcePath(id): ResourcePath,
+    mut query: Query,
+) -> Result<Response, ApiError> {
+    let span = Span::read(&mut query);
+    query.finish()?;
+    // Charts are wanted most while a shard has no leader.
+    let (stamp, _) = find(&api, &id, raft::Consistency::Stale).await?;
+    Ok((stamp, Json(span.of(&api, &id).await?)).into_response())
+}

@@ -1,0 +1,191 @@
+//! 2: remote write of 100,000 series into three voters, beside one Prometheus and one VictoriaMetrics; and what it does
+//! to a health decision.
+
+use std::time::{Duration, Instant};
+
+use anyhow::{Result, ensure};
+use futures_util::{FutureExt, TryStreamExt, future::try_join_all, stream};
+use harness::{
+    Client, Config,
+    history::{Api, Fleet, INTERVAL, now},
+};
+use serde_json::json;
+use tokio::time::{Instant as Moment, sleep_until};
+
+use super::{Bench, ours::cluster::Cluster};
+use crate::{
+    peer::stores::{self, Victoria},
+    plan::{Plan, Side},
+    report::{Durability, Outcome, Row, Target},
+};
+
+pub(super) const BENCH: Bench = Bench {
+    number: 2,
+    name: "ingest",
+    about: "remote write into three voters: samples a second, CPU, health decisions meanwhile; beside Prometheus and VictoriaMetrics",
+    run: |plan| run(plan).boxed_local(),
+};
+
+/// Samples of a request, as Prometheus sends them.
+pub(super) const EACH: usize = 2_000;
+const CONNECTIONS: usize = 8;
+const ROUNDS: usize = 20;
+/// Samples a second while health is decided.
+const STEADY: usize = 100_000;
+const DECISIONS: Duration = Duration::from_millis(20);
+
+/// Samples a second, and processor seconds for a million.
+type Figures = [f64; 2];
+
+/// Sends bodies as fast as they are taken. Those of one series keep their order.
+pub(super) async fn flood(to: &[Api], rounds: &[Vec<Vec<u8>>]) -> Result<()> {
+    let lane = async |lane: usize| {
+        for body in rounds.iter().flat_map(|round| round.iter().skip(lane).step_by(CONNECTIONS)) {
+            to[lane % to.len()].write(body).await?;
+        }
+        anyhow::Ok(())
+    };
+    try_join_all((0..CONNECTIONS).map(lane)).await.map(drop)
+}
+
+/// The first round makes the series, and is not timed. The time ends when every server shows every sample.
+async fn measure(
+    to: &[Api],
+    rounds: &[Vec<Vec<u8>>],
+    cpu: impl Fn() -> Result<f64>,
+    flush: impl AsyncFn() -> Result<()>,
+) -> Result<Figures> {
+    flood(to, &rounds[..1]).await?;
+    flush().await?;
+    let (began, before, samples) =
+        (Instant::now(), cpu()?, (rounds[0].len() * EACH * ROUNDS) as f64);
+    flood(to, &rounds[1..=ROUNDS]).await?;
+    flush().await?;
+    for api in to {
+        let counted = api.value("sum(count_over_time(node_setting_40[3h]))").await?;
+        ensure!(
+            counted * 100.0 == (rounds[0].len() * EACH * (ROUNDS + 1)) as f64,
+            "{} has {counted}",
+            api.url
+        );
+    }
+    Ok([samples / began.elapsed().as_secs_f64(), (cpu()? - before) / samples * 1e6])
+}
+
+/// The 99th percentile of the milliseconds from when an observation is due until it is decided and durable.
+async fn decisions(clients: &[Client], span: Duration) -> Result<f64> {
+    let began = Moment::now();
+    let decide = async |turn: u32| {
+        let due = began + DECISIONS * turn;
+        sleep_until(due).await;
+        let observation =
+            json!({"outcome": if (turn / 50).is_multiple_of(2) { "failed" } else { "ok" }});
+        clients[turn as usize % clients.len()]
+            .observe(&format!("r{}", turn % 50), &observation)
+            .await?
+            .success()?;
+        anyhow::Ok(due.elapsed().as_secs_f64() * 1_000.0)
+    };
+    let mut took = try_join_all((0..span.div_duration_f64(DECISIONS) as u32).map(decide)).await?;
+    took.sort_by(f64::total_cmp);
+    Ok(took[took.len() * 99 / 100])
+}
+
+/// Sends bodies at a rate, whether or not those before are answered.
+pub(super) async fn steadily(
+    to: &[Api],
+    bodies: impl Iterator<Item = &Vec<u8>>,
+    rate: usize,
+) -> Result<()> {
+    let (began, pause) = (Moment::now(), Duration::from_secs_f64(EACH as f64 / rate as f64));
+    let send = |(turn, body): (u32, _)| async move {
+        sleep_until(began + pause * turn).await;
+        to[turn as usize % to.len()].write(Vec::as_slice(body)).await
+    };
+    stream::iter((0..).zip(bodies).map(Ok)).try_for_each_concurrent(32, send).await
+}
+
+async fn ours(plan: &Plan, rounds: &[Vec<Vec<u8>>]) -> Result<(Figures, [f64; 2])> {
+    let cluster = Cluster::start(plan, &Config::new()).await?;
+    let apis: Vec<Api> = cluster.nodes.iter().map(|node| Api::at(&node.address())).collect();
+    let figures = measure(&apis, rounds, || cluster.cpu_seconds(), async || Ok(())).await?;
+    let resource = |n: usize| {
+        (
+            format!("r{n}"),
+            json!({"type": "SERVICE", "name": format!("r{n}"), "check": {"push": {"ttl": "1h"}}, "failures": 1, "successes": 1}),
+        )
+    };
+    cluster.declare((0..50).map(resource).collect()).await?;
+    let (rest, clients) = (&rounds[ROUNDS + 1..], cluster.clients());
+    let span = Duration::from_secs_f64((rest.len() * rest[0].len() * EACH) as f64 / STEADY as f64);
+    let idle = decisions(&clients, span).await?;
+    let (busy, ()) = tokio::try_join!(
+        decisions(&clients, span),
+        steadily(&apis, rest.iter().flatten(), STEADY)
+    )?;
+    Ok((figures, [busy, idle]))
+}
+
+async fn peers(plan: &Plan, rounds: &[Vec<Vec<u8>>]) -> Result<[Figures; 2]> {
+    let one = stores::prometheus().await?;
+    let first = measure(
+        std::slice::from_ref(&one.api),
+        rounds,
+        || Ok(one.process.cost()?.cpu_seconds),
+        async || Ok(()),
+    )
+    .await?;
+    drop(one);
+    let other = Victoria::start(plan).await?;
+    let second = measure(
+        std::slice::from_ref(&other.api),
+        rounds,
+        || Ok(other.process.cost()?.cpu_seconds),
+        async || other.flush().await,
+    )
+    .await?;
+    Ok([first, second])
+}
+
+async fn run(plan: &Plan) -> Result<Outcome> {
+    let hosts = if plan.quick { 160 } else { 1_000 };
+    let mut fleet = Fleet::new(hosts, now() - 40 * INTERVAL);
+    let rounds: Vec<_> = (0..=ROUNDS + 10).map(|_| fleet.next(1, EACH)).collect();
+    let (mut mine, mut theirs) = (Vec::new(), Vec::new());
+    for (pair, order) in plan.pairs() {
+        for side in order {
+            plan.progress(&format!("2 ingest: pair {}, {side:?}", pair + 1));
+            match side {
+                Side::Ours => mine.push(ours(plan, &rounds).await?),
+                Side::Peer => theirs.push(peers(plan, &rounds).await?),
+            }
+        }
+    }
+    let row = |peer: usize, metric: &str, figure: usize| {
+        let row = Row::new(
+            format!("{} series, beside {}", hosts * 100, ["Prometheus", "VictoriaMetrics"][peer]),
+            metric,
+        );
+        row.samples(
+            mine.iter().map(|(figures, _)| figures[figure]).collect(),
+            theirs.iter().map(|both| both[peer][figure]).collect(),
+        )
+    };
+    let [busy, idle] =
+        [0, 1].map(|place| mine.iter().map(|(_, latencies)| latencies[place]).collect());
+    let rows = vec![
+        row(0, "samples/s", 0).target(Target::AtLeast(100_000.0)),
+        row(1, "samples/s", 0),
+        row(0, "CPU s for a million, three nodes together", 1).target(Target::RatioAtMost(1.0)),
+        row(1, "CPU s for a million, three nodes together", 1),
+        Row::new("at 100,000 samples/s, beside none", "p99 ms of a health decision")
+            .samples(busy, idle)
+            .target(Target::AtMost(50.0)),
+    ];
+    let durability = Durability {
+        ours: "an fsync on two of three nodes before each answer".to_owned(),
+        peer: "one copy, and no fsync before an answer".to_owned(),
+    };
+    let notes = vec!["eight connections, 2,000 samples a request; all three nodes share this machine with the sender".to_owned()];
+    Ok(Outcome { rows, notes, durability: Some(durability), ..Outcome::default() })
+}

@@ -1,0 +1,182 @@
+//! 3 and 7: a day of 20,000 series, what it takes on disk, and twelve queries over it under ingest; beside Prometheus and
+//! VictoriaMetrics. They are one benchmark because loading the day takes most of the time.
+
+use std::{fs, time::Instant};
+
+use anyhow::{Context, Result};
+use futures_util::{FutureExt, future::try_join_all};
+use harness::{
+    Config,
+    history::{Api, Fleet, Prometheus, now, same, seconds},
+};
+use serde_json::Value;
+
+use super::{
+    Bench,
+    ingest::{EACH, flood, steadily},
+    ours::Ours,
+};
+use crate::{
+    peer::stores::{self, Victoria, bytes_below},
+    plan::Plan,
+    report::{Outcome, Row, Target},
+};
+
+pub(super) const BENCH: Bench = Bench {
+    number: 3,
+    name: "promql",
+    about: "with 7: bytes a sample for a day of 20,000 series, and 12 queries under ingest; beside Prometheus and VictoriaMetrics",
+    run: |plan| run(plan).boxed_local(),
+};
+
+const HOUR: i64 = 3_600_000;
+/// Samples a second while queries run.
+const MEANWHILE: usize = 20_000;
+
+/// Each with the hours that it draws; none for an instant query.
+const QUERIES: [(&str, i64); 12] = [
+    ("node_load1", 0),
+    ("count by (job) (node_cpu_seconds_total)", 0),
+    ("topk(5, rate(node_network_receive_bytes_total[5m]))", 0),
+    ("max by (zone) (quantile_over_time(0.95, node_load5[12h]))", 0),
+    ("predict_linear(node_filesystem_avail_bytes[6h], 86400) < 1e7", 0),
+    (r#"rate(node_cpu_seconds_total{instance="host-00007.example.net:9100"}[5m])"#, 1),
+    ("sum by (job) (rate(http_requests_total[5m]))", 1),
+    ("node_filesystem_avail_bytes / node_filesystem_size_bytes", 1),
+    (
+        "histogram_quantile(0.99, sum by (le, job) (rate(http_request_duration_seconds_bucket[5m])))",
+        6,
+    ),
+    (
+        r#"sum by (job) (rate(http_requests_total{code=~"5.."}[5m])) / sum by (job) (rate(http_requests_total[5m]))"#,
+        6,
+    ),
+    (r#"avg by (instance) (rate(node_cpu_seconds_total{mode!="idle"}[5m]))"#, 24),
+    ("max_over_time(sum by (zone) (rate(node_network_transmit_bytes_total[5m]))[1h:1m])", 24),
+];
+
+/// The milliseconds until the whole answer is there, and the answer.
+async fn ask(api: &Api, (query, hours): (&str, i64), end: i64) -> Result<(f64, String)> {
+    let [start, end, step] = [end - hours * HOUR, end, hours * HOUR / 240].map(seconds);
+    let began = Instant::now();
+    let answer = match hours {
+        0 => api.ask("query", &[("query", query), ("time", &end)]).await?,
+        _ => {
+            api.ask(
+                "query_range",
+                &[("query", query), ("start", &start), ("end", &end), ("step", &step)],
+            )
+            .await?
+        }
+    };
+    Ok((began.elapsed().as_secs_f64() * 1_000.0, answer.success()?.text))
+}
+
+/// The median of three, for each query.
+async fn all(api: &Api, end: i64) -> Result<Vec<f64>> {
+    let mut medians = Vec::new();
+    for query in QUERIES {
+        let mut took = [0.0; 3];
+        for one in &mut took {
+            *one = ask(api, query, end).await?.0;
+        }
+        took.sort_by(f64::total_cmp);
+        medians.push(took[1]);
+    }
+    Ok(medians)
+}
+
+/// Of its blocks; its head has none yet.
+fn bytes_a_sample(prometheus: &Prometheus) -> Result<f64> {
+    let (mut bytes, mut samples) = (0, 0.0);
+    for block in fs::read_dir(prometheus.data())?.flatten().map(|entry| entry.path()) {
+        if let Ok(about) = fs::read(block.join("meta.json")) {
+            samples += serde_json::from_slice::<Value>(&about)?["stats"]["numSamples"]
+                .as_f64()
+                .context("no count")?;
+            bytes += bytes_below(&block);
+        }
+    }
+    Ok(bytes as f64 / samples)
+}
+
+async fn run(plan: &Plan) -> Result<Outcome> {
+    let node = Ours::start(plan, &Config::new().extra("history: {late: 2d}")).await?;
+    let (prometheus, victoria) = (stores::prometheus().await?, Victoria::start(plan).await?);
+    let apis = [Api::at(&node.address()), prometheus.api.clone(), victoria.api.clone()];
+    let hosts = if plan.quick { 20 } else { 200 };
+    // What is sent while queries run needs room before now.
+    let mut fleet = Fleet::new(hosts, now() - 30 * HOUR);
+    for half_hour in 0..48 {
+        plan.progress(&format!("3 promql: loading hour {} of 24", half_hour / 2 + 1));
+        let bodies = [fleet.next(120, 10 * EACH)];
+        try_join_all(apis.iter().map(|api| flood(std::slice::from_ref(api), &bodies))).await?;
+    }
+    let (end, samples) = (fleet.time, (hosts * 100 * 5_760) as f64);
+    apis[0].ask("admin/tsdb/compact", &[]).await?.success()?;
+    let stored = apis[0].get("status/tsdb", &[]).await?.json()["data"]["storage"]["diskBytes"]
+        .as_f64()
+        .context("no size")?;
+    let sizes = [
+        stored / samples,
+        victoria.merged_bytes().await? as f64 / samples,
+        bytes_a_sample(&prometheus)?,
+    ];
+    for query in QUERIES {
+        let [ours, theirs] =
+            [ask(&apis[0], query, end).await?.1, ask(&apis[1], query, end).await?.1]
+                .map(|text| serde_json::from_str::<Value>(&text));
+        same(&ours?["data"], &theirs?["data"], 1e-9).context(query.0)?;
+    }
+    let mut took = [Vec::new(), Vec::new(), Vec::new()];
+    for (pair, _) in plan.pairs() {
+        let bodies: Vec<_> =
+            (0..20 * MEANWHILE / (hosts * 100)).flat_map(|_| fleet.next(1, EACH)).collect();
+        for side in (0..3).map(|turn| (turn + pair) % 3) {
+            plan.progress(&format!("3 promql: pair {}, server {}", pair + 1, side + 1));
+            let asked = all(&apis[side], end);
+            tokio::pin!(asked);
+            took[side].push(tokio::select! {
+                medians = &mut asked => medians?,
+                sent = steadily(&apis[side..=side], bodies.iter(), MEANWHILE) => sent.and(asked.await)?,
+            });
+        }
+    }
+    Ok(outcome(sizes, &took))
+}
+
+fn outcome([ours, victoria, prometheus]: [f64; 3], took: &[Vec<Vec<f64>>; 3]) -> Outcome {
+    let mean =
+        |all: &Vec<f64>| (all.iter().map(|one| one.ln()).sum::<f64>() / all.len() as f64).exp();
+    let means = |side: &[Vec<f64>]| side.iter().map(mean).collect::<Vec<_>>();
+    let best: Vec<Vec<f64>> = took[1]
+        .iter()
+        .zip(&took[2])
+        .map(|(one, other)| one.iter().zip(other).map(|(one, other)| one.min(*other)).collect())
+        .collect();
+    let size = |peer: &str, theirs: f64| {
+        Row::new(format!("a day, beside {peer}"), "bytes a sample")
+            .samples(vec![ours], vec![theirs])
+    };
+    let time = |peer: &str, theirs: &[Vec<f64>]| {
+        Row::new(format!("12 queries, beside {peer}"), "geometric mean, ms")
+            .samples(means(&took[0]), means(theirs))
+    };
+    let mut rows = vec![
+        size("VictoriaMetrics", victoria).target(Target::RatioAtMost(0.9)),
+        size("Prometheus", prometheus),
+        time("the better for each", &best).target(Target::RatioAtMost(0.7)),
+        time("Prometheus", &took[1]),
+        time("VictoriaMetrics", &took[2]),
+    ];
+    rows.extend(QUERIES.iter().enumerate().map(|(place, (query, hours))| {
+        let of = |side: &[Vec<f64>]| side.iter().map(|medians| medians[place]).collect();
+        Row::new(format!("{query:.36} {hours}h"), "ms, beside the better")
+            .samples(of(&took[0]), of(&best))
+    }));
+    let notes = vec![
+        "made-up hosts: 46 of their 100 series are constant; sizes include the index, and are taken once, after merging".to_owned(),
+        "the twelve answers equal those of Prometheus; VictoriaMetrics computes rates otherwise, and runs without its cache of results".to_owned(),
+    ];
+    Outcome { rows, notes, ..Outcome::default() }
+}

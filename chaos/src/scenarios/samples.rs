@@ -1,0 +1,121 @@
+//! Row 1 with samples: a real Prometheus writes to three nodes, a third of its series to each, while leaders are killed.
+//! After each round every node has each sample that Prometheus has, from the very first.
+
+use std::time::Duration;
+
+use anyhow::{Context, Result, ensure};
+use futures_util::future::{BoxFuture, FutureExt};
+use harness::{
+    cluster::leader_of_meta,
+    component, control, eventually,
+    history::{Api, Prometheus, now, same},
+    ports::free_port,
+};
+use rand::RngExt;
+use serde_json::{Value, json};
+
+use super::leader_kill::kill_for_a_while;
+use crate::{
+    arena::Arena,
+    mechanism::Mechanism,
+    scenario::{Fault, Scenario},
+    workload::Workload,
+};
+
+pub(super) const SAMPLES: Scenario = Scenario {
+    row: 1,
+    name: "samples",
+    fault: "Prometheus writes to all nodes, and the leader of the samples or of most shards is killed",
+    nodes: 3,
+    workload: Workload::LITTLE,
+    needs: &[Mechanism {
+        name: "prometheus",
+        probe: || component::find_now("prometheus").map(drop).map_err(|why| why.to_string()),
+    }],
+    begin: |_| Ok(Box::new(Written(None))),
+    ..Scenario::USUAL
+};
+
+const PATIENCE: Duration = Duration::from_secs(90);
+
+/// The sender, and since when it sends all.
+struct Written(Option<(Prometheus, i64)>);
+
+impl Fault for Written {
+    fn round<'a>(&'a mut self, arena: &'a mut Arena) -> BoxFuture<'a, Result<()>> {
+        async move {
+            let nodes: Vec<Api> =
+                arena.nodes().iter().map(|node| Api::at(&node.address())).collect();
+            let (prometheus, since) = match &mut self.0 {
+                Some(running) => running,
+                none => none.insert(start(&nodes).await?),
+            };
+            let moment = arena.random().random_range(500..3_000);
+            arena.run(Duration::from_millis(moment)).await?;
+            let victim = if arena.round() % 4 == 3 {
+                arena.by_leads().await?[0]
+            } else {
+                leader_of_meta(&arena.node().client()).await?
+            };
+            if arena.round() % 3 == 2 {
+                nodes[victim].ask("admin/tsdb/compact", &[]).await?;
+            }
+            kill_for_a_while(arena, victim).await?;
+            let count = compare(&prometheus.api, &nodes, *since).await?;
+            control::note(&format!(
+                "round {}: {count} samples are equal on Prometheus and on each node",
+                arena.round()
+            ));
+            Ok(())
+        }
+        .boxed()
+    }
+}
+
+/// It scrapes itself. One of the three queues speaks remote write 2.0.
+async fn start(nodes: &[Api]) -> Result<(Prometheus, i64)> {
+    let port = free_port()?;
+    let queue = |(third, node): (usize, &Api)| {
+        let message =
+            if third == 0 { "io.prometheus.write.v2.Request" } else { "prometheus.WriteRequest" };
+        json!({"url": format!("{}/api/v1/write", node.url), "protobuf_message": message, "send_native_histograms": true,
+            "queue_config": {"batch_send_deadline": "100ms", "max_backoff": "500ms"},
+            "write_relabel_configs": [{"source_labels": ["third"], "regex": third.to_string(), "action": "keep"}]})
+    };
+    let job = json!({"job_name": "self", "scrape_interval": "250ms", "scrape_native_histograms": true,
+    "static_configs": [{"targets": [format!("127.0.0.1:{port}")]}],
+    "metric_relabel_configs": [
+        {"source_labels": ["__name__"], "regex": "go_memstats.*|process_.*|prometheus_remote_storage_sent_batch.*", "action": "keep"},
+        {"source_labels": ["__name__"], "modulus": 3, "target_label": "third", "action": "hashmod"},
+    ]});
+    let config = json!({"scrape_configs": [job], "remote_write": nodes.iter().enumerate().map(queue).collect::<Value>()});
+    let prometheus =
+        Prometheus::start(&component::find("prometheus").await?, port, &config).await?;
+    eventually("all queues send", PATIENCE, async || {
+        ensure!(nodes[0].value("count(count by (third) ({job='self'}))").await? == 3.0);
+        Ok(())
+    })
+    .await?;
+    Ok((prometheus, now()))
+}
+
+/// Says how many samples there are.
+async fn compare(prometheus: &Api, nodes: &[Api], since: i64) -> Result<usize> {
+    let until = now();
+    let all = format!("{{third=~'.+'}}[{}ms]", until - since);
+    let mut theirs = Value::Null;
+    for node in nodes {
+        let equal = async || {
+            let theirs = prometheus.query(&all, until).await?;
+            // Go computes the bounds of buckets otherwise in the last bit.
+            same(&node.query(&all, until).await?, &theirs, 1e-15).map(|()| theirs)
+        };
+        theirs =
+            eventually(&format!("{} has the samples of Prometheus", node.url), PATIENCE, equal)
+                .await?;
+    }
+    let lengths = theirs.as_array().into_iter().flatten().flat_map(|series| {
+        ["values", "histograms"].map(|key| series[key].as_array().map_or(0, Vec::len))
+    });
+    Some(lengths.sum()).filter(|count| *count > 0).context("Prometheus has no samples")
+}

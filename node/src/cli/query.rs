@@ -1,0 +1,141 @@
+//! `bellwether query`: PromQL, as a table or a chart.
+
+mod chart;
+
+use clap::Args;
+use model::{Millis, WallTime};
+use serde_json::Value;
+
+use super::{
+    client::{Client, Query},
+    error::{CliError, Verdict},
+    output::{Output, note},
+    rows::{items, shown},
+    table::TableView,
+    text::{now, printable},
+};
+use chart::Chart;
+
+/// `bellwether query`.
+#[derive(Debug, Clone, Args)]
+#[command(after_help = "Examples:\n  \
+    bellwether query 'count by (health_status) (bellwether_resource_health)'\n  \
+    bellwether query bellwether_resource_cpu_usage_percent --range 6h\n  \
+    bellwether query 'sum by (job) (rate(http_requests_total[5m]))' --range 7d -o json\n  \
+    bellwether query 'up == 0' --at 2026-12-24T18:00:00Z\n\n\
+    `bellwether series top` shows which metrics there are.")]
+pub(crate) struct QueryArgs {
+    /// The query, in PromQL
+    #[arg(value_name = "EXPR", allow_hyphen_values = true)]
+    expr: String,
+    /// Draw this span, such as 30m or 7d
+    #[arg(long, value_name = "SPAN")]
+    range: Option<Millis>,
+    /// Between two points of it; if absent, what fills the width
+    #[arg(long, value_name = "SPAN", requires = "range")]
+    step: Option<Millis>,
+    /// The time, or the end of the span, in RFC 3339; now if absent
+    #[arg(long, value_name = "TIME", value_parser = time)]
+    at: Option<WallTime>,
+}
+
+fn time(written: &str) -> Result<WallTime, &'static str> {
+    WallTime::parse_rfc3339(written).ok_or("expected a time such as 2026-12-24T18:00:00Z")
+}
+
+pub(super) async fn run(
+    args: &QueryArgs,
+    client: &Client,
+    output: &Output,
+) -> Result<Verdict, CliError> {
+    let (end, width) = (args.at.unwrap_or_else(now), output.width.unwrap_or(100));
+    let mut query: Query = vec![("query", args.expr.clone()), ("timeout", "25s".to_owned())];
+    match args.range {
+        None => query.extend(args.at.map(|at| ("time", at.to_string()))),
+        Some(range) => {
+            let step = args.step.unwrap_or(Millis((range.0 / chart::points(width)).max(1)));
+            // So that the last point is the newest.
+            let start = end.minus(step.times(range.0 / step.0.max(1)));
+            query.extend([
+                ("start", start.to_string()),
+                ("end", end.to_string()),
+                ("step", step.to_string()),
+            ]);
+        }
+    }
+    let answer = client
+        .get(
+            &["api", "v1", if args.range.is_some() { "query_range" } else { "query" }],
+            &[],
+            &query,
+        )
+        .await?
+        .body;
+    let (data, all) = (&answer["data"], items(&answer["data"]["result"]));
+    output.show(
+        data,
+        |_| all.iter().map(name).collect(),
+        |output| match data["resultType"].as_str() {
+            _ if all.is_empty() => String::new(),
+            Some("matrix") => {
+                Chart::of(all, args.range.map(|range| (end.minus(range), end))).draw(output, width)
+            }
+            Some("vector") => output.table(&table(all)),
+            _ => printable(&shown(&data["result"][1])) + "\n",
+        },
+    )?;
+    if all.is_empty() {
+        note("no series matches; `bellwether series top` shows which metrics there are");
+    }
+    for (key, word) in [("warnings", "warning"), ("infos", "note")] {
+        items(&answer[key]).iter().for_each(|text| {
+            note(&format!(
+                "{word}: {}",
+                shown(text)
+                    .trim_start_matches("PromQL warning: ")
+                    .trim_start_matches("PromQL info: ")
+            ));
+        });
+    }
+    Ok(Verdict::Good)
+}
+
+/// The labels of a series that are wanted, as a selector.
+fn selector(series: &Value, wanted: impl Fn(&str, &Value) -> bool) -> String {
+    let labels = || {
+        series["metric"]
+            .as_object()
+            .into_iter()
+            .flatten()
+            .filter(|(name, value)| wanted(name, value))
+    };
+    let metric: String =
+        labels().filter(|(name, _)| *name == "__name__").map(|(_, value)| shown(value)).collect();
+    let others: Vec<String> = labels()
+        .filter(|(name, _)| *name != "__name__")
+        .map(|(name, value)| format!("{name}={value}"))
+        .collect();
+    if others.is_empty() && !metric.is_empty() {
+        metric
+    } else {
+        format!("{metric}{{{}}}", others.join(", "))
+    }
+}
+
+fn name(series: &Value) -> String {
+    selector(series, |_, _| true)
+}
+
+fn table(all: &[Value]) -> TableView {
+    let mut table = TableView::new(&["VALUE", "SERIES"]);
+    for series in all {
+        let value = match &series["histogram"][1] {
+            Value::Null => shown(&series["value"][1]),
+            histogram => {
+                format!("count {}, sum {}", shown(&histogram["count"]), shown(&histogram["sum"]))
+            }
+        };
+        table.row([&value, &name(series)]);
+    }
+    table
+}

@@ -1,0 +1,87 @@
+//! `bellwether series`: who makes series.
+
+use clap::Subcommand;
+use model::Millis;
+use serde_json::Value;
+
+use super::{
+    client::Client,
+    error::{CliError, Verdict},
+    output::Output,
+    quantity::size,
+    rows::{items, text},
+    table::TableView,
+    text::{grouped, now, percent},
+};
+
+/// `bellwether series`.
+#[derive(Debug, Clone, Subcommand)]
+pub(crate) enum SeriesCommand {
+    /// Show the metrics, jobs and labels that make the most series
+    #[command(after_help = "Examples:\n  \
+        bellwether series top\n  \
+        bellwether series top http_requests_total         which label makes this metric large\n  \
+        bellwether series top '{job=\"shop\"}' --since 7d   with the series that have ended")]
+    Top {
+        /// Only series that match this selector
+        #[arg(value_name = "SELECTOR")]
+        selector: Option<String>,
+        /// Series count that had a sample within this span
+        #[arg(long, default_value = "1h", value_name = "SPAN")]
+        since: Millis,
+        /// The most rows of each table
+        #[arg(long, default_value_t = 10, value_parser = clap::value_parser!(u16).range(1..=10_000))]
+        limit: u16,
+    },
+}
+
+pub(super) async fn run(
+    command: &SeriesCommand,
+    client: &Client,
+    output: &Output,
+) -> Result<Verdict, CliError> {
+    let SeriesCommand::Top { selector, since, limit } = command;
+    let mut query = vec![("start", now().minus(*since).to_string()), ("limit", limit.to_string())];
+    query.extend(selector.clone().map(|selector| ("match[]", selector)));
+    let data = client.get(&["api", "v1", "status", "tsdb"], &[], &query).await?.body["data"].take();
+    let names = |data: &Value| {
+        items(&data["seriesCountByMetricName"])
+            .iter()
+            .map(|row| text(row, "name").to_owned())
+            .collect()
+    };
+    output.show(&data, names, |output| shown(&data, *since, output))?;
+    Ok(Verdict::Good)
+}
+
+fn shown(data: &Value, since: Millis, output: &Output) -> String {
+    let number = |value: &Value| value.as_u64().unwrap_or_default();
+    let (all, kept) = (number(&data["headStats"]["numSeries"]), &data["storage"]);
+    let [series, samples] = ["series", "samples"].map(|key| grouped(number(&kept[key])));
+    let [disk, memory] = ["diskBytes", "memoryBytes"].map(|key| size(number(&kept[key])));
+    let mut out = format!(
+        "{} series within {since}. The node keeps {series} series and {samples} samples, in {disk} of disk and {memory} of memory.\n",
+        grouped(all)
+    );
+    for (key, headings) in [
+        ("seriesCountByMetricName", ["SERIES", "SHARE", "METRIC"]),
+        ("seriesCountByJob", ["SERIES", "SHARE", "JOB"]),
+        ("labelValueCountByLabelName", ["VALUES", "SHARE", "LABEL"]),
+    ] {
+        let mut table = TableView::new(&headings);
+        for row in items(&data[key]) {
+            table.row([
+                &grouped(number(&row["value"])),
+                &percent(number(&row["value"]), all),
+                text(row, "name"),
+            ]);
+        }
+        if headings[0] == "VALUES" {
+            table.leave_out("SHARE");
+        }
+        if !items(&data[key]).is_empty() {
+            out = format!("{out}\n{}", output.table(&table));
+        }
+    }
+    out
+}

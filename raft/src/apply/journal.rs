@@ -1,0 +1,77 @@
+//! `Samples`, `Forwarded`, and what the history learns of resources.
+
+use std::sync::Arc;
+
+use model::{HealthStatus, Millis, Resource, WallTime};
+
+use super::Context;
+use crate::{
+    command::Reply,
+    state::{Forwarded, Reading, Shot},
+    store::keys::{Keys, Kind},
+};
+
+/// A resource of which nothing was heard for so long is noted again: PromQL looks back for five minutes.
+const REPEAT: Millis = Millis::from_secs(90);
+/// Shards do that so many milliseconds apart, since one thread applies them all.
+const STAGGER: i64 = 1_700;
+
+pub(super) fn samples(context: &mut Context<'_>, batch: &Arc<[u8]>) -> Reply {
+    context.journal.batches.push(Arc::clone(batch));
+    Reply::Done
+}
+
+pub(super) fn forwarded(context: &mut Context<'_>, receiver: &str, upto: &[u64]) -> Reply {
+    context.put(context.keys.text(Kind::Forwarded, receiver), &Forwarded(upto.to_vec()));
+    Reply::Done
+}
+
+/// Takes note of a row that replaces another, unless it is the same to the history.
+pub(super) fn changed(
+    context: &mut Context<'_>,
+    before: Option<&Resource>,
+    now: Option<&Resource>,
+) {
+    let measured = context.measured.take();
+    if !context.state.keeps_journal {
+        return;
+    }
+    let is_other = before.zip(now).is_none_or(|(before, now)| {
+        let has_lost =
+            || before.state.metrics.iter().any(|(name, _)| now.state.metrics.get(name).is_none());
+        before.state.health.status() != now.state.health.status()
+            || !Arc::ptr_eq(&before.spec, &now.spec)
+            || has_lost()
+    });
+    if is_other || measured.is_some() {
+        let before = before.filter(|_| is_other).map(|row| Box::new(Shot::of(row)));
+        context.journal.readings.push(Reading { before, now: now.map(Shot::of), measured });
+    }
+}
+
+/// Notes the quiet resources again if it is time to. `former` is the wall clock of the entry before.
+pub(super) fn repeat(context: &mut Context<'_>, former: WallTime) {
+    let round = |wall: WallTime| {
+        wall.0
+            .saturating_add(STAGGER * i64::from(context.shard().0))
+            .div_euclid(REPEAT.0.cast_signed())
+    };
+    let wall = context.wall();
+    if !context.state.keeps_journal || round(former) == round(wall) {
+        return;
+    }
+    let now = context.now();
+    let quiet = context.state.resources.values().filter(|row| row.state.heard.plus(REPEAT) <= now);
+    context.journal.readings.extend(quiet.map(|row| {
+        let measured = (row.state.health.status() != HealthStatus::Unknown).then_some(wall);
+        Reading { before: None, now: Some(Shot::of(row)), measured }
+    }));
+}
+
+pub(super) fn write(context: &mut Context<'_>) {
+    let mut entry = std::mem::take(&mut context.journal);
+    if context.state.keeps_journal && !(entry.batches.is_empty() && entry.readings.is_empty()) {
+        entry.at = context.wall();
+        context.put(Keys::journal(context.keys.group(), context.revision.0), &entry);
+    }
+}

@@ -1,0 +1,135 @@
+//! Another server, and how this node makes itself known to it.
+
+use std::{
+    error::Error,
+    path::{Path, PathBuf},
+    sync::{Arc, OnceLock},
+};
+
+use reqwest::{Certificate, Client, Method, RequestBuilder, Response, header::HeaderMap, redirect};
+use url::Url;
+
+/// Credentials and trust. Files with secrets are read for each request, so that they may be renewed.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Access {
+    pub(crate) bearer_token_file: Option<PathBuf>,
+    pub(crate) basic_auth: Option<(String, PathBuf)>,
+    pub(crate) ca_file: Option<PathBuf>,
+    pub(crate) insecure_skip_verify: bool,
+    pub(crate) headers: HeaderMap,
+    pub(crate) client: Arc<OnceLock<Client>>,
+}
+
+/// A server with its address.
+#[derive(Debug, Clone)]
+pub struct Endpoint {
+    /// Where it is.
+    pub url: Url,
+    pub(crate) access: Access,
+}
+
+impl Endpoint {
+    /// A request with its credentials.
+    ///
+    /// # Errors
+    /// Names the file that cannot be used.
+    pub async fn request(&self, method: Method, url: Url) -> Result<RequestBuilder, String> {
+        self.access.request(method, url).await
+    }
+
+    /// Passes on a question of Prometheus's API, whose path follows its own, with the parameters as a form.
+    ///
+    /// # Errors
+    /// Why there is no answer.
+    pub async fn relay(
+        &self,
+        path: &str,
+        form: String,
+        may_post: bool,
+    ) -> Result<Response, String> {
+        let mut url = self.url.clone();
+        url.set_path(&format!("{}{path}", self.url.path().trim_end_matches('/')));
+        let request = if may_post {
+            self.request(Method::POST, url)
+                .await?
+                .header("Content-Type", "application/x-www-form-urlencoded")
+                .body(form)
+        } else {
+            url.set_query(Some(&form));
+            self.request(Method::GET, url).await?
+        };
+        request.timeout(crate::QUERY_TIME).send().await.map_err(explain)
+    }
+}
+
+async fn read(file: &Path) -> Result<String, String> {
+    let text = tokio::fs::read_to_string(file)
+        .await
+        .map_err(|error| format!("{}: {error}", file.display()))?;
+    Ok(text.trim_start_matches('\u{feff}').trim().to_owned())
+}
+
+impl Access {
+    pub(crate) async fn request(&self, method: Method, url: Url) -> Result<RequestBuilder, String> {
+        let mut request = self.client().await?.request(method, url).headers(self.headers.clone());
+        if let Some(file) = &self.bearer_token_file {
+            request = request.bearer_auth(read(file).await?);
+        }
+        if let Some((user, file)) = &self.basic_auth {
+            request = request.basic_auth(user, Some(read(file).await?));
+        }
+        Ok(request)
+    }
+
+    async fn client(&self) -> Result<&Client, String> {
+        if let Some(client) = self.client.get() {
+            return Ok(client);
+        }
+        let mut builder = Client::builder()
+            .user_agent(concat!("Bellwether/", env!("CARGO_PKG_VERSION")))
+            // Credentials go where they are configured to, and a POST stays one.
+            .redirect(redirect::Policy::none())
+            .no_proxy()
+            .tls_danger_accept_invalid_certs(self.insecure_skip_verify);
+        if let Some(file) = &self.ca_file {
+            let authorities = Certificate::from_pem_bundle(read(file).await?.as_bytes());
+            builder = builder.tls_certs_only(
+                authorities.map_err(|error| format!("{}: {error}", file.display()))?,
+            );
+        }
+        let client = builder.build().map_err(explain)?;
+        Ok(self.client.get_or_init(|| client))
+    }
+}
+
+/// With its causes, and without the address, which may hold a secret.
+pub(crate) fn explain(error: reqwest::Error) -> String {
+    let error = error.without_url();
+    let causes = std::iter::successors(Some(&error as &dyn Error), |cause| (*cause).source());
+    causes.map(ToString::to_string).collect::<Vec<_>>().join(": ")
+}
+
+/// The status of an answer, and how its body begins.
+pub(crate) async fn refusal(mut answer: Response) -> String {
+    let words = answer.chunk().await.ok().flatten().unwrap_or_default();
+    format!(
+        "HTTP {}: {:.200}",
+        answer.status(),
+        String::from_utf8_lossy(&words).trim().replace(char::is_control, " ")
+    )
+}
+
+/// The body of an answer that says 2xx, if it has at most so many bytes.
+pub(crate) async fn body(mut answer: Response, most: usize) -> Result<Vec<u8>, String> {
+    if !answer.status().is_success() {
+        return Err(refusal(answer).await);
+    }
+    let mut body = Vec::new();
+    while let Some(chunk) = answer.chunk().await.map_err(explain)? {
+        body.extend_from_slice(&chunk);
+        if body.len() > most {
+            return Err(format!("the answer is longer than {} MiB", most >> 20));
+        }
+    }
+    Ok(body)
+}

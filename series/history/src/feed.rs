@@ -1,0 +1,92 @@
+//! Reads the journal into the store.
+
+use std::{io, sync::Arc, sync::atomic::Ordering::Relaxed, time::Duration};
+
+use raft::JournalEntry;
+use series::Batch;
+use tokio::time::{sleep, timeout};
+use tracing::error;
+
+use crate::{Shared, resources};
+
+/// How often the journal is read while nobody waits for it.
+const LOOK: Duration = Duration::from_millis(250);
+/// The store is locked for about so many bytes of the journal at a time.
+const PAGE: usize = 256 << 10;
+
+pub(crate) async fn run(shared: Arc<Shared>) {
+    loop {
+        let is_behind = *shared.fed.borrow() != shared.shards.applied_indexes();
+        if is_behind && let Ok(Err(error)) = shared.blocking(read).await {
+            error!(%error, "the journal of the history cannot be read; trying again");
+            sleep(20 * LOOK).await;
+        }
+        let _ = timeout(LOOK, shared.hurry.notified()).await;
+    }
+}
+
+/// One page of each group.
+fn read(shared: &Shared) -> io::Result<()> {
+    let mut fed = shared.fed.borrow().clone();
+    // The journal is the queue: it waits until the head is sealed.
+    if shared.store().is_ok_and(|store| store.usage().head_bytes > 2 * shared.head_bytes()) {
+        return Ok(());
+    }
+    for (group, upto) in fed.iter_mut().enumerate() {
+        let page = shared.shards.journal(group, *upto, PAGE)?;
+        let mut is_whole = !page.is_damaged;
+        for (_, entry) in &page.entries {
+            is_whole &= unpack(shared, entry, |batch| {
+                if let Ok(store) = shared.store() {
+                    // Senders are refused earlier. The series of resources pass no gate, and must not take the memory of health.
+                    shared
+                        .counts
+                        .left_out
+                        .fetch_add(store.append_within(batch, shared.memory / 2), Relaxed);
+                }
+            });
+        }
+        if !is_whole {
+            let before = page.entries.first().map_or(shared.now(), |(_, entry)| entry.at.0);
+            shared.progress.lose(before - 3_600_000)?;
+        }
+        if page.bytes >= PAGE {
+            shared.hurry.notify_one();
+        }
+        shared.counts.journal_bytes.fetch_add(page.bytes as u64, Relaxed);
+        shared.counts.log_bytes.fetch_add(if group == 0 { page.bytes as u64 } else { 0 }, Relaxed);
+        *upto = page.upto;
+    }
+    shared.fed.send_replace(fed);
+    Ok(())
+}
+
+/// Hands over the samples of an entry, and says whether all could be read.
+pub(crate) fn unpack(shared: &Shared, entry: &JournalEntry, mut take: impl FnMut(&Batch)) -> bool {
+    if !entry.readings.is_empty() {
+        take(&resources::samples(entry, shared.settings.late));
+    }
+    entry
+        .batches
+        .iter()
+        .filter(|packed| Batch::unpack(packed).map(|batch| take(&batch)).is_err())
+        .count()
+        == 0
+}
+
+impl Shared {
+    /// Waits until the store has all that this node has applied, and says whether it has.
+    pub(crate) async fn catch_up(&self, patience: Duration) -> bool {
+        self.reach(&self.shards.applied_indexes(), patience).await
+    }
+
+    /// The same for these indexes.
+    pub(crate) async fn reach(&self, wanted: &[u64], patience: Duration) -> bool {
+        let mut fed = self.fed.subscribe();
+        let has = |fed: &Vec<u64>| fed.iter().zip(wanted).all(|(fed, wanted)| fed >= wanted);
+        if !has(&fed.borrow()) {
+            self.hurry.notify_one();
+        }
+        timeout(patience, fed.wait_for(has)).await.is_ok()
+    }
+}

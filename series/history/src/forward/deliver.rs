@@ -1,0 +1,135 @@
+//! Gets one message to a receiver, however long that takes.
+
+use std::{sync::atomic::Ordering::Relaxed, time::Duration};
+
+use reqwest::{
+    Method, StatusCode,
+    header::{CONTENT_ENCODING, CONTENT_TYPE, RETRY_AFTER},
+};
+use tokio::time::{Instant, sleep};
+use tracing::{info, warn};
+use wire::remote_write::Message;
+
+use crate::{Shared, Unavailable, endpoint, settings::Receiver};
+
+const TIMEOUT: Duration = Duration::from_secs(30);
+const PAUSES: (Duration, Duration) = (Duration::from_millis(30), Duration::from_secs(5));
+/// After so many refusals in a row, a part of a message is taken to have nothing that the receiver wants.
+const SPLITS: usize = 256;
+const QUIET: Duration = Duration::from_secs(60);
+
+pub(super) struct Courier<'a> {
+    shared: &'a Shared,
+    receiver: &'a Receiver,
+    /// Whether the receiver may have a part of the message already, which it then refuses as out of order.
+    pub(super) is_repeating: bool,
+    warned_at: Option<Instant>,
+}
+
+enum Verdict {
+    Taken,
+    /// Something in it is of no use to the receiver.
+    Refused(String),
+    /// The receiver, the way to it or the credentials are at fault.
+    Later(String, Option<Duration>),
+}
+
+impl<'a> Courier<'a> {
+    pub(super) fn new(shared: &'a Shared, receiver: &'a Receiver) -> Self {
+        Self { shared, receiver, is_repeating: true, warned_at: None }
+    }
+
+    /// Prometheus drops a whole message for one sample, so a refused one is sent again in halves.
+    ///
+    /// # Errors
+    /// This node no longer leads.
+    pub(super) async fn deliver(&mut self, message: &Message) -> Result<(), Unavailable> {
+        let (mut waiting, mut splits) = (vec![(0, message.entries())], 0);
+        while let Some((from, to)) = waiting.pop() {
+            match self.insist(message.part(from..to)).await? {
+                None => {
+                    self.shared.counts.sent.fetch_add((to - from) as u64, Relaxed);
+                    splits = 0;
+                }
+                Some(_) if to - from > 1 && (self.is_repeating || splits < SPLITS) => {
+                    waiting.extend([(from.midpoint(to), to), (from, from.midpoint(to))]);
+                    splits += 1;
+                }
+                Some(why) => {
+                    self.shared.counts.unwanted.fetch_add((to - from) as u64, Relaxed);
+                    self.warn(
+                        "the receiver of remote write refuses samples, which are not sent again",
+                        &why,
+                    );
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Why it is refused; none if it was taken.
+    async fn insist(&mut self, body: Vec<u8>) -> Result<Option<String>, Unavailable> {
+        let mut pause = PAUSES.0;
+        while self.shared.shards.leads_meta() {
+            match self.send(body.clone()).await {
+                Verdict::Taken if pause == PAUSES.1 => {
+                    info!(receiver = self.receiver.name, "remote write goes on");
+                }
+                Verdict::Taken => {}
+                Verdict::Refused(why) => return Ok(Some(why)),
+                Verdict::Later(why, asked) => {
+                    self.is_repeating = true;
+                    self.shared.counts.failed_sends.fetch_add(1, Relaxed);
+                    self.warn("remote write has failed; the samples wait", &why);
+                    sleep(asked.unwrap_or(pause).clamp(pause, QUIET)).await;
+                    pause = (2 * pause).min(PAUSES.1);
+                    continue;
+                }
+            }
+            return Ok(None);
+        }
+        Err(Unavailable("another node sends from now on".to_owned()))
+    }
+
+    async fn send(&self, body: Vec<u8>) -> Verdict {
+        let endpoint = &self.receiver.endpoint;
+        let request = match endpoint.request(Method::POST, endpoint.url.clone()).await {
+            Ok(request) => request
+                .header(CONTENT_TYPE, "application/x-protobuf")
+                .header(CONTENT_ENCODING, "snappy"),
+            Err(why) => return Verdict::Later(why, None),
+        };
+        let answer = match request
+            .header("X-Prometheus-Remote-Write-Version", "0.1.0")
+            .timeout(TIMEOUT)
+            .body(body)
+            .send()
+            .await
+        {
+            Ok(answer) if answer.status().is_success() => return Verdict::Taken,
+            Ok(answer) => answer,
+            Err(error) => return Verdict::Later(endpoint::explain(error), None),
+        };
+        let asked = answer
+            .headers()
+            .get(RETRY_AFTER)
+            .and_then(|after| after.to_str().ok()?.parse().ok())
+            .map(Duration::from_secs);
+        let status = answer.status();
+        let why = endpoint::refusal(answer).await;
+        match status {
+            StatusCode::BAD_REQUEST
+            | StatusCode::CONFLICT
+            | StatusCode::PAYLOAD_TOO_LARGE
+            | StatusCode::UNPROCESSABLE_ENTITY => Verdict::Refused(why),
+            _ => Verdict::Later(why, asked),
+        }
+    }
+
+    fn warn(&mut self, what: &str, why: &str) {
+        if self.warned_at.is_none_or(|at| at.elapsed() > QUIET) {
+            self.warned_at = Some(Instant::now());
+            warn!(receiver = self.receiver.name, why, "{what}");
+        }
+    }
+}

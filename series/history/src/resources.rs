@@ -1,0 +1,130 @@
+//! The series of resources: `bellwether_resource_METRIC`, and `bellwether_resource_health` with the current status.
+
+use std::collections::BTreeMap;
+
+use model::Millis;
+use raft::{JournalEntry, Reading, Shot};
+use series::{Batch, Labels, NAME, STALE};
+
+/// What the name of each such series begins with.
+pub const PREFIX: &str = "bellwether_resource_";
+/// The label for what follows the colon in a metric such as `cost_per_day:USD`.
+pub const ITEM: &str = "item";
+
+const STATUS: &str = "health_status";
+const OURS: [&str; 7] =
+    ["resource_id", "resource_type", "name", "namespace", "cluster_id", STATUS, ITEM];
+
+/// Metrics that were measured more than `late` before their entry decide health, and are not kept.
+pub(crate) fn samples(entry: &JournalEntry, late: Millis) -> Batch {
+    // What is said last of a series at one time counts.
+    let mut points = BTreeMap::new();
+    for Reading { before, now, measured } in &entry.readings {
+        let current = now.as_ref().map(series).unwrap_or_default();
+        let times = [Some(entry.at), measured.filter(|time| *time >= entry.at.minus(late))];
+        for (place, (labels, value)) in current.iter().enumerate() {
+            if let Some(time) = times[place.min(1)] {
+                points.insert((time.0, labels.clone()), *value);
+            }
+        }
+        for (place, (labels, _)) in
+            before.as_deref().map(series).unwrap_or_default().iter().enumerate()
+        {
+            if current.iter().all(|(kept, _)| kept != labels) {
+                points.insert((times[place.min(1)].unwrap_or(entry.at).0, labels.clone()), STALE);
+            }
+        }
+    }
+    let mut batch = Batch::default();
+    points.iter().for_each(|((time, labels), value)| batch.push_float(labels, *time, *value));
+    batch
+}
+
+fn plain(name: &str) -> String {
+    name.replace(|found: char| !found.is_ascii_alphanumeric(), "_")
+}
+
+/// The health first, then the metrics.
+fn series(shot: &Shot) -> Vec<(Labels, f64)> {
+    let own = shot.labels.iter().map(|(key, value)| {
+        let name = plain(key);
+        let is_free =
+            name.starts_with(|first: char| first.is_ascii_alphabetic()) && !OURS.contains(&&*name);
+        (if is_free { name } else { format!("label_{name}") }, &**value)
+    });
+    let own: Vec<(String, &str)> = own.collect();
+    let (namespace, cluster) = (shot.namespace.as_deref(), shot.cluster_id.as_deref());
+    let ours = [
+        shot.id.as_str(),
+        shot.resource_type.as_str(),
+        &shot.name,
+        namespace.unwrap_or(""),
+        cluster.unwrap_or(""),
+    ];
+    let shared = Labels::of(
+        own.iter().map(|(name, value)| (&**name, *value)).chain(OURS.into_iter().zip(ours)),
+    );
+    let named = |metric: &str, label: (&str, &str)| {
+        Labels::of(shared.iter().chain([(NAME, &*format!("{PREFIX}{metric}")), label]))
+    };
+    let metrics = shot.metrics.iter().map(|(metric, value)| {
+        let (metric, item) = metric.split_once(':').unwrap_or((metric, ""));
+        (
+            named(
+                &if metric == "health" { "health_value".to_owned() } else { plain(metric) },
+                (ITEM, item),
+            ),
+            value,
+        )
+    });
+    [(named("health", (STATUS, shot.status.as_str())), 1.0)].into_iter().chain(metrics).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use model::{HealthStatus, Metrics, ResourceId, ResourceType, WallTime};
+    use series::Datum;
+
+    use super::*;
+
+    fn shot(status: HealthStatus, metrics: Metrics) -> Shot {
+        Shot {
+            id: ResourceId::from_natural("db"),
+            resource_type: ResourceType::Host,
+            name: "db".to_owned(),
+            namespace: None,
+            cluster_id: None,
+            labels: [("name", "other".into()), ("team/a", "shop".into())].into_iter().collect(),
+            status,
+            metrics,
+        }
+    }
+
+    #[test]
+    fn a_former_status_and_a_metric_that_is_gone_end_at_once() {
+        let before =
+            Some(Box::new(shot(HealthStatus::Healthy, Metrics::default().with("cost:USD", 2.0))));
+        let now = Some(shot(HealthStatus::Critical, Metrics::default().with("load.1", 0.5)));
+        let readings = vec![Reading { before, now, measured: Some(WallTime(990)) }];
+        let batch = samples(
+            &JournalEntry { at: WallTime(1_000), batches: Vec::new(), readings },
+            Millis(60),
+        );
+        let lines = batch.entries().map(|entry| {
+            let Datum::Float(value) = entry.datum else { panic!("{entry:?}") };
+            assert_eq!(
+                ["name", "label_name", "team_a"].map(|name| entry.labels.get(name)),
+                ["db", "other", "shop"]
+            );
+            let [name, status, item] = [NAME, STATUS, ITEM].map(|name| entry.labels.get(name));
+            format!("{} {status}{item} {value} {}", &name[PREFIX.len()..], entry.time)
+        });
+        let expected = [
+            "cost USD NaN 990",
+            "load_1  0.5 990",
+            "health CRITICAL 1 1000",
+            "health HEALTHY NaN 1000",
+        ];
+        assert_eq!(lines.collect::<Vec<_>>(), expected);
+    }
+}

@@ -1,0 +1,154 @@
+//! Scraping. Every node finds the targets of each job; the leader of the shard that a target hashes to scrapes it.
+//!
+//! Invariant: a sample has the time of its slot, which depends on the target alone. Two leaders never write twice as many.
+
+mod discovery;
+mod page;
+pub(crate) mod relabel;
+mod target;
+
+use std::{
+    collections::{BTreeMap, HashMap, HashSet},
+    sync::Arc,
+    time::Duration,
+};
+
+use model::{Millis, ShardId};
+use parking_lot::Mutex;
+use series::{Batch, Labels, STALE};
+use tokio::{sync::Semaphore, time::sleep};
+use tokio_util::sync::{CancellationToken, DropGuard};
+use tracing::warn;
+
+use crate::{History, Shared, endpoint::Access};
+pub(crate) use discovery::Discovery;
+use relabel::Relabel;
+use target::Target;
+
+const MOST_TARGETS: usize = 20_000;
+
+/// An entry of `scrape_configs`.
+#[derive(Debug, Clone)]
+pub(crate) struct Job {
+    pub(crate) name: String,
+    pub(crate) interval: Millis,
+    pub(crate) timeout: Millis,
+    /// What each target has unless it says otherwise: `job`, `__scheme__`, `__metrics_path__`, `__param_…`.
+    pub(crate) defaults: Labels,
+    /// All values of each parameter; a label can only name the first.
+    pub(crate) params: BTreeMap<String, Vec<String>>,
+    pub(crate) honor_labels: bool,
+    pub(crate) honor_timestamps: bool,
+    pub(crate) sample_limit: usize,
+    pub(crate) access: Access,
+    pub(crate) discoveries: Vec<Discovery>,
+    pub(crate) relabel: Relabel,
+    pub(crate) metric_relabel: Relabel,
+}
+
+/// A target, and its last scrape by this node.
+#[derive(Debug, Clone, Default)]
+pub struct TargetState {
+    /// Its job.
+    pub job: String,
+    /// What its series are labelled with.
+    pub labels: Labels,
+    /// What is fetched.
+    pub url: String,
+    /// When; none if another node scrapes it.
+    pub at: Option<i64>,
+    /// How long it took.
+    pub seconds: f64,
+    /// What went wrong.
+    pub error: Option<String>,
+}
+
+pub(crate) struct States {
+    all: Mutex<BTreeMap<(usize, Target), TargetState>>,
+    /// Pages that are read at once.
+    pages: Semaphore,
+}
+
+impl Default for States {
+    fn default() -> Self {
+        Self { all: Mutex::default(), pages: Semaphore::new(16) }
+    }
+}
+
+impl History {
+    /// All targets that this node has found.
+    #[must_use]
+    pub fn targets(&self) -> Vec<TargetState> {
+        self.0.targets.all.lock().values().cloned().collect()
+    }
+}
+
+/// Waits for the next time that is `phase` after a multiple of the interval, and returns it.
+pub(crate) async fn next_slot(shared: &Shared, interval: Millis, phase: u64) -> i64 {
+    let now = shared.now();
+    let wait = interval.0 - (now.cast_unsigned().wrapping_sub(phase % interval.0)) % interval.0;
+    // The millisecond more keeps a slot from coming twice.
+    sleep(Duration::from_millis(wait + 1)).await;
+    now + wait.cast_signed()
+}
+
+/// Keeps a task for each target of a job. If a discovery fails, its targets stay.
+pub(crate) async fn run(shared: Arc<Shared>, number: usize) {
+    let job = &shared.settings.scrape_configs[number];
+    let mut found: Vec<(Vec<Labels>, Option<String>)> =
+        vec![Default::default(); job.discoveries.len()];
+    let mut running: HashMap<Target, DropGuard> = HashMap::new();
+    loop {
+        for (discovery, (targets, told)) in job.discoveries.iter().zip(&mut found) {
+            let failure = discovery.find(&shared.settings).await.map(|all| *targets = all).err();
+            if let Some(why) = failure.as_ref().filter(|_| failure != *told) {
+                warn!(job = job.name, why, "targets cannot be found; those that are known stay");
+            }
+            *told = failure;
+        }
+        let all = found
+            .iter()
+            .flat_map(|(targets, _)| targets)
+            .filter_map(|labels| Target::of(job, labels));
+        let wanted: HashSet<Target> = all.take(MOST_TARGETS).collect();
+        running.retain(|target, _| wanted.contains(target));
+        for target in wanted {
+            running.entry(target.clone()).or_insert_with(|| {
+                let gone = CancellationToken::new();
+                shared.threads.spawn(follow(Arc::clone(&shared), (number, target), gone.clone()));
+                gone.drop_guard()
+            });
+        }
+        sleep(job.interval.as_duration().clamp(Duration::from_secs(1), Duration::from_secs(30)))
+            .await;
+    }
+}
+
+async fn follow(shared: Arc<Shared>, key: (usize, Target), gone: CancellationToken) {
+    let (job, target) = (&shared.settings.scrape_configs[key.0], &key.1);
+    let hash = xxhash_rust::xxh3::xxh3_64(format!("{} {}", target.labels, target.url).as_bytes());
+    let role = shared.shards.role(ShardId((hash >> 32) as u32 % shared.shards.shard_count()));
+    let idle = TargetState {
+        job: job.name.clone(),
+        labels: target.labels.clone(),
+        url: target.url.clone(),
+        ..TargetState::default()
+    };
+    let mut known = HashSet::new();
+    shared.targets.all.lock().insert(key.clone(), idle.clone());
+    while let Some(time) = gone.run_until_cancelled(next_slot(&shared, job.interval, hash)).await {
+        let mut state = idle.clone();
+        if role.borrow().is_leader() {
+            (state.seconds, state.error) = page::scrape(&shared, &key, time, &mut known).await;
+            state.at = Some(time);
+        } else {
+            known.clear();
+        }
+        shared.targets.all.lock().insert(key.clone(), state);
+    }
+    shared.targets.all.lock().remove(&key);
+    let (mut ends, now) = (Batch::default(), shared.now());
+    known.iter().for_each(|labels| ends.push_float(labels, now, STALE));
+    // Without these its series end after five minutes.
+    let _ = shared.write_own(ends, job.interval.as_duration()).await;
+}

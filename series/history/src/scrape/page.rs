@@ -1,0 +1,245 @@
+//! One scrape: the page, its samples, and those about the scrape itself.
+
+use std::{collections::HashSet, sync::Arc, time::Instant};
+
+use reqwest::{
+    Method,
+    header::{ACCEPT, ACCEPT_ENCODING, CONTENT_ENCODING, CONTENT_TYPE},
+};
+use series::{Batch, Datum, Labels, Metadata, NAME, STALE};
+use wire::{
+    Decoded,
+    exposition::{self, Line, Sample},
+};
+
+use super::{Job, Target};
+use crate::{Shared, endpoint};
+
+const MOST_BYTES: usize = 32 << 20;
+const FORMATS: &str =
+    "application/openmetrics-text;version=1.0.0,text/plain;version=0.0.4;q=0.5,*/*;q=0.1";
+
+struct Page {
+    body: Vec<u8>,
+    is_packed: bool,
+    is_open_metrics: bool,
+}
+
+/// What a page has come to.
+#[derive(Default)]
+struct Harvest {
+    samples: Decoded,
+    /// The series that end if they are missing next time.
+    series: HashSet<Labels>,
+    scraped: usize,
+    kept: usize,
+}
+
+/// Says how long it took, and what went wrong. `known` are the series of the scrape before.
+pub(super) async fn scrape(
+    shared: &Arc<Shared>,
+    key: &(usize, Target),
+    time: i64,
+    known: &mut HashSet<Labels>,
+) -> (f64, Option<String>) {
+    let (job, began) = (&shared.settings.scrape_configs[key.0], Instant::now());
+    let fetched = fetch(shared, job, &key.1).await;
+    let seconds = began.elapsed().as_secs_f64();
+    // Metadata change seldom.
+    let (owned, describes) =
+        (key.clone(), known.is_empty() || time % 600_000 < job.interval.0.cast_signed());
+    let (harvest, _turn) = match fetched {
+        Ok((page, turn)) => {
+            let read = move |shared: &Shared| {
+                harvest(
+                    &shared.settings.scrape_configs[owned.0],
+                    &owned.1,
+                    &page,
+                    (time, describes),
+                )
+            };
+            let Ok(harvest) = shared.blocking(read).await else { return (seconds, None) };
+            (harvest, Some(turn))
+        }
+        Err(why) => (Err(why), None),
+    };
+    let failure = harvest.as_ref().err().cloned();
+    let batch =
+        finish(harvest.unwrap_or_default(), &key.1, (time, seconds, failure.is_none()), known);
+    match shared.write_own(batch, job.interval.as_duration() / 2).await {
+        Ok(admission) => (seconds, failure.or_else(|| admission.complaint())),
+        Err(error) => (seconds, Some(format!("the samples were not stored: {error}"))),
+    }
+}
+
+async fn fetch<'a>(
+    shared: &'a Shared,
+    job: &Job,
+    target: &Target,
+) -> Result<(Page, tokio::sync::SemaphorePermit<'a>), String> {
+    let url = target
+        .url
+        .parse()
+        .map_err(|error| format!("the address of the target is no URL: {error}"))?;
+    let timeout = job.timeout.as_duration();
+    let request = job
+        .access
+        .request(Method::GET, url)
+        .await?
+        .header(ACCEPT, FORMATS)
+        .header(ACCEPT_ENCODING, "gzip");
+    let request =
+        request.header("X-Prometheus-Scrape-Timeout-Seconds", timeout.as_secs_f64().to_string());
+    let late = |_| format!("no answer within {}", job.timeout);
+    let answer = tokio::time::timeout(timeout, request.send())
+        .await
+        .map_err(late)?
+        .map_err(endpoint::explain)?;
+    let says = |header, what| {
+        answer
+            .headers()
+            .get(header)
+            .and_then(|value| value.to_str().ok())
+            .is_some_and(|value| value.contains(what))
+    };
+    let (is_packed, is_open_metrics) =
+        (says(CONTENT_ENCODING, "gzip"), says(CONTENT_TYPE, "openmetrics"));
+    // Waiting for a turn is this node's own fault, and does not count against the target.
+    let turn = shared.targets.pages.acquire().await.map_err(|error| error.to_string())?;
+    let body =
+        tokio::time::timeout(timeout, endpoint::body(answer, MOST_BYTES)).await.map_err(late)??;
+    Ok((Page { body, is_packed, is_open_metrics }, turn))
+}
+
+fn harvest(
+    job: &Job,
+    target: &Target,
+    page: &Page,
+    (time, describes): (i64, bool),
+) -> Result<Harvest, String> {
+    let unpacked = page
+        .is_packed
+        .then(|| wire::gunzip(&page.body, MOST_BYTES))
+        .transpose()
+        .map_err(|fault| fault.to_string())?;
+    let text = str::from_utf8(unpacked.as_deref().unwrap_or(&page.body))
+        .map_err(|_| "the page is not UTF-8")?;
+    let (mut harvest, mut family) = (Harvest::default(), (Labels::default(), Metadata::default()));
+    for line in exposition::lines(text, page.is_open_metrics) {
+        match line.map_err(|fault| fault.to_string())? {
+            Line::Sample(sample) => {
+                harvest.add(job, labels(job, target, &sample, &family.1.kind), sample, time)?;
+            }
+            Line::About(word, metric, said) => {
+                if family.0.name() != metric {
+                    family = (Labels::of([(NAME, &*metric)]), Metadata::default());
+                }
+                let about = &mut family.1;
+                *match word {
+                    "TYPE" => &mut about.kind,
+                    "HELP" => &mut about.help,
+                    _ => &mut about.unit,
+                } = format!("{said:.1000}");
+                if describes {
+                    harvest.push(&family.0, 0, &Datum::Metadata(Box::new(family.1.clone())))?;
+                }
+            }
+        }
+    }
+    Ok(harvest)
+}
+
+/// Those of the sample with those of the target. If both have one, that of the sample gives way, unless it is honoured.
+fn labels(job: &Job, target: &Target, sample: &Sample<'_>, kind: &str) -> Labels {
+    let own = sample.labels.iter().filter(|(_, value)| !value.is_empty()).map(|(name, value)| {
+        let mut name = name.clone();
+        let is_bound = matches!(
+            (&*name, kind),
+            ("le", "histogram" | "gaugehistogram") | ("quantile", "summary")
+        );
+        let whole = value
+            .parse::<f64>()
+            .ok()
+            .filter(|bound| is_bound && bound.fract() == 0.0 && bound.abs() < 1e6);
+        let is_taken = |name: &str| !target.labels.get(name).is_empty();
+        if !job.honor_labels && is_taken(&name) {
+            while is_taken(&name) || sample.labels.iter().any(|(other, _)| *other == name) {
+                name = format!("exported_{name}").into();
+            }
+        }
+        // Prometheus 3 stores `le="1"` as `le="1.0"`, whichever format brought it.
+        (name, whole.map_or_else(|| value.clone(), |bound| format!("{bound:.1}").into()))
+    });
+    let own: Vec<_> = own.collect();
+    Labels::of(target.labels.iter().chain(own.iter().map(|(name, value)| (&**name, &**value))))
+}
+
+impl Harvest {
+    fn push(&mut self, labels: &Labels, time: i64, datum: &Datum) -> Result<(), String> {
+        self.samples
+            .push(labels.lend(), time, datum)
+            .map_err(|_| "the page has too many samples".to_owned())
+    }
+
+    fn add(
+        &mut self,
+        job: &Job,
+        labels: Labels,
+        sample: Sample<'_>,
+        slot: i64,
+    ) -> Result<(), String> {
+        self.scraped += 1;
+        let labels = if job.metric_relabel.is_empty() {
+            Some(labels)
+        } else {
+            job.metric_relabel.labels(labels.lend())
+        };
+        let Some(labels) = labels else { return Ok(()) };
+        self.kept += 1;
+        if self.kept > job.sample_limit {
+            return Err(format!(
+                "the page has more than the {} samples of sample_limit",
+                job.sample_limit
+            ));
+        }
+        let own = sample.time.filter(|_| job.honor_timestamps);
+        if own.is_none() && !self.series.insert(labels.clone()) {
+            return Ok(());
+        }
+        self.push(&labels, own.unwrap_or(slot), &Datum::Float(sample.value))?;
+        // An exporter repeats its last exemplar for days.
+        match sample
+            .exemplar
+            .filter(|(_, time)| time.is_none_or(|time| slot.abs_diff(time) <= 2 * job.interval.0))
+        {
+            Some((exemplar, time)) => {
+                self.push(&labels, time.unwrap_or(slot), &Datum::Exemplar(exemplar))
+            }
+            None => Ok(()),
+        }
+    }
+}
+
+fn finish(
+    harvest: Harvest,
+    target: &Target,
+    (time, seconds, is_up): (i64, f64, bool),
+    known: &mut HashSet<Labels>,
+) -> Batch {
+    let Harvest { samples: Decoded { mut batch, .. }, mut series, scraped, kept } = harvest;
+    let added = series.difference(known).count();
+    for (name, value) in [
+        ("up", f64::from(u8::from(is_up))),
+        ("scrape_duration_seconds", seconds),
+        ("scrape_samples_scraped", scraped as f64),
+        ("scrape_samples_post_metric_relabeling", kept as f64),
+        ("scrape_series_added", added as f64),
+    ] {
+        let labels = target.labels.with(NAME, name);
+        batch.push_float(&labels, time, value);
+        series.insert(labels);
+    }
+    known.difference(&series).for_each(|gone| batch.push_float(gone, time, STALE));
+    *known = series;
+    batch
+}

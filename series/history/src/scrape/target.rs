@@ -1,0 +1,47 @@
+//! From what a discovery has found to what is fetched.
+
+use std::collections::BTreeMap;
+
+use series::Labels;
+use url::form_urlencoded::Serializer;
+
+use super::Job;
+
+pub(super) const ADDRESS: &str = "__address__";
+
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub(super) struct Target {
+    pub(super) labels: Labels,
+    /// It may be no URL, which each scrape then says.
+    pub(super) url: String,
+}
+
+impl Target {
+    /// None if relabelling drops it.
+    pub(super) fn of(job: &Job, found: &Labels) -> Option<Self> {
+        let all = job.relabel.labels(Labels::of(job.defaults.iter().chain(found.iter())).lend())?;
+        let address = Some(all.get(ADDRESS)).filter(|address| !address.is_empty())?;
+        let mut params: BTreeMap<&str, Vec<&str>> = job
+            .params
+            .iter()
+            .map(|(name, values)| (&**name, values.iter().map(String::as_str).collect()))
+            .collect();
+        for (name, value) in
+            all.iter().filter_map(|(name, value)| Some((name.strip_prefix("__param_")?, value)))
+        {
+            let values = params.entry(name).or_default();
+            values.splice(..values.len().min(1), [value]);
+        }
+        let pairs =
+            params.iter().flat_map(|(name, values)| values.iter().map(move |value| (name, value)));
+        let query = Serializer::new(String::new()).extend_pairs(pairs).finish();
+        let (scheme, path) =
+            (all.get("__scheme__"), all.get("__metrics_path__").trim_start_matches('/'));
+        let url = format!(
+            "{scheme}://{address}/{path}{}{query}",
+            if query.is_empty() { "" } else { "?" }
+        );
+        let kept = all.iter().filter(|(name, _)| !name.starts_with("__"));
+        Some(Self { labels: Labels::of([("instance", address)].into_iter().chain(kept)), url })
+    }
+}

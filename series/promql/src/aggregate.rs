@@ -1,0 +1,124 @@
+//! Aggregations. Those that fold take each series as it comes; those that rank need all.
+
+mod fold;
+mod rank;
+
+use std::collections::HashMap;
+
+use promql_parser::parser::{
+    AggregateExpr, LabelModifier,
+    token::{T_BOTTOMK, T_COUNT_VALUES, T_LIMIT_RATIO, T_LIMITK, T_QUANTILE, T_TOPK},
+};
+use series::{Labels, NAME};
+
+use crate::{
+    Error, Result, Steps,
+    engine::{Engine, Sink, text},
+    histogram, number,
+    row::{Row, Value},
+};
+
+/// The labels that `by` or `on` keep, or that `without` or `ignoring` leave.
+pub(crate) fn key(labels: &Labels, modifier: &LabelModifier) -> Labels {
+    match modifier {
+        LabelModifier::Include(names) => {
+            labels.filter(|label| names.labels.iter().any(|name| name == label))
+        }
+        LabelModifier::Exclude(names) => {
+            labels.filter(|label| label != NAME && names.labels.iter().all(|name| name != label))
+        }
+    }
+}
+
+/// Something for each set of labels, in the order in which these came.
+pub(crate) struct Groups<T> {
+    places: HashMap<Labels, usize>,
+    pub(crate) all: Vec<(Labels, T)>,
+}
+
+impl<T> Default for Groups<T> {
+    fn default() -> Self {
+        Self { places: HashMap::new(), all: Vec::new() }
+    }
+}
+
+impl<T> Groups<T> {
+    pub(crate) fn of(&mut self, key: Labels, new: impl FnOnce() -> Result<T>) -> Result<&mut T> {
+        let place = *self.places.entry(key.clone()).or_insert(self.all.len());
+        if place == self.all.len() {
+            self.all.push((key, new()?));
+        }
+        Ok(&mut self.all[place].1)
+    }
+
+    pub(crate) fn find(&self, key: &Labels) -> Option<&T> {
+        self.places.get(key).map(|place| &self.all[*place].1)
+    }
+}
+
+impl Groups<Vec<Row>> {
+    pub(crate) fn by(rows: Vec<Row>, key: impl Fn(&Labels) -> Labels) -> Result<Self> {
+        let mut groups = Self::default();
+        for row in rows {
+            groups.of(key(&row.labels), || Ok(Vec::new()))?.push(row);
+        }
+        Ok(groups)
+    }
+}
+
+fn group(aggregate: &AggregateExpr, labels: &Labels) -> Labels {
+    aggregate.modifier.as_ref().map(|modifier| key(labels, modifier)).unwrap_or_default()
+}
+
+impl Engine<'_> {
+    pub(crate) fn aggregate(
+        &self,
+        aggregate: &AggregateExpr,
+        steps: Steps,
+        sink: Sink<'_>,
+    ) -> Result {
+        match (aggregate.op.id(), aggregate.param.as_deref()) {
+            (T_COUNT_VALUES, Some(label)) => self.count_values(aggregate, text(label), steps, sink),
+            (T_TOPK | T_BOTTOMK | T_LIMITK | T_LIMIT_RATIO | T_QUANTILE, Some(parameter)) => {
+                self.rank(aggregate, &self.scalar(parameter, steps)?, steps, sink)
+            }
+            _ => self.fold(aggregate, steps, sink),
+        }
+    }
+
+    fn count_values(
+        &self,
+        aggregate: &AggregateExpr,
+        label: &str,
+        steps: Steps,
+        sink: Sink<'_>,
+    ) -> Result {
+        if label.is_empty() {
+            return Err(Error::Execution("invalid label name \"\"".to_owned()));
+        }
+        let mut groups = Groups::default();
+        self.vector(&aggregate.expr, steps, &mut |row| {
+            let group = group(aggregate, &row.labels);
+            for step in 0..steps.count() {
+                let written = match row.get(step) {
+                    Some(Value::Float(value)) if value.is_finite() => value.to_string(),
+                    Some(Value::Float(value)) => number::text(value),
+                    Some(Value::Histogram(found)) => histogram::text(&found),
+                    None => continue,
+                };
+                let labels = group.with(label, &written);
+                let counts = groups.of(labels.clone(), || {
+                    let counts = Row::empty(labels, false, steps.count());
+                    self.hold(counts.size()).map(|()| counts)
+                })?;
+                counts.floats[step] = counts.float(step).unwrap_or(0.0) + 1.0;
+            }
+            Ok(())
+        })?;
+        groups.all.into_iter().try_for_each(|(_, row)| sink(row))
+    }
+
+    fn ignored_histogram(&self, aggregate: &AggregateExpr) {
+        self.notes.inform(format_args!("ignored histogram in {} aggregation", aggregate.op));
+    }
+}

@@ -1,0 +1,176 @@
+//! Operators between two vectors: which series belong together.
+
+use std::collections::HashMap;
+
+use promql_parser::parser::{
+    BinaryExpr, VectorMatchCardinality,
+    token::{T_LAND, T_LOR},
+};
+use series::{Labels, NAME};
+
+use super::{Outcome, drops_name};
+use crate::{
+    Error, Result, Steps,
+    aggregate::{Groups, key},
+    engine::{Engine, Sink},
+    row::{Row, Value, is_of_metric},
+};
+
+fn signature(binary: &BinaryExpr, labels: &Labels) -> Labels {
+    match binary.modifier.as_ref().and_then(|modifier| modifier.matching.as_ref()) {
+        Some(matching) => key(labels, matching),
+        None => labels.filter(|label| label != NAME),
+    }
+}
+
+/// How the two sides of an operator are paired.
+struct Pairing<'a> {
+    binary: &'a BinaryExpr,
+    /// The labels of `group_left` or `group_right`; none if it is one to one.
+    copied: Option<&'a [String]>,
+    /// Whether the side that may have many stands on the right.
+    is_swapped: bool,
+    /// At which steps each result, or each signature if it is one to one, has a value.
+    taken: HashMap<Labels, Vec<bool>>,
+}
+
+impl Pairing<'_> {
+    fn labels(&self, many: &Labels, one: &Labels) -> Labels {
+        let is_arithmetic = !self.binary.op.is_comparison_operator();
+        let labels =
+            if is_arithmetic { many.filter(|label| !is_of_metric(label)) } else { many.clone() };
+        let matching =
+            self.binary.modifier.as_ref().and_then(|modifier| modifier.matching.as_ref());
+        match (self.copied, matching) {
+            (Some(copied), _) => {
+                Labels::of(labels.iter().chain(copied.iter().map(|name| (&**name, one.get(name)))))
+            }
+            (None, Some(matching)) => labels.filter(|label| {
+                matching.labels().labels.iter().any(|name| name == label) == matching.is_include()
+            }),
+            (None, None) => labels,
+        }
+    }
+}
+
+impl Engine<'_> {
+    pub(super) fn between_sets(&self, binary: &BinaryExpr, steps: Steps, sink: Sink<'_>) -> Result {
+        let operator = binary.op.id();
+        let (first, second) =
+            if operator == T_LOR { (&binary.lhs, &binary.rhs) } else { (&binary.rhs, &binary.lhs) };
+        let mut present = Groups::default();
+        self.vector(first, steps, &mut |row| {
+            let new = || self.hold(256 + steps.count()).map(|()| vec![false; steps.count()]);
+            let at = present.of(signature(binary, &row.labels), new)?;
+            at.iter_mut().enumerate().for_each(|(step, is_there)| *is_there |= row.has(step));
+            if operator == T_LOR { sink(row) } else { Ok(()) }
+        })?;
+        self.vector(second, steps, &mut |mut row| {
+            let at = present.find(&signature(binary, &row.labels));
+            row.retain(|step| at.is_some_and(|at| at[step]) == (operator == T_LAND));
+            sink(row)
+        })
+    }
+
+    pub(super) fn between_vectors(
+        &self,
+        binary: &BinaryExpr,
+        steps: Steps,
+        sink: Sink<'_>,
+    ) -> Result {
+        let (copied, is_swapped) = match binary.modifier.as_ref().map(|modifier| &modifier.card) {
+            Some(VectorMatchCardinality::ManyToOne(copied)) => (Some(&copied.labels[..]), false),
+            Some(VectorMatchCardinality::OneToMany(copied)) => (Some(&copied.labels[..]), true),
+            _ => (None, false),
+        };
+        let mut pairing = Pairing { binary, copied, is_swapped, taken: HashMap::new() };
+        let mut sides = [self.collect(&binary.lhs, steps)?, self.collect(&binary.rhs, steps)?];
+        let mut fills = binary
+            .modifier
+            .as_ref()
+            .map_or([None; 2], |with| [with.fill_values.lhs, with.fill_values.rhs]);
+        if is_swapped {
+            sides.reverse();
+            fills.reverse();
+        }
+        let [many, ones] = sides;
+        let ones = Groups::by(ones, |labels| signature(binary, labels))?;
+        only_one(&ones, &many, is_swapped)?;
+        let filler = |signature: &Labels, value: f64, others: &[&Row]| {
+            let mut row = Row::of(signature.clone(), false, vec![value; steps.count()]);
+            row.retain(|step| others.iter().all(|other| !other.has(step)));
+            row
+        };
+        let mut partners: HashMap<Labels, Vec<&Row>> = HashMap::new();
+        for row in &many {
+            self.in_time()?;
+            let signature = signature(binary, &row.labels);
+            let found: Vec<&Row> = ones.find(&signature).into_iter().flatten().collect();
+            let filled = fills[1].map(|value| filler(&signature, value, &found));
+            for one in found.iter().copied().chain(&filled) {
+                sink(self.pair(&mut pairing, &signature, row, one)?)?;
+            }
+            if fills[0].is_some() {
+                partners.entry(signature).or_default().push(row);
+            }
+        }
+        let Some(value) = fills[0] else { return Ok(()) };
+        for (signature, rows) in &ones.all {
+            let filled =
+                filler(signature, value, partners.get(signature).map_or(&[], Vec::as_slice));
+            rows.iter()
+                .try_for_each(|one| sink(self.pair(&mut pairing, signature, &filled, one)?))?;
+        }
+        Ok(())
+    }
+
+    fn pair(
+        &self,
+        pairing: &mut Pairing<'_>,
+        signature: &Labels,
+        many: &Row,
+        one: &Row,
+    ) -> Result<Row> {
+        let (binary, steps) = (pairing.binary, many.floats.len());
+        let nameless = if drops_name(binary) { binary.return_bool() } else { many.nameless };
+        let mut row = Row::empty(pairing.labels(&many.labels, &one.labels), nameless, steps);
+        self.hold(256 + steps)?;
+        let (key, rule) = match pairing.copied {
+            Some(_) => (&row.labels, "grouping labels must ensure unique matches"),
+            None => (signature, "many-to-one matching must be explicit (group_left/group_right)"),
+        };
+        let taken = pairing.taken.entry(key.clone()).or_insert_with(|| vec![false; steps]);
+        for (step, is_taken) in taken.iter_mut().enumerate() {
+            let (Some(many), Some(one)) = (many.get(step), one.get(step)) else { continue };
+            let (left, right): (Value, Value) =
+                if pairing.is_swapped { (one, many) } else { (many, one) };
+            let outcome = self.between(binary, &left, &right);
+            if !matches!(outcome, Outcome::Nothing) && std::mem::replace(is_taken, true) {
+                return Err(Error::Execution(format!("multiple matches for labels: {rule}")));
+            }
+            self.put(&mut row, step, outcome.value(binary, left))?;
+        }
+        Ok(row)
+    }
+}
+
+/// No two series of the "one" side may have the same signature at a step at which the other side has anything.
+fn only_one(ones: &Groups<Vec<Row>>, many: &[Row], is_swapped: bool) -> Result {
+    for (signature, rows) in ones.all.iter().filter(|(_, rows)| rows.len() > 1) {
+        for step in 0..rows[0].floats.len() {
+            let mut there = rows.iter().filter(|row| row.has(step));
+            if let (Some(first), Some(second)) = (there.next(), there.next())
+                && many.iter().any(|row| row.has(step))
+            {
+                return Err(Error::Execution(format!(
+                    "found duplicate series for the match group {signature} on the {} hand-side of the operation: \
+                     [{}, {}];many-to-many matching not allowed: matching labels must be unique on one side",
+                    if is_swapped { "left" } else { "right" },
+                    second.labels,
+                    first.labels
+                )));
+            }
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,153 @@
+//! How much a series has changed in a window.
+
+use series::{Histogram, Reset};
+
+use super::over_time::Window;
+use crate::{histogram, notes::Notes, number::seconds, row::Value};
+
+/// Says so if a name is not that of a counter.
+pub(super) fn doubt(name: &str, notes: &Notes) {
+    if !name.is_empty()
+        && !["_total", "_sum", "_count", "_bucket"].iter().any(|end| name.ends_with(end))
+    {
+        notes.inform(format_args!("metric might not be a counter, name does not end in _total/_sum/_count/_bucket: {name:?}"));
+    }
+}
+
+/// `rate`, `increase` and `delta`.
+pub(super) fn change(window: &Window<'_>, is_counter: bool, per_second: bool) -> Option<Value> {
+    window.of_one_kind()?;
+    let stretched = |span: (i64, i64), count: usize, first: f64, grown: f64| {
+        let to_zero = (is_counter && grown > 0.0 && first >= 0.0).then(|| first / grown);
+        stretch(window, span, count, to_zero)
+            / if per_second { seconds(window.end - window.start) } else { 1.0 }
+    };
+    match (window.values, window.histograms) {
+        (values @ [first, .., last], _) => {
+            let falls = values.windows(2).filter(|two| is_counter && two[1] < two[0]);
+            let grown = falls.fold(last - first, |grown, two| grown + two[0]);
+            let span = (window.times[0], window.times[values.len() - 1]);
+            Some(Value::Float(grown * stretched(span, values.len(), *first, grown)))
+        }
+        (_, all @ [(from, first), .., (to, _)]) => {
+            let grown = growth(window, is_counter)?;
+            let factor = stretched((*from, *to), all.len(), first.count, grown.count);
+            Some(histogram::scaled(&grown, factor).into())
+        }
+        _ => None,
+    }
+}
+
+/// By how much the span of the samples is stretched: to an edge of the window if that is about one interval away, else
+/// by half an interval, and never to before a counter was zero, which it was `to_zero` spans ago.
+fn stretch(
+    window: &Window<'_>,
+    (first, last): (i64, i64),
+    count: usize,
+    to_zero: Option<f64>,
+) -> f64 {
+    let span = seconds(last - first);
+    let interval = span / (count - 1) as f64;
+    let reach =
+        |gap: i64| if seconds(gap) >= interval * 1.1 { interval / 2.0 } else { seconds(gap) };
+    let before =
+        reach(first - window.start).min(to_zero.map_or(f64::INFINITY, |spans| spans * span));
+    (span + before + reach(window.end - last)) / span
+}
+
+fn check_kind(window: &Window<'_>, is_counter: bool, found: &Histogram) {
+    if (found.reset == Reset::Gauge) == is_counter {
+        window.notes.is_no(if is_counter { "counter" } else { "gauge" }, window.labels);
+    }
+}
+
+fn combined(
+    window: &Window<'_>,
+    one: &Histogram,
+    other: &Histogram,
+    sign: f64,
+) -> Option<Histogram> {
+    let found = histogram::combined(one, other, sign, window.notes);
+    if found.is_none() {
+        window.notes.mixed_schemas(window.labels);
+    }
+    found.map(|found| Histogram { reset: Reset::Gauge, ..found })
+}
+
+/// From the first histogram to the last.
+fn growth(window: &Window<'_>, is_counter: bool) -> Option<Histogram> {
+    let all: Vec<&Histogram> = window.histograms.iter().map(|(_, found)| &**found).collect();
+    let (first, second, last) = (all[0], all[1], all[all.len() - 1]);
+    if !is_counter {
+        let grown = combined(window, last, first, -1.0)?;
+        [first, last].into_iter().for_each(|found| check_kind(window, false, found));
+        return Some(grown);
+    }
+    all.iter().for_each(|found| check_kind(window, true, found));
+    // After a reset the first one says nothing, not even by its buckets.
+    let nothing =
+        Histogram { schema: second.schema, bounds: second.bounds.clone(), ..Histogram::default() };
+    let mut grown = combined(
+        window,
+        last,
+        if histogram::was_reset(first, second) { &nothing } else { first },
+        -1.0,
+    )?;
+    for two in all[1..].windows(2) {
+        grown.coarsen(if two[0].is_custom() { grown.schema } else { two[0].schema });
+        if histogram::was_reset(two[0], two[1]) {
+            grown = combined(window, &grown, two[0], 1.0)?;
+        }
+    }
+    Some(grown)
+}
+
+/// `irate` and `idelta`.
+pub(super) fn last_change(window: &Window<'_>, is_rate: bool) -> Option<Value> {
+    let [(from, before), (to, now)] = <[_; 2]>::try_from(window.tail(2)).ok()?;
+    let span = if is_rate { seconds(to - from) } else { 1.0 };
+    match (before, now) {
+        (Value::Float(before), Value::Float(now)) => {
+            Some(Value::Float(if is_rate && now < before { now } else { now - before } / span))
+        }
+        (Value::Histogram(before), Value::Histogram(now)) => {
+            [&before, &now].into_iter().for_each(|found| check_kind(window, is_rate, found));
+            let grown = if is_rate && histogram::was_reset(&before, &now) {
+                Histogram { reset: Reset::Gauge, ..(*now).clone() }
+            } else {
+                combined(window, &now, &before, -1.0)?
+            };
+            Some(histogram::divided(&grown, span).into())
+        }
+        _ => {
+            window.notes.mixed_kinds(window.labels);
+            None
+        }
+    }
+}
+
+/// How often a sample and the next are so; a change between float and histogram always counts.
+fn count_pairs(
+    window: &Window<'_>,
+    floats: fn(f64, f64) -> bool,
+    histograms: fn(&Histogram, &Histogram) -> bool,
+) -> Option<Value> {
+    let counted =
+        window.samples().zip(window.samples().skip(1)).filter(|((_, before), (_, now))| {
+            match (before, now) {
+                (Value::Float(before), Value::Float(now)) => floats(*before, *now),
+                (Value::Histogram(before), Value::Histogram(now)) => histograms(before, now),
+                _ => true,
+            }
+        });
+    Some(Value::Float(counted.count() as f64))
+}
+
+pub(super) fn resets(window: &Window<'_>) -> Option<Value> {
+    count_pairs(window, |before, now| now < before, histogram::was_reset)
+}
+
+pub(super) fn changes(window: &Window<'_>) -> Option<Value> {
+    let differ = |before: f64, now: f64| before != now && !(before.is_nan() && now.is_nan());
+    count_pairs(window, differ, |before, now| !histogram::are_equal(before, now))
+}

@@ -1,0 +1,142 @@
+//! Quantiles and fractions, of native histograms and of classic ones, whose buckets are series with the label `le`.
+
+use promql_parser::parser::{Call, value::ValueType};
+use series::{Histogram, Labels};
+
+use super::unsupported;
+use crate::{
+    Result, Steps,
+    aggregate::Groups,
+    engine::{Engine, Sink, text},
+    histogram::{self, Classic},
+    number,
+    row::Row,
+};
+
+/// What is asked of a distribution at each step.
+#[derive(Clone, Copy)]
+enum Asked<'a> {
+    Quantile(&'a [f64]),
+    Fraction(&'a [f64], &'a [f64]),
+}
+
+impl Engine<'_> {
+    pub(super) fn distribution(&self, call: &Call, steps: Steps, sink: Sink<'_>) -> Result {
+        let parameters = self.parameters(call, steps)?;
+        let vector =
+            call.args.args.iter().find(|argument| argument.value_type() == ValueType::Vector);
+        let rows = self.collect(vector.ok_or_else(|| unsupported(call))?, steps)?;
+        let asked: Vec<Asked<'_>> = match call.func.name {
+            "histogram_fraction" => vec![Asked::Fraction(&parameters[0], &parameters[1])],
+            _ => parameters.iter().map(|shares| Asked::Quantile(shares)).collect(),
+        };
+        if call.func.name != "histogram_fraction" {
+            parameters.iter().flatten().for_each(|share| self.notes.check_quantile(*share));
+        }
+        for (labels, rows) in Groups::by(rows, |labels| labels.filter(|label| label != "le"))?.all {
+            self.in_time()?;
+            for asked in &asked {
+                for mut row in self.estimate(*asked, &labels, &rows) {
+                    if let ("histogram_quantiles", Asked::Quantile(shares)) =
+                        (call.func.name, asked)
+                    {
+                        let share = if shares[0].fract() == 0.0 {
+                            format!("{:.1}", shares[0])
+                        } else {
+                            number::text(shares[0])
+                        };
+                        row.labels = row.labels.with(text(&call.args.args[1]), &share);
+                    }
+                    sink(row)?;
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// For series that differ in `le` alone: a row for the classic histogram, and one for each native one.
+    fn estimate(&self, asked: Asked<'_>, labels: &Labels, rows: &[Row]) -> Vec<Row> {
+        let (steps, bounded) = (rows[0].floats.len(), self.by_bound(rows));
+        let natives: Vec<&Row> = rows.iter().filter(|row| !row.histograms.is_empty()).collect();
+        let all = natives.iter().map(|row| &row.labels).chain([labels]);
+        let mut found: Vec<Row> =
+            all.map(|labels| Row::empty(labels.clone(), true, steps)).collect();
+        for step in 0..steps {
+            let buckets: Vec<_> = bounded
+                .iter()
+                .filter_map(|(upper, row)| Some((*upper, row.float(step)?)))
+                .collect();
+            let clash = natives.iter().position(|row| {
+                !buckets.is_empty() && row.labels == *labels && row.histogram(step).is_some()
+            });
+            for (place, native) in
+                natives.iter().enumerate().filter(|(place, _)| Some(*place) != clash)
+            {
+                if let Some(histogram) = native.histogram(step) {
+                    found[place].floats[step] = self.of_native(asked, step, histogram);
+                }
+            }
+            if clash.is_some() {
+                let name = labels.name();
+                self.notes.warn(format_args!("vector contains a mix of classic and native histograms for metric name {name:?}"));
+            } else if !buckets.is_empty() {
+                found[natives.len()].floats[step] = self.of_classic(asked, step, &buckets, labels);
+            }
+        }
+        found
+    }
+
+    fn by_bound<'r>(&self, rows: &'r [Row]) -> Vec<(f64, &'r Row)> {
+        let with_floats =
+            rows.iter().filter(|row| (0..row.floats.len()).any(|step| row.float(step).is_some()));
+        let bounded = with_floats.filter_map(|row| {
+            let (written, name) = (row.labels.get("le"), row.labels.name());
+            let upper = written.parse::<f64>().ok().filter(|upper| !upper.is_nan());
+            if upper.is_none() {
+                self.notes.warn(format_args!(
+                    "bucket label \"le\" is missing or has a malformed value of {written:?} for metric name {name:?}"
+                ));
+            }
+            Some((upper?, row))
+        });
+        let mut bounded: Vec<_> = bounded.collect();
+        bounded.sort_by(|one, other| one.0.total_cmp(&other.0));
+        bounded
+    }
+
+    fn of_native(&self, asked: Asked<'_>, step: usize, found: &Histogram) -> f64 {
+        if found.sum.is_nan()
+            && histogram::buckets(found).iter().map(|bucket| bucket.count).sum::<f64>()
+                < found.count
+        {
+            self.notes.inform(
+                "input to the histogram function has NaN observations, which lie in no bucket",
+            );
+        }
+        match asked {
+            Asked::Quantile(shares) => histogram::quantile(shares[step], found),
+            Asked::Fraction(lower, upper) => histogram::fraction((lower[step], upper[step]), found),
+        }
+    }
+
+    fn of_classic(
+        &self,
+        asked: Asked<'_>,
+        step: usize,
+        buckets: &[(f64, f64)],
+        labels: &Labels,
+    ) -> f64 {
+        let classic = Classic::of(buckets);
+        match asked {
+            Asked::Fraction(lower, upper) => classic.map(|classic| classic.fraction((lower[step], upper[step]))),
+            Asked::Quantile(shares) => number::beyond(shares[step]).or_else(|| {
+                if classic.as_ref()?.was_repaired {
+                    let name = labels.name();
+                    self.notes.inform(format_args!("input to histogram_quantile needed to be fixed for monotonicity for metric name {name:?}"));
+                }
+                Some(classic?.quantile(shares[step]))
+            }),
+        }
+        .unwrap_or(f64::NAN)
+    }
+}

@@ -1,0 +1,216 @@
+//! Arithmetic on native histograms.
+
+mod estimate;
+
+use series::{Buckets, Histogram, Labels, Reset};
+
+use crate::{notes::Notes, number};
+pub use estimate::{Bucket, buckets};
+pub(crate) use estimate::{Classic, fraction, quantile, variance};
+
+/// The upper bound of an exponential bucket.
+fn bound(schema: i32, index: i32) -> f64 {
+    let exponent = f64::from(index) / f64::from(schema).exp2();
+    if exponent == 1024.0 { f64::MAX } else { exponent.exp2() }
+}
+
+fn mapped(histogram: &Histogram, change: impl Fn(f64) -> f64) -> Histogram {
+    let mut out = histogram.clone();
+    let counts = out.positive.iter_mut().chain(&mut out.negative).map(|(_, count)| count);
+    counts
+        .chain([&mut out.count, &mut out.sum, &mut out.zero_count])
+        .for_each(|count| *count = change(*count));
+    out.reset = if change(1.0) < 0.0 { Reset::Gauge } else { out.reset };
+    compact(out)
+}
+
+fn compact(mut histogram: Histogram) -> Histogram {
+    histogram.positive.retain(|(_, count)| *count != 0.0);
+    histogram.negative.retain(|(_, count)| *count != 0.0);
+    histogram
+}
+
+pub(crate) fn scaled(histogram: &Histogram, factor: f64) -> Histogram {
+    mapped(histogram, |count| count * factor)
+}
+
+/// Division by zero leaves no buckets.
+pub(crate) fn divided(histogram: &Histogram, divisor: f64) -> Histogram {
+    let out = mapped(histogram, |count| count / divisor);
+    if divisor == 0.0 {
+        Histogram { positive: Vec::new(), negative: Vec::new(), ..out }
+    } else {
+        out
+    }
+}
+
+pub(crate) fn are_equal(one: &Histogram, other: &Histogram) -> bool {
+    let plain = |histogram: &Histogram| {
+        compact(Histogram { sum: 0.0, reset: Reset::Unknown, ..histogram.clone() })
+    };
+    one.sum.to_bits() == other.sum.to_bits() && plain(one) == plain(other)
+}
+
+/// Moves the buckets below a threshold into the zero bucket, which grows beyond it if a bucket reaches across.
+fn widen_zero(histogram: &mut Histogram, mut threshold: f64) {
+    if threshold <= histogram.zero_threshold {
+        return;
+    }
+    let schema = histogram.schema;
+    for (index, _) in
+        histogram.positive.iter().chain(&histogram.negative).filter(|(_, count)| *count != 0.0)
+    {
+        if bound(schema, index - 1) < threshold {
+            threshold = threshold.max(bound(schema, *index));
+        }
+    }
+    for side in [&mut histogram.positive, &mut histogram.negative] {
+        let inside = side.partition_point(|(index, _)| bound(schema, index - 1) < threshold);
+        histogram.zero_count += side.drain(..inside).map(|(_, count)| count).sum::<f64>();
+    }
+    histogram.zero_threshold = threshold;
+}
+
+/// Both with the same buckets, the finest that both can give; none if only one has custom bounds.
+fn aligned(one: &Histogram, other: &Histogram) -> Option<[Histogram; 2]> {
+    let mut both = [one.clone(), other.clone()];
+    if one.is_custom() != other.is_custom() {
+        return None;
+    }
+    if one.bounds != other.bounds {
+        let is_shared =
+            |bound: &f64| other.bounds.binary_search_by(|found| found.total_cmp(bound)).is_ok();
+        let shared: Vec<f64> = one.bounds.iter().copied().filter(is_shared).collect();
+        for histogram in &mut both {
+            let upper =
+                |index: i32| histogram.bounds.get(index as usize).copied().unwrap_or(f64::INFINITY);
+            let moved = histogram.positive.iter().map(|(index, count)| {
+                (shared.partition_point(|bound| *bound < upper(*index)) as i32, *count)
+            });
+            (histogram.positive, histogram.bounds) = (summed(moved.collect()), shared.clone());
+        }
+    }
+    while both[0].zero_threshold != both[1].zero_threshold {
+        let threshold = both[0].zero_threshold.max(both[1].zero_threshold);
+        both.iter_mut().for_each(|histogram| widen_zero(histogram, threshold));
+    }
+    both.iter_mut().for_each(|histogram| histogram.coarsen(one.schema.min(other.schema)));
+    Some(both)
+}
+
+/// One bucket for each index.
+fn summed(mut buckets: Buckets) -> Buckets {
+    buckets.sort_by_key(|(index, _)| *index);
+    let runs = buckets.chunk_by(|one, next| one.0 == next.0);
+    runs.map(|run| (run[0].0, run.iter().map(|(_, count)| count).sum())).collect()
+}
+
+fn sum_of_aligned([mut sum, other]: [Histogram; 2], sign: f64) -> Histogram {
+    for (side, others) in [(&mut sum.positive, other.positive), (&mut sum.negative, other.negative)]
+    {
+        side.extend(others.into_iter().map(|(index, count)| (index, sign * count)));
+        *side = summed(std::mem::take(side));
+    }
+    sum.count += sign * other.count;
+    sum.sum += sign * other.sum;
+    sum.zero_count += sign * other.zero_count;
+    sum.reset = match (sum.reset, other.reset) {
+        (Reset::Gauge, _) | (_, Reset::Gauge) => Reset::Gauge,
+        (one, other) if one == other => one,
+        _ => Reset::Unknown,
+    };
+    compact(sum)
+}
+
+/// The sum, or the difference if `sign` is −1; none if only one has custom bounds.
+pub(crate) fn combined(
+    one: &Histogram,
+    other: &Histogram,
+    sign: f64,
+    notes: &Notes,
+) -> Option<Histogram> {
+    let sum = sum_of_aligned(aligned(one, other)?, sign);
+    if one.bounds != other.bounds {
+        reconciled(if sign > 0.0 { "addition" } else { "subtraction" }, notes);
+    }
+    Some(sum)
+}
+
+fn reconciled(during: &str, notes: &Notes) {
+    notes.inform(format_args!("mismatched custom buckets were reconciled during {during}"));
+}
+
+pub(crate) fn check_hints(hints: [Reset; 2], during: &str, notes: &Notes) {
+    if hints.contains(&Reset::Yes) && hints.contains(&Reset::No) {
+        notes.warn(format_args!("conflicting counter resets during histogram {during}"));
+    }
+}
+
+/// Whether a counter was reset between two samples: it says so, a count has fallen, or its buckets became finer.
+pub(crate) fn was_reset(before: &Histogram, now: &Histogram) -> bool {
+    if now.reset == Reset::Yes
+        || now.count < before.count
+        || now.schema > before.schema
+        || now.zero_threshold < before.zero_threshold
+    {
+        return true;
+    }
+    aligned(now, before).is_none_or(|both| {
+        let grown = sum_of_aligned(both, -1.0);
+        let has_fallen =
+            grown.positive.iter().chain(&grown.negative).any(|(_, count)| *count < 0.0);
+        has_fallen || grown.zero_count < 0.0 || grown.zero_threshold != now.zero_threshold
+    })
+}
+
+/// The sum of many.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Total {
+    sum: Option<Histogram>,
+    count: f64,
+    /// Whether one said that it was reset, and whether one said that it was not.
+    hints: [Reset; 2],
+}
+
+impl Total {
+    pub(crate) fn add(&mut self, next: &Histogram, notes: &Notes) {
+        self.count += 1.0;
+        if matches!(next.reset, Reset::Yes | Reset::No) {
+            self.hints[usize::from(next.reset == Reset::No)] = next.reset;
+        }
+        self.sum = match self.sum.take() {
+            None => (self.count == 1.0).then(|| next.clone()),
+            Some(sum) => aligned(&sum, next).map(|both| {
+                if sum.bounds != next.bounds {
+                    reconciled("aggregation", notes);
+                }
+                sum_of_aligned(both, 1.0)
+            }),
+        };
+    }
+
+    /// The sum, or the mean; none if their buckets do not go together.
+    pub(crate) fn finish(self, is_mean: bool, of: &Labels, notes: &Notes) -> Option<Histogram> {
+        check_hints(self.hints, "aggregation", notes);
+        if self.sum.is_none() {
+            notes.mixed_schemas(of);
+        }
+        self.sum.map(|sum| divided(&sum, if is_mean { self.count } else { 1.0 }))
+    }
+}
+
+/// As the value of a label.
+pub(crate) fn text(histogram: &Histogram) -> String {
+    let listed = buckets(histogram).into_iter().map(|bucket| {
+        let (opens, closes) =
+            (if bucket.has_lower { '[' } else { '(' }, if bucket.has_upper { ']' } else { ')' });
+        let [lower, upper, count] = [bucket.lower, bucket.upper, bucket.count].map(number::text);
+        format!(", {opens}{lower},{upper}{closes}:{count}")
+    });
+    format!(
+        "{{count:{}, sum:{}{}}}",
+        number::text(histogram.count),
+        number::text(histogram.sum),
+        listed.collect::<String>()
+    )
+}

@@ -1,0 +1,71 @@
+//! What an answer says beside its values. The words are those of Prometheus, since people search for them.
+
+use std::{cell::RefCell, collections::BTreeSet, fmt};
+
+use series::Labels;
+
+/// So many of a kind are told.
+const TOLD: usize = 10;
+/// So many are counted.
+const COUNTED: usize = 1_000;
+
+#[derive(Debug, Default)]
+pub(crate) struct Notes {
+    warnings: RefCell<BTreeSet<String>>,
+    infos: RefCell<BTreeSet<String>>,
+}
+
+fn add(notes: &RefCell<BTreeSet<String>>, kind: &str, text: impl fmt::Display) {
+    let mut notes = notes.borrow_mut();
+    if notes.len() < COUNTED {
+        notes.insert(format!("PromQL {kind}: {text}"));
+    }
+}
+
+impl Notes {
+    pub(crate) fn warn(&self, text: impl fmt::Display) {
+        add(&self.warnings, "warning", text);
+    }
+
+    pub(crate) fn inform(&self, text: impl fmt::Display) {
+        add(&self.infos, "info", text);
+    }
+
+    pub(crate) fn mixed_kinds(&self, of: &Labels) {
+        self.warn(format_args!(
+            "encountered a mix of histograms and floats for metric name {:?}",
+            of.name()
+        ));
+    }
+
+    pub(crate) fn mixed_schemas(&self, of: &Labels) {
+        self.warn(format_args!(
+            "vector contains a mix of histograms with exponential and custom buckets schemas for metric name {:?}",
+            of.name()
+        ));
+    }
+
+    /// A histogram is not the `counter` or `gauge` that a function is for.
+    pub(crate) fn is_no(&self, kind: &str, of: &Labels) {
+        self.warn(format_args!("this native histogram metric is not a {kind}: {:?}", of.name()));
+    }
+
+    pub(crate) fn check_quantile(&self, quantile: f64) {
+        if !(0.0..=1.0).contains(&quantile) {
+            self.warn(format_args!(
+                "quantile value should be between 0 and 1, got {}",
+                crate::text(quantile)
+            ));
+        }
+    }
+
+    /// The warnings and the infos.
+    pub(crate) fn told(self) -> [Vec<String>; 2] {
+        [(self.warnings, "warning"), (self.infos, "info")].map(|(notes, kind)| {
+            let notes = notes.into_inner();
+            let more = (notes.len() > TOLD)
+                .then(|| format!("{} more {kind} annotations omitted", notes.len() - TOLD));
+            notes.into_iter().take(TOLD).chain(more).collect()
+        })
+    }
+}

@@ -1,0 +1,196 @@
+//! Text to a tree, by `promql-parser`, with bounds before and after it.
+
+use std::panic::catch_unwind;
+
+use promql_parser::{
+    label::MatchOp,
+    parser::{BinaryExpr, Expr, VectorSelector, value::ValueType},
+};
+use series::{Matcher, NAME, Operator};
+
+use crate::{Error, Result};
+
+const LONGEST: usize = 64 << 10;
+const DEEPEST: usize = 256;
+/// Brackets and operators, which bound how deep the parser recurses.
+const MOST_NESTING: usize = 4_096;
+/// Stands before a pattern that passes the parser as a plain value: it would compile each by other rules than
+/// Prometheus, and without a bound. Unicode leaves this character to the inner use of programs.
+const PATTERN: char = '\u{fdd0}';
+/// The same for `!~`.
+const NEGATED: char = '\u{fdd1}';
+const MOST_PATTERNS: usize = 200;
+
+/// A valid expression.
+#[derive(Debug, Clone)]
+pub struct Query(pub(crate) Expr);
+
+impl Query {
+    /// Needs a stack of [`crate::STACK`] for the worst of texts.
+    ///
+    /// # Errors
+    /// What is wrong with the text.
+    pub fn parse(text: &str) -> Result<Self> {
+        let invalid = |why: &str| {
+            Error::Invalid(format!("parse error: {}", why.replace([PATTERN, NEGATED], "~")))
+        };
+        if text.len() > LONGEST {
+            return Err(invalid("the query is longer than 64 KiB"));
+        }
+        let prepared = prepare(text).map_err(invalid)?;
+        // It panics at durations of more than 2^64 seconds.
+        let parsed = catch_unwind(|| promql_parser::parser::parse(&prepared));
+        let parsed = parsed.map_err(|_| invalid("a duration is out of range"))?;
+        let expr = parsed.map_err(|why| invalid(&why.chars().take(300).collect::<String>()))?;
+        walk(&expr, 0, &mut |selector| matchers(selector).map(drop))?;
+        Ok(Self(expr))
+    }
+
+    /// Whether it gives one value at a time, as a rule or a chart needs.
+    #[must_use]
+    pub fn is_instant(&self) -> bool {
+        matches!(self.0.value_type(), ValueType::Vector | ValueType::Scalar)
+    }
+
+    /// The matchers of each of its selectors.
+    #[must_use]
+    pub fn selectors(&self) -> Vec<Vec<Matcher>> {
+        let mut all = Vec::new();
+        // It has passed the same walk before.
+        let _ = walk(&self.0, 0, &mut |selector| matchers(selector).map(|found| all.push(found)));
+        all
+    }
+}
+
+/// The matchers of a text such as `up{job="node"}`.
+///
+/// # Errors
+/// It is something else.
+pub fn selector(text: &str) -> Result<Vec<Matcher>> {
+    match &Query::parse(text)?.0 {
+        Expr::VectorSelector(selector) => matchers(selector),
+        _ => Err(Error::Invalid("expected a selector such as up{job=\"node\"}".to_owned())),
+    }
+}
+
+/// Marks patterns, and leaves out `offset 0s`, which Prometheus takes and the parser does not.
+fn prepare(text: &str) -> std::result::Result<String, &'static str> {
+    let (mut out, mut rest, mut nesting, mut mark) = (String::new(), text, 0, None);
+    while let Some(found) = rest.chars().next() {
+        let mut taken = found.len_utf8();
+        match found {
+            '#' => taken = rest.find('\n').unwrap_or(rest.len()),
+            '"' | '\'' | '`' => {
+                taken = quoted(rest, found);
+                out.push(found);
+                out.extend(mark.take());
+                out.push_str(&rest[1..taken]);
+            }
+            '=' | '!' if rest[1..].starts_with('~') => {
+                out.push('=');
+                (taken, mark) = (2, Some(if found == '=' { PATTERN } else { NEGATED }));
+            }
+            _ if out.ends_with(char::is_whitespace) && zero_offset(rest).is_some() => {
+                taken = zero_offset(rest).unwrap_or(taken);
+            }
+            _ => {
+                nesting += usize::from("(+-*/%^<>".contains(found));
+                out.push(found);
+            }
+        }
+        rest = &rest[taken..];
+    }
+    if out.matches([PATTERN, NEGATED]).count() > MOST_PATTERNS {
+        return Err("the query has more than 200 regular expressions");
+    }
+    if nesting > MOST_NESTING {
+        Err("the query has more than 4,096 brackets and operators")
+    } else {
+        Ok(out)
+    }
+}
+
+/// The length of the string that `rest` begins with.
+fn quoted(rest: &str, quote: char) -> usize {
+    let mut chars = rest.char_indices().skip(1);
+    while let Some((place, found)) = chars.next() {
+        if found == quote {
+            return place + 1;
+        }
+        if found == '\\' && quote != '`' {
+            chars.next();
+        }
+    }
+    rest.len()
+}
+
+fn zero_offset(rest: &str) -> Option<usize> {
+    let after = rest.strip_prefix("offset ")?.trim_start().strip_prefix('0')?;
+    let after = after.trim_start_matches(['s', 'm', 'h', 'd', 'w', 'y']);
+    (!after.starts_with(|next: char| next.is_alphanumeric() || next == '.'))
+        .then_some(rest.len() - after.len())
+}
+
+fn walk(expr: &Expr, depth: usize, visit: &mut dyn FnMut(&VectorSelector) -> Result) -> Result {
+    if depth > DEEPEST {
+        return Err(Error::Invalid(format!("the query nests more than {DEEPEST} deep")));
+    }
+    let below: Vec<&Expr> = match expr {
+        Expr::VectorSelector(selector) => return visit(selector),
+        Expr::MatrixSelector(matrix) => return visit(&matrix.vs),
+        Expr::Aggregate(one) => one.param.as_deref().into_iter().chain([&*one.expr]).collect(),
+        Expr::Unary(one) => vec![&one.expr],
+        Expr::Paren(one) => vec![&one.expr],
+        Expr::Subquery(one) => vec![&one.expr],
+        Expr::Binary(two) if fills_nothing(two) => return Err(Error::Invalid(
+            "parse error: filling in missing series needs two instant vectors, and no set operator"
+                .to_owned(),
+        )),
+        Expr::Binary(two) => vec![&two.lhs, &two.rhs],
+        Expr::Call(call) => call.args.args.iter().map(|argument| &**argument).collect(),
+        Expr::NumberLiteral(_) | Expr::StringLiteral(_) | Expr::Extension(_) => Vec::new(),
+    };
+    below.into_iter().try_for_each(|expr| walk(expr, depth + 1, visit))
+}
+
+fn fills_nothing(binary: &BinaryExpr) -> bool {
+    let fills = binary
+        .modifier
+        .as_ref()
+        .is_some_and(|with| with.fill_values.lhs.or(with.fill_values.rhs).is_some());
+    fills
+        && (binary.op.is_set_operator()
+            || [&binary.lhs, &binary.rhs].iter().any(|side| side.value_type() == ValueType::Scalar))
+}
+
+pub(crate) fn matchers(selector: &VectorSelector) -> Result<Vec<Matcher>> {
+    let invalid = |why: &str| Error::Invalid(format!("parse error: {why}"));
+    if !selector.matchers.or_matchers.is_empty() {
+        return Err(invalid("`or` joins expressions, not matchers"));
+    }
+    if selector.matchers.matchers.len() > 64 {
+        return Err(invalid("a selector has more than 64 matchers"));
+    }
+    let mut all: Vec<Matcher> = selector.name.iter().map(|name| Matcher::is(NAME, name)).collect();
+    for written in &selector.matchers.matchers {
+        let (operator, value) =
+            match (written.value.strip_prefix(PATTERN), written.value.strip_prefix(NEGATED)) {
+                _ if written.op != MatchOp::Equal => (Operator::IsNot, &*written.value),
+                (Some(pattern), _) => (Operator::Matches, pattern),
+                (_, Some(pattern)) => (Operator::MatchesNot, pattern),
+                (None, None) => (Operator::Is, &*written.value),
+            };
+        all.push(Matcher::new(&written.name, operator, value).map_err(|why| invalid(&why))?);
+    }
+    if all.iter().all(|matcher| matcher.admits("")) {
+        return Err(invalid("vector selector must contain at least one non-empty matcher"));
+    }
+    Ok(all)
+}
+
+pub(crate) fn without_parentheses(mut expr: &Expr) -> &Expr {
+    while let Expr::Paren(inner) = expr {
+        expr = &inner.expr;
+    }
+    expr
+}

@@ -1,0 +1,189 @@
+//! Selectors and subqueries: which samples a step sees.
+
+use std::{
+    ops::RangeInclusive,
+    sync::Arc,
+    time::{Duration, SystemTime},
+};
+
+use promql_parser::parser::{AtModifier, Expr, Offset, SubqueryExpr, VectorSelector};
+use series::{Labels, Reset, Samples, is_stale};
+
+use crate::{
+    Error, Result, Steps,
+    engine::{Engine, FURTHEST, Sink},
+    number::seconds,
+    parse::{matchers, without_parentheses},
+    row::{self, Row, Value},
+};
+
+/// The step of a subquery that names none.
+const USUAL_STEP: i64 = 60_000;
+
+/// Which time each step looks at, and how far back.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Gaze {
+    /// What `@` and `offset` make of the steps.
+    pub(crate) ends: Steps,
+    pub(crate) width: i64,
+}
+
+/// Takes the labels of a series, whether it is to lose its name, and its samples for all steps.
+pub(crate) type RangeSink<'a> = &'a mut dyn FnMut(Labels, bool, &Samples, Gaze) -> Result;
+
+fn millis(span: Duration) -> i64 {
+    i64::try_from(span.as_millis()).map_or(FURTHEST, |millis| millis.min(FURTHEST))
+}
+
+impl Engine<'_> {
+    fn ends(&self, steps: Steps, at: Option<&AtModifier>, offset: Option<&Offset>) -> Steps {
+        let last = steps.time(steps.count().saturating_sub(1));
+        let ends = match at {
+            None => Steps { end: last, ..steps },
+            Some(AtModifier::Start) => Steps::at(self.whole.start),
+            Some(AtModifier::End) => Steps::at(self.whole.end),
+            Some(AtModifier::At(time)) => Steps::at(
+                time.duration_since(SystemTime::UNIX_EPOCH)
+                    .map_or_else(|before| -millis(before.duration()), millis),
+            ),
+        };
+        let shift = match offset {
+            None => 0,
+            Some(Offset::Pos(span)) => -millis(*span),
+            Some(Offset::Neg(span)) => millis(*span),
+        };
+        Steps { start: ends.start + shift, end: ends.end + shift, ..ends }
+    }
+
+    /// Reads the series of a selector.
+    fn read(
+        &self,
+        selector: &VectorSelector,
+        range: RangeInclusive<i64>,
+        each: &mut dyn FnMut(Labels, &mut Samples) -> Result,
+    ) -> Result {
+        let selection = self.store.select(&matchers(selector)?, range, self.room());
+        let mut selection = selection.map_err(|_| self.too_large())?;
+        self.hold(selection.size())?;
+        let mut samples = Samples::default();
+        for place in 0..selection.len() {
+            self.in_time()?;
+            let labels = selection
+                .read(place, &mut samples, self.room() / 32)
+                .map_err(|_| self.too_large())?;
+            if !samples.is_empty() {
+                each(labels, &mut samples)?;
+            }
+        }
+        self.release(selection.size());
+        if !selection.is_whole() {
+            self.notes.warn("some samples are missing: a file of this node is damaged and not yet copied from another");
+        }
+        if selection.is_rolled_up() {
+            self.notes.inform("old samples are rolled up: counts, sums and means over time are of those that were kept");
+        }
+        Ok(())
+    }
+
+    /// The newest sample that each step sees; or its time, if `times`.
+    pub(crate) fn instants(
+        &self,
+        selector: &VectorSelector,
+        steps: Steps,
+        times: bool,
+        sink: Sink<'_>,
+    ) -> Result {
+        let ends = self.ends(steps, selector.at.as_ref(), selector.offset.as_ref());
+        let (coarse_until, window) = self.store.rolled_up().unwrap_or((i64::MIN, 0));
+        // Between the samples of a roll-up lies up to a window.
+        let lookback = |time: i64| {
+            self.bounds.lookback.max(if time - window <= coarse_until { window } else { 0 })
+        };
+        self.read(
+            selector,
+            ends.start - lookback(ends.start) + 1..=ends.end,
+            &mut |labels, samples| {
+                let mut row = Row::empty(labels, times, steps.count());
+                let (mut floats, mut histograms) = (0, 0);
+                for step in 0..steps.count() {
+                    let end = ends.time(step);
+                    floats +=
+                        samples.times[floats..].iter().take_while(|time| **time <= end).count();
+                    histograms += samples.histograms[histograms..]
+                        .iter()
+                        .take_while(|(time, _)| *time <= end)
+                        .count();
+                    let float = floats
+                        .checked_sub(1)
+                        .map(|last| (samples.times[last], samples.values[last]));
+                    let (time, value) = match (float, samples.histograms[..histograms].last()) {
+                        (_, Some((time, found)))
+                            if float.is_none_or(|(other, _)| other < *time) =>
+                        {
+                            (*time, Value::Histogram(found.clone()))
+                        }
+                        (Some((time, value)), _) if !is_stale(value) => (time, Value::Float(value)),
+                        _ => continue,
+                    };
+                    if time > end - lookback(end) {
+                        row.set(
+                            step,
+                            Some(if times { Value::Float(seconds(time)) } else { value }),
+                        );
+                    }
+                }
+                sink(row)
+            },
+        )
+    }
+
+    /// The series of a range selector or a subquery, without stale markers.
+    pub(crate) fn ranges(&self, expr: &Expr, steps: Steps, sink: RangeSink<'_>) -> Result {
+        match without_parentheses(expr) {
+            Expr::MatrixSelector(matrix) => {
+                let ends = self.ends(steps, matrix.vs.at.as_ref(), matrix.vs.offset.as_ref());
+                let gaze = Gaze { ends, width: millis(matrix.range) };
+                self.read(
+                    &matrix.vs,
+                    ends.start - gaze.width + 1..=ends.end,
+                    &mut |labels, samples| {
+                        if samples.values.iter().any(|value| is_stale(*value)) {
+                            samples.retain(|_, value| !is_stale(value));
+                        }
+                        if samples.is_empty() { Ok(()) } else { sink(labels, false, samples, gaze) }
+                    },
+                )
+            }
+            Expr::Subquery(subquery) => self.subquery(subquery, steps, sink),
+            _ => Err(Error::Invalid("expected a range vector".to_owned())),
+        }
+    }
+
+    fn subquery(&self, subquery: &SubqueryExpr, steps: Steps, sink: RangeSink<'_>) -> Result {
+        let ends = self.ends(steps, subquery.at.as_ref(), subquery.offset.as_ref());
+        let gaze = Gaze { ends, width: millis(subquery.range) };
+        let step = subquery.step.map_or(USUAL_STEP, millis).max(1);
+        let inner = Steps {
+            start: ((ends.start - gaze.width).div_euclid(step) + 1) * step,
+            end: ends.end,
+            step,
+        };
+        if inner.count() == 0 {
+            return Ok(());
+        }
+        self.hold_steps(inner)?;
+        let mut samples = Samples::default();
+        for row in row::join_equal(self.collect(&subquery.expr, inner)?)? {
+            self.in_time()?;
+            row.samples(inner, &mut samples);
+            // Several steps may see one sample, and its reset is one.
+            for (_, found) in
+                samples.histograms.iter_mut().filter(|(_, found)| found.reset == Reset::Yes)
+            {
+                Arc::make_mut(found).reset = Reset::Unknown;
+            }
+            sink(row.labels, row.nameless, &samples, gaze)?;
+        }
+        Ok(())
+    }
+}

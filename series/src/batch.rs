@@ -1,0 +1,193 @@
+//! Samples on their way: the form in which they stand in the replicated log.
+//!
+//! Invariant: a batch needs nothing else to be read. It names each series by its labels, never by a number.
+
+use serde::{Deserialize, Serialize};
+
+use crate::{
+    Histogram, Labels, LabelsRef,
+    codec::{Damaged, Reader, Writer},
+};
+
+const VERSION: u8 = 1;
+/// The most bytes of a batch that is unpacked.
+const MOST_BYTES: usize = 256 << 20;
+
+const FLOAT: u8 = 0;
+const HISTOGRAM: u8 = 1;
+const EXEMPLAR: u8 = 2;
+const METADATA: u8 = 3;
+/// Added to the kind of an entry that has the labels of the one before it.
+const SAME: u8 = 0x80;
+
+/// What is said of a series.
+#[derive(Debug, Clone, PartialEq)]
+pub enum Datum {
+    /// A sample.
+    Float(f64),
+    /// A sample that is a native histogram.
+    Histogram(Box<Histogram>),
+    /// An example of what was counted.
+    Exemplar(Exemplar),
+    /// What the metric means.
+    Metadata(Box<Metadata>),
+}
+
+/// One observation, with labels that lead to its trace.
+#[derive(Debug, Clone, PartialEq)]
+pub struct Exemplar {
+    /// Such as `trace_id`.
+    pub labels: Labels,
+    /// What was observed.
+    pub value: f64,
+}
+
+/// What a metric means.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Metadata {
+    /// `counter`, `gauge` and so on.
+    #[serde(rename = "type")]
+    pub kind: String,
+    /// For people.
+    pub help: String,
+    /// Such as `seconds`.
+    pub unit: String,
+}
+
+/// One item of a batch.
+#[derive(Debug, Clone, PartialEq)]
+pub struct Entry<'a> {
+    /// The series.
+    pub labels: LabelsRef<'a>,
+    /// Milliseconds since 1970.
+    pub time: i64,
+    /// What is said.
+    pub datum: Datum,
+}
+
+/// Entries in the order in which they were added.
+#[derive(Debug, Clone, Default)]
+pub struct Batch {
+    bytes: Vec<u8>,
+    /// Where the labels of the last entry stand.
+    labels: Option<std::ops::Range<usize>>,
+    time: i64,
+}
+
+impl Batch {
+    /// Adds an entry.
+    pub fn push(&mut self, labels: LabelsRef<'_>, time: i64, datum: &Datum) {
+        let same = self.labels.clone().is_some_and(|last| self.bytes[last] == *labels.0.as_bytes());
+        let kind = match datum {
+            Datum::Float(_) => FLOAT,
+            Datum::Histogram(_) => HISTOGRAM,
+            Datum::Exemplar(_) => EXEMPLAR,
+            Datum::Metadata(_) => METADATA,
+        };
+        self.bytes.push(if same { kind | SAME } else { kind });
+        if !same {
+            self.bytes.sized(labels.0.as_bytes());
+            self.labels = Some(self.bytes.len() - labels.0.len()..self.bytes.len());
+        }
+        self.bytes.signed(time.wrapping_sub(std::mem::replace(&mut self.time, time)));
+        match datum {
+            Datum::Float(value) => self.bytes.float(*value),
+            Datum::Histogram(histogram) => self.bytes.record(histogram),
+            Datum::Metadata(metadata) => self.bytes.record(metadata),
+            Datum::Exemplar(exemplar) => {
+                self.bytes.sized(exemplar.labels.packed().as_bytes());
+                self.bytes.float(exemplar.value);
+            }
+        }
+    }
+
+    /// Adds a float.
+    pub fn push_float(&mut self, labels: &Labels, time: i64, value: f64) {
+        self.push(labels.lend(), time, &Datum::Float(value));
+    }
+
+    /// How many bytes it takes.
+    #[must_use]
+    pub fn size(&self) -> usize {
+        self.bytes.len()
+    }
+
+    /// Whether it has no entry.
+    #[must_use]
+    pub fn is_empty(&self) -> bool {
+        self.bytes.is_empty()
+    }
+
+    /// The entries, up to the first that cannot be read.
+    pub fn entries(&self) -> impl Iterator<Item = Entry<'_>> {
+        let (mut reader, mut last) = (Reader(&self.bytes), (LabelsRef(""), 0));
+        std::iter::from_fn(move || entry(&mut reader, &mut last).ok())
+    }
+
+    /// Compressed, behind its version.
+    #[must_use]
+    pub fn pack(&self) -> Vec<u8> {
+        let mut packed = vec![VERSION];
+        packed.unsigned(self.bytes.len() as u64);
+        packed.extend(zstd::bulk::compress(&self.bytes, 1).expect("any bytes can be compressed"));
+        packed
+    }
+
+    /// What [`Self::pack`] has made. It is for reading: nothing may be added.
+    ///
+    /// # Errors
+    /// It is something else.
+    pub fn unpack(packed: &[u8]) -> Result<Self, Damaged> {
+        let mut reader = Reader(packed);
+        let (version, size) = (reader.byte()?, reader.size()?);
+        if version != VERSION || size > MOST_BYTES {
+            return Err(Damaged);
+        }
+        let bytes = zstd::bulk::decompress(reader.0, size).map_err(|_| Damaged)?;
+        Ok(Self { bytes, ..Self::default() })
+    }
+}
+
+fn entry<'a>(
+    reader: &mut Reader<'a>,
+    last: &mut (LabelsRef<'a>, i64),
+) -> Result<Entry<'a>, Damaged> {
+    let kind = reader.byte()?;
+    if kind & SAME == 0 {
+        last.0 = LabelsRef(reader.text()?);
+    }
+    last.1 = last.1.wrapping_add(reader.signed()?);
+    let datum = match kind & !SAME {
+        FLOAT => Datum::Float(reader.float()?),
+        HISTOGRAM => Datum::Histogram(reader.record()?),
+        METADATA => Datum::Metadata(reader.record()?),
+        EXEMPLAR => {
+            let labels = LabelsRef(reader.text()?).keep();
+            Datum::Exemplar(Exemplar { labels, value: reader.float()? })
+        }
+        _ => return Err(Damaged),
+    };
+    Ok(Entry { labels: last.0, time: last.1, datum })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_kind_of_entry_reads_back() {
+        let (one, other) = (Labels::of([("a", "1")]), Labels::of([("b", "2")]));
+        let exemplar = Datum::Exemplar(Exemplar { labels: other.clone(), value: 0.5 });
+        let histogram = Histogram { positive: vec![(-3, 2.0)], ..Histogram::default() };
+        let given = [
+            (&one, i64::MAX, Datum::Float(1.5)),
+            (&one, i64::MIN, exemplar),
+            (&other, 7, Datum::Histogram(Box::new(histogram))),
+            (&one, 7, Datum::Metadata(Box::default())),
+        ]
+        .map(|(labels, time, datum)| Entry { labels: labels.lend(), time, datum });
+        let mut batch = Batch::default();
+        given.iter().for_each(|entry| batch.push(entry.labels, entry.time, &entry.datum));
+        assert_eq!(Batch::unpack(&batch.pack()).unwrap().entries().collect::<Vec<_>>(), given);
+    }
+}

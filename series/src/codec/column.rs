@@ -1,0 +1,87 @@
+//! Long runs of times or values, compressed by `pco`.
+//!
+//! Most values were decimals once. As whole numbers they compress far better, and dividing gives the same bits back;
+//! the few for which it does not are listed (Afroozeh et al., "ALP", SIGMOD 2024).
+
+use pco::{ChunkConfig, data_types::Number, standalone};
+
+use super::{Damaged, Reader, Writer};
+
+const CONSTANT: u8 = 0;
+const DECIMAL: u8 = 1;
+const BINARY: u8 = 2;
+
+const SCALES: [f64; 10] = [1.0, 1e1, 1e2, 1e3, 1e4, 1e5, 1e6, 1e7, 1e8, 1e9];
+
+pub(crate) fn compress<T: Number>(numbers: &[T]) -> Vec<u8> {
+    standalone::simple_compress(numbers, &ChunkConfig::default()).expect("the defaults are valid")
+}
+
+pub(crate) fn decompress<T: Number + Default>(
+    bytes: &[u8],
+    count: usize,
+) -> Result<Vec<T>, Damaged> {
+    let mut numbers = vec![T::default(); count];
+    let progress = standalone::simple_decompress_into(bytes, &mut numbers).map_err(|_| Damaged)?;
+    if progress.n_processed == count { Ok(numbers) } else { Err(Damaged) }
+}
+
+/// Takes one value or more.
+pub(crate) fn write_values(values: &[f64]) -> Vec<u8> {
+    if values.iter().all(|value| value.to_bits() == values[0].to_bits()) {
+        let mut bytes = vec![CONSTANT];
+        bytes.float(values[0]);
+        return bytes;
+    }
+    decimal(values).unwrap_or_else(|| [vec![BINARY], compress(values)].concat())
+}
+
+fn whole(value: f64, scale: f64) -> Option<i64> {
+    let whole = (value * scale).round() as i64;
+    ((whole as f64 / scale).to_bits() == value.to_bits()).then_some(whole)
+}
+
+fn decimal(values: &[f64]) -> Option<Vec<u8>> {
+    let few = values.len() / 16;
+    let fits = |scale: &f64| {
+        values.iter().filter(|value| whole(**value, *scale).is_none()).nth(few / 4).is_none()
+    };
+    let digits = SCALES.iter().position(fits).or_else(|| {
+        // With many stale markers, say.
+        SCALES.iter().position(|scale| {
+            values.iter().all(|value| !value.is_finite() || whole(*value, *scale).is_some())
+        })
+    })?;
+    let (mut wholes, mut others) = (Vec::with_capacity(values.len()), Vec::new());
+    for (place, value) in values.iter().enumerate() {
+        wholes.push(whole(*value, SCALES[digits]).unwrap_or_else(|| {
+            others.unsigned(place as u64);
+            others.float(*value);
+            wholes.last().copied().unwrap_or(0)
+        }));
+    }
+    let mut bytes = vec![DECIMAL, digits as u8];
+    bytes.sized(&others);
+    bytes.extend(compress(&wholes));
+    (others.len() <= 10 * few).then_some(bytes)
+}
+
+pub(crate) fn read_values(bytes: &[u8], count: usize) -> Result<Vec<f64>, Damaged> {
+    let mut reader = Reader(bytes);
+    match reader.byte()? {
+        CONSTANT => Ok(vec![reader.float()?; count]),
+        BINARY => decompress(reader.0, count),
+        DECIMAL => {
+            let scale = *SCALES.get(usize::from(reader.byte()?)).ok_or(Damaged)?;
+            let mut others = Reader(reader.sized()?);
+            let wholes = decompress::<i64>(reader.0, count)?.into_iter();
+            let mut values: Vec<f64> = wholes.map(|whole| whole as f64 / scale).collect();
+            while !others.is_empty() {
+                let place = others.size()?;
+                *values.get_mut(place).ok_or(Damaged)? = others.float()?;
+            }
+            Ok(values)
+        }
+        _ => Err(Damaged),
+    }
+}

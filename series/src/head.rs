@@ -1,0 +1,93 @@
+//! Samples that are in no file yet, by the number of their series.
+
+use std::{collections::HashMap, ops::RangeInclusive, sync::Arc};
+
+use crate::{
+    Histogram, Samples,
+    codec::{Damaged, Reader, Writer, row},
+};
+
+/// See the module.
+#[derive(Debug, Default)]
+pub(crate) struct Head {
+    floats: Vec<row::Rows>,
+    histograms: HashMap<u32, Vec<u8>>,
+    /// What the samples take, without the slots of their series.
+    pub(crate) bytes: usize,
+    pub(crate) samples: u64,
+}
+
+/// A copy of what a head has of one series, which is read after its lock is given up.
+#[derive(Debug, Default)]
+pub(crate) struct Excerpt {
+    floats: Vec<u8>,
+    histograms: Vec<u8>,
+}
+
+impl Head {
+    pub(crate) fn push(&mut self, id: u32, time: i64, value: f64) {
+        if self.floats.len() <= id as usize {
+            self.floats.resize_with(id as usize + 1, row::Rows::default);
+        }
+        let rows = &mut self.floats[id as usize];
+        let before = rows.bytes.capacity();
+        rows.push(time, value);
+        self.bytes += rows.bytes.capacity() - before;
+        self.samples += 1;
+    }
+
+    pub(crate) fn push_histogram(&mut self, id: u32, time: i64, histogram: &Histogram) {
+        let bytes = self.histograms.entry(id).or_default();
+        let before = bytes.capacity();
+        bytes.record(&(time, histogram));
+        self.bytes += bytes.capacity() - before;
+        self.samples += 1;
+    }
+
+    /// The time and the bits of the float that came last.
+    pub(crate) fn last(&self, id: u32) -> Option<(i64, u64)> {
+        self.floats.get(id as usize)?.last()
+    }
+
+    pub(crate) fn has(&self, id: u32) -> bool {
+        self.last(id).is_some() || self.histograms.contains_key(&id)
+    }
+
+    pub(crate) fn excerpt(&self, id: u32) -> Excerpt {
+        Excerpt {
+            floats: self.floats.get(id as usize).map(|rows| rows.bytes.clone()).unwrap_or_default(),
+            histograms: self.histograms.get(&id).cloned().unwrap_or_default(),
+        }
+    }
+}
+
+impl Excerpt {
+    pub(crate) fn size(&self) -> usize {
+        size_of::<Self>() + self.floats.len() + self.histograms.len()
+    }
+
+    /// Appends those of a range.
+    pub(crate) fn read(
+        &self,
+        range: &RangeInclusive<i64>,
+        into: &mut Samples,
+    ) -> Result<(), Damaged> {
+        row::read(&self.floats, range, into)?;
+        read_histograms(&self.histograms, range, into)
+    }
+}
+
+pub(crate) fn read_histograms(
+    bytes: &[u8],
+    range: &RangeInclusive<i64>,
+    into: &mut Samples,
+) -> Result<(), Damaged> {
+    let mut reader = Reader(bytes);
+    while !reader.is_empty() {
+        let (time, histogram): (i64, Histogram) = reader.record()?;
+        if range.contains(&time) {
+            into.histograms.push((time, Arc::new(histogram)));
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,102 @@
+//! Native histograms, as they are stored. What queries do with them is in `promql`.
+
+use serde::{Deserialize, Serialize};
+
+/// The schema of a histogram whose bounds are listed.
+pub const CUSTOM_SCHEMA: i32 = -53;
+
+/// The most buckets of a histogram, and the most bounds.
+const MOST_BUCKETS: usize = 16_384;
+
+/// Index and count of buckets, by index.
+pub type Buckets = Vec<(i32, f64)>;
+
+/// What the sender says about a reset before this sample.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Reset {
+    /// Nothing.
+    #[default]
+    Unknown,
+    /// There was one.
+    Yes,
+    /// There was none.
+    No,
+    /// It is no counter.
+    Gauge,
+}
+
+/// A distribution. Bucket `i` of schema `s` ends at `2^(i / 2^s)`; with custom bounds, at `bounds[i]`.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+pub struct Histogram {
+    /// From −4 to 8, or [`CUSTOM_SCHEMA`].
+    pub schema: i32,
+    /// What is no further from zero than this is in the zero bucket.
+    pub zero_threshold: f64,
+    /// The count of that bucket.
+    pub zero_count: f64,
+    /// All observations.
+    pub count: f64,
+    /// Their sum.
+    pub sum: f64,
+    /// The buckets above zero, or all custom ones.
+    pub positive: Buckets,
+    /// Those below.
+    pub negative: Buckets,
+    /// The custom bounds, without infinity.
+    pub bounds: Vec<f64>,
+    /// What the sender says about a reset.
+    pub reset: Reset,
+}
+
+impl Histogram {
+    /// Whether its bounds are listed.
+    #[must_use]
+    pub fn is_custom(&self) -> bool {
+        self.schema == CUSTOM_SCHEMA
+    }
+
+    /// About how many bytes it takes in memory.
+    #[must_use]
+    pub fn size(&self) -> usize {
+        size_of::<Self>() + 16 * (self.positive.len() + self.negative.len()) + 8 * self.bounds.len()
+    }
+
+    /// Merges neighbouring buckets until the schema is this coarser one.
+    pub fn coarsen(&mut self, schema: i32) {
+        let shift = (self.schema - schema).clamp(0, 31);
+        for side in [&mut self.positive, &mut self.negative] {
+            for (index, _) in side.iter_mut() {
+                *index = (index.saturating_sub(1) >> shift) + 1;
+            }
+            side.dedup_by(|next, kept| {
+                kept.1 += if next.0 == kept.0 { next.1 } else { 0.0 };
+                next.0 == kept.0
+            });
+        }
+        self.schema = self.schema.min(schema);
+    }
+
+    /// What is wrong with one that was sent, if anything is.
+    pub(crate) fn fault(&self) -> Option<&'static str> {
+        let buckets = || self.positive.iter().chain(&self.negative);
+        let is_ordered = |side: &Buckets| side.is_sorted_by(|lower, upper| lower.0 < upper.0);
+        if !(self.is_custom() || (-4..=8).contains(&self.schema)) {
+            return Some("the schema of a histogram is unknown");
+        }
+        if buckets().count() > MOST_BUCKETS || self.bounds.len() > MOST_BUCKETS {
+            return Some("a histogram has more than 16,384 buckets");
+        }
+        if buckets().any(|(_, count)| *count < 0.0) || self.count < 0.0 || self.zero_count < 0.0 {
+            return Some("a histogram has a negative count");
+        }
+        let indexes =
+            if self.is_custom() { 0..=self.bounds.len() as i32 } else { -(1 << 20)..=1 << 20 };
+        let fits = is_ordered(&self.positive)
+            && is_ordered(&self.negative)
+            && buckets().all(|(index, _)| indexes.contains(index))
+            && self.bounds.is_sorted_by(|lower, upper| lower < upper)
+            && self.zero_threshold >= 0.0
+            && (self.negative.is_empty() || !self.is_custom());
+        (!fits).then_some("the buckets of a histogram do not fit its bounds")
+    }
+}

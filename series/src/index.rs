@@ -1,0 +1,151 @@
+//! All series that a store has samples of, and which of them have which label.
+//!
+//! Invariant: the number of a series means something in this process alone. Files name series by their labels.
+
+use std::{collections::HashMap, ops::RangeInclusive};
+
+use roaring::{MultiOps, RoaringBitmap};
+
+use crate::{Labels, LabelsRef, Matcher};
+
+/// What a series takes beside its labels: here, and as a slot of the head.
+const PER_SERIES: usize = 160;
+/// What a value of a label takes beside its text.
+const PER_VALUE: usize = 128;
+
+pub(crate) type Values = HashMap<Box<str>, RoaringBitmap>;
+
+/// See the module.
+#[derive(Debug, Default)]
+pub(crate) struct Index {
+    ids: HashMap<Labels, u32>,
+    known: Vec<Known>,
+    free: Vec<u32>,
+    pub(crate) postings: HashMap<Box<str>, Values>,
+    pub(crate) bytes: usize,
+}
+
+/// A series, and the span outside which it has no sample.
+#[derive(Debug, Clone)]
+pub(crate) struct Known {
+    pub(crate) labels: Labels,
+    pub(crate) first: i64,
+    pub(crate) last: i64,
+}
+
+impl Known {
+    pub(crate) fn meets(&self, range: &RangeInclusive<i64>) -> bool {
+        self.first <= *range.end() && self.last >= *range.start()
+    }
+}
+
+impl Index {
+    pub(crate) fn len(&self) -> usize {
+        self.ids.len()
+    }
+
+    pub(crate) fn find(&self, labels: LabelsRef<'_>) -> Option<u32> {
+        self.ids.get(labels.0).copied()
+    }
+
+    pub(crate) fn get(&self, id: u32) -> &Known {
+        &self.known[id as usize]
+    }
+
+    pub(crate) fn ids(&self) -> impl Iterator<Item = u32> {
+        self.ids.values().copied()
+    }
+
+    pub(crate) fn with(&self, name: &str, value: &str) -> Option<&RoaringBitmap> {
+        self.postings.get(name)?.get(value)
+    }
+
+    /// The number of a series, which is given one if it is new.
+    pub(crate) fn enter(&mut self, labels: LabelsRef<'_>) -> u32 {
+        self.find(labels).unwrap_or_else(|| self.add(labels.keep()))
+    }
+
+    /// Notes that a series has samples in this span.
+    pub(crate) fn widen(&mut self, id: u32, first: i64, last: i64) {
+        let known = &mut self.known[id as usize];
+        (known.first, known.last) = (known.first.min(first), known.last.max(last));
+    }
+
+    fn add(&mut self, labels: Labels) -> u32 {
+        let known = Known { labels: labels.clone(), first: i64::MAX, last: i64::MIN };
+        let id = self.free.pop().unwrap_or(self.known.len() as u32);
+        match self.known.get_mut(id as usize) {
+            Some(slot) => *slot = known,
+            None => self.known.push(known),
+        }
+        for (name, value) in labels.iter() {
+            let values = self.postings.entry(name.into()).or_default();
+            let ids = values.entry(value.into()).or_insert_with(|| {
+                self.bytes += PER_VALUE + value.len();
+                RoaringBitmap::new()
+            });
+            ids.insert(id);
+        }
+        self.bytes += size(labels.lend());
+        self.ids.insert(labels, id);
+        id
+    }
+
+    pub(crate) fn remove(&mut self, id: u32) {
+        let labels = std::mem::take(&mut self.known[id as usize].labels);
+        for (name, value) in labels.iter() {
+            let Some(values) = self.postings.get_mut(name) else { continue };
+            if values.get_mut(value).is_some_and(|ids| ids.remove(id) && ids.is_empty()) {
+                values.remove(value);
+                self.bytes -= PER_VALUE + value.len();
+            }
+            if values.is_empty() {
+                self.postings.remove(name);
+            }
+        }
+        self.bytes -= size(labels.lend());
+        self.ids.remove(&labels);
+        self.known[id as usize] =
+            Known { labels: Labels::default(), first: i64::MAX, last: i64::MIN };
+        self.free.push(id);
+    }
+
+    /// The series that meet all matchers. One of these must refuse the empty value, or none is found.
+    pub(crate) fn select(&self, matchers: &[Matcher]) -> RoaringBitmap {
+        let mut order: Vec<&Matcher> = matchers.iter().collect();
+        order.sort_by_key(|matcher| (matcher.values().is_none(), matcher.admits("")));
+        let Some((first, rest)) = order.split_first().filter(|(first, _)| !first.admits("")) else {
+            return RoaringBitmap::new();
+        };
+        rest.iter().fold(self.unlike_absent(first), |found, matcher| {
+            let values = self.postings.get(&*matcher.name).map_or(0, HashMap::len);
+            if matcher.values().is_none() && found.len() < values as u64 {
+                let meets = |id: &u32| matcher.admits(self.get(*id).labels.get(&matcher.name));
+                found.iter().filter(meets).collect()
+            } else if matcher.admits("") {
+                found - self.unlike_absent(matcher)
+            } else {
+                found & self.unlike_absent(matcher)
+            }
+        })
+    }
+
+    /// The series that a matcher judges otherwise than those without its label.
+    fn unlike_absent(&self, matcher: &Matcher) -> RoaringBitmap {
+        let Some(values) = self.postings.get(&*matcher.name) else { return RoaringBitmap::new() };
+        if let Some(wanted) = matcher.values() {
+            return wanted.iter().filter_map(|value| values.get(&**value)).union();
+        }
+        let absent = matcher.admits("");
+        values
+            .iter()
+            .filter(|(value, _)| matcher.admits(value) != absent)
+            .map(|(_, ids)| ids)
+            .union()
+    }
+}
+
+/// What a series takes if its values are known.
+pub(crate) fn size(labels: LabelsRef<'_>) -> usize {
+    PER_SERIES + labels.0.len() + 2 * labels.iter().count()
+}

@@ -1,0 +1,212 @@
+//! The labels of a series, packed into one string.
+//!
+//! Invariant: names are sorted and distinct, and no value is empty. Equal sets are therefore equal strings.
+
+use std::{borrow::Borrow, cmp::Ordering, fmt, sync::Arc};
+
+/// The label that holds the name of a metric.
+pub const NAME: &str = "__name__";
+
+/// A length is written in digits of six bits, so that it is ASCII. This bit says that another digit follows.
+const MORE: u8 = 0x40;
+
+/// A set of labels. A cheap clone.
+#[derive(Clone, Default, PartialEq, Eq, Hash)]
+pub struct Labels(Arc<str>);
+
+/// A set of labels that somebody else holds.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub struct LabelsRef<'a>(pub(crate) &'a str);
+
+/// Packs one set of labels after another without allocating for each.
+#[derive(Debug, Default)]
+pub struct Packer(String);
+
+impl Packer {
+    /// Sorts and packs. Labels without a value are left out.
+    ///
+    /// # Errors
+    /// The name that is there twice.
+    pub fn pack<'p>(&mut self, pairs: &mut [(&'p str, &str)]) -> Result<LabelsRef<'_>, &'p str> {
+        pairs.sort_by_key(|pair| pair.0);
+        match pairs.windows(2).find(|two| two[0].0 == two[1].0) {
+            Some(twice) => Err(twice[0].0),
+            None => Ok(self.sorted(pairs.iter().copied())),
+        }
+    }
+
+    fn sorted<'n, 'v>(&mut self, pairs: impl Iterator<Item = (&'n str, &'v str)>) -> LabelsRef<'_> {
+        self.0.clear();
+        for (name, value) in pairs.filter(|(_, value)| !value.is_empty()) {
+            put(&mut self.0, name);
+            put(&mut self.0, value);
+        }
+        LabelsRef(&self.0)
+    }
+}
+
+fn put(packed: &mut String, text: &str) {
+    let mut length = text.len();
+    while length >= usize::from(MORE) {
+        packed.push(char::from(length as u8 & (MORE - 1) | MORE));
+        length >>= 6;
+    }
+    packed.push(char::from(length as u8));
+    packed.push_str(text);
+}
+
+fn take<'a>(packed: &mut &'a str) -> Option<&'a str> {
+    let mut length = 0;
+    for (place, digit) in packed.bytes().take(5).enumerate() {
+        length |= usize::from(digit & (MORE - 1)) << (6 * place);
+        if digit & MORE == 0 {
+            let text;
+            (text, *packed) = packed.get(place + 1..)?.split_at_checked(length)?;
+            return Some(text);
+        }
+    }
+    None
+}
+
+impl<'a> LabelsRef<'a> {
+    /// Names and values, by name.
+    pub fn iter(self) -> impl Iterator<Item = (&'a str, &'a str)> {
+        let mut rest = self.0;
+        std::iter::from_fn(move || Some((take(&mut rest)?, take(&mut rest)?)))
+    }
+
+    /// The value of a label; empty if there is none.
+    #[must_use]
+    pub fn get(self, name: &str) -> &'a str {
+        self.iter().find(|(found, _)| *found == name).map_or("", |(_, value)| value)
+    }
+
+    /// The bytes that it takes.
+    #[must_use]
+    pub fn size(self) -> usize {
+        self.0.len()
+    }
+
+    /// A copy to keep.
+    #[must_use]
+    pub fn keep(self) -> Labels {
+        Labels(self.0.into())
+    }
+}
+
+impl Labels {
+    /// The set of these pairs. If a name comes twice, the last value counts.
+    pub fn of<'n, 'v>(pairs: impl IntoIterator<Item = (&'n str, &'v str)>) -> Self {
+        let mut pairs: Vec<_> = pairs.into_iter().collect();
+        pairs.reverse();
+        pairs.sort_by_key(|pair| pair.0);
+        pairs.dedup_by_key(|pair| pair.0);
+        Packer::default().sorted(pairs.into_iter()).keep()
+    }
+
+    /// The same, borrowed.
+    #[must_use]
+    pub fn lend(&self) -> LabelsRef<'_> {
+        LabelsRef(&self.0)
+    }
+
+    /// Names and values, by name.
+    pub fn iter(&self) -> impl Iterator<Item = (&str, &str)> {
+        self.lend().iter()
+    }
+
+    /// The value of a label; empty if there is none.
+    #[must_use]
+    pub fn get(&self, name: &str) -> &str {
+        self.lend().get(name)
+    }
+
+    /// The name of the metric; empty if there is none.
+    #[must_use]
+    pub fn name(&self) -> &str {
+        self.get(NAME)
+    }
+
+    /// With this value for a label. An empty one takes the label away.
+    #[must_use]
+    pub fn with(&self, name: &str, value: &str) -> Self {
+        Self::of(self.iter().chain([(name, value)]))
+    }
+
+    /// Those labels whose names are wanted.
+    #[must_use]
+    pub fn filter(&self, wanted: impl Fn(&str) -> bool) -> Self {
+        let mut packer = Packer(String::with_capacity(self.0.len()));
+        packer.sorted(self.iter().filter(|(name, _)| wanted(name))).keep()
+    }
+
+    pub(crate) fn packed(&self) -> &str {
+        &self.0
+    }
+}
+
+impl Borrow<str> for Labels {
+    fn borrow(&self) -> &str {
+        &self.0
+    }
+}
+
+/// As Prometheus orders results: pair by pair.
+impl Ord for Labels {
+    fn cmp(&self, other: &Self) -> Ordering {
+        self.iter().cmp(other.iter())
+    }
+}
+
+impl PartialOrd for Labels {
+    fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
+        Some(self.cmp(other))
+    }
+}
+
+/// As a selector: `up{job="node"}`.
+impl fmt::Display for LabelsRef<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}{{", self.get(NAME))?;
+        for (place, (name, value)) in self.iter().filter(|(name, _)| *name != NAME).enumerate() {
+            write!(f, "{}{name}={value:?}", if place == 0 { "" } else { ", " })?;
+        }
+        f.write_str("}")
+    }
+}
+
+impl fmt::Debug for LabelsRef<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        fmt::Display::fmt(self, f)
+    }
+}
+
+impl fmt::Display for Labels {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        fmt::Display::fmt(&self.lend(), f)
+    }
+}
+
+impl fmt::Debug for Labels {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        fmt::Display::fmt(self, f)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn any_text_of_any_length_reads_back() {
+        let long = "ä\0\"".repeat(3_000);
+        let labels = Labels::of([("z", "1"), ("größe", &*long), ("empty", ""), ("z", "2")]);
+        assert_eq!(labels.iter().collect::<Vec<_>>(), [("größe", &*long), ("z", "2")]);
+        assert_eq!(labels.with("größe", "").with(NAME, "up").to_string(), r#"up{z="2"}"#);
+    }
+
+    #[test]
+    fn a_name_that_comes_twice_is_named() {
+        assert_eq!(Packer::default().pack(&mut [("a", "1"), ("b", "2"), ("a", "")]), Err("a"));
+    }
+}

@@ -1,0 +1,207 @@
+//! What a selector asks of one label.
+
+use regex::{Regex, RegexBuilder};
+
+/// The most bytes that a compiled pattern may take.
+const COMPILED: usize = 2 << 20;
+
+/// How a value is compared.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Operator {
+    /// `=`
+    Is,
+    /// `!=`
+    IsNot,
+    /// `=~`
+    Matches,
+    /// `!~`
+    MatchesNot,
+}
+
+/// A condition on a label. A series without the label has the empty value.
+#[derive(Debug, Clone)]
+pub struct Matcher {
+    /// The label.
+    pub name: String,
+    /// How it is compared.
+    pub operator: Operator,
+    /// With what, as written.
+    pub value: String,
+    test: Test,
+}
+
+#[derive(Debug, Clone)]
+enum Test {
+    /// Sorted.
+    OneOf(Vec<String>),
+    Anything,
+    Something,
+    Pattern(Regex),
+}
+
+impl Matcher {
+    /// `name="value"`.
+    #[must_use]
+    pub fn is(name: &str, value: &str) -> Self {
+        let test = Test::OneOf(vec![value.to_owned()]);
+        Self { name: name.to_owned(), operator: Operator::Is, value: value.to_owned(), test }
+    }
+
+    /// Any condition.
+    ///
+    /// # Errors
+    /// What is wrong with the pattern.
+    pub fn new(name: &str, operator: Operator, value: &str) -> Result<Self, String> {
+        let plain = Self { operator, ..Self::is(name, value) };
+        let test = match (operator, value) {
+            (Operator::Is | Operator::IsNot, _) => return Ok(plain),
+            (_, ".*") => Test::Anything,
+            (_, ".+") => Test::Something,
+            _ => match alternatives(value) {
+                Some(values) => Test::OneOf(values),
+                None => Test::Pattern(pattern(value)?),
+            },
+        };
+        Ok(Self { test, ..plain })
+    }
+
+    /// Whether a value meets it.
+    #[must_use]
+    pub fn admits(&self, value: &str) -> bool {
+        let hit = match &self.test {
+            Test::OneOf(values) => values.binary_search_by(|one| one.as_str().cmp(value)).is_ok(),
+            Test::Anything => true,
+            Test::Something => !value.is_empty(),
+            Test::Pattern(pattern) => pattern.is_match(value),
+        };
+        hit == self.is_positive()
+    }
+
+    /// All values that meet it, if they can be looked up.
+    pub(crate) fn values(&self) -> Option<&[String]> {
+        match &self.test {
+            Test::OneOf(values) if self.is_positive() && !self.admits("") => Some(values),
+            _ => None,
+        }
+    }
+
+    fn is_positive(&self) -> bool {
+        matches!(self.operator, Operator::Is | Operator::Matches)
+    }
+}
+
+/// The words of `a|b` or `(a|b\.c)`, which is what variables of dashboards become.
+fn alternatives(text: &str) -> Option<Vec<String>> {
+    let text = text.strip_prefix('(').and_then(|inner| inner.strip_suffix(')')).unwrap_or(text);
+    let (mut words, mut chars) = (vec![String::new()], text.chars());
+    while let Some(found) = chars.next() {
+        match found {
+            '|' => words.push(String::new()),
+            '\\' => words.last_mut()?.push(chars.next().filter(char::is_ascii_punctuation)?),
+            _ if ".+*?()[]{}^$".contains(found) => return None,
+            _ => words.last_mut()?.push(found),
+        }
+    }
+    words.sort();
+    Some(words)
+}
+
+/// Compiles a pattern as Prometheus means it: RE2, anchored, and `.` matches line breaks.
+///
+/// # Errors
+/// It is no pattern, or too large.
+pub fn pattern(text: &str) -> Result<Regex, String> {
+    let translated = from_re2(text);
+    let build = |text: &str| {
+        RegexBuilder::new(text).size_limit(COMPILED).dfa_size_limit(COMPILED).octal(true).build()
+    };
+    // By itself first if it could close the group around it.
+    let alone = if translated.contains(')') { build(&translated).map(drop) } else { Ok(()) };
+    alone.and_then(|()| build(&format!("^(?s:{translated})$"))).map_err(|error| {
+        let (shown, why): (String, _) = (text.chars().take(80).collect(), error.to_string());
+        let why = why.lines().last().unwrap_or_default().trim_start_matches("error: ");
+        format!("invalid regular expression {shown:?}: {why}")
+    })
+}
+
+/// In RE2, classes such as `\w` are ASCII, `\Q…\E` quotes, and a brace that counts nothing is a brace.
+fn from_re2(text: &str) -> String {
+    let (mut out, mut rest, mut in_class) = (String::new(), text, false);
+    while let Some(found) = rest.chars().next() {
+        let mut taken = found.len_utf8();
+        match found {
+            '\\' => taken = escape(rest, &mut out),
+            '[' if in_class && rest.starts_with("[:") && rest.contains(":]") => {
+                taken = rest.find(":]").map_or(1, |end| end + 2);
+                out.push_str(&rest[..taken]);
+            }
+            '[' | '&' | '~' if in_class => out.extend(['\\', found]),
+            '{' if !in_class && !counts(rest) => out.push_str("\\{"),
+            _ => {
+                in_class = found == '[' || in_class && found != ']';
+                out.push(found);
+            }
+        }
+        rest = &rest[taken..];
+    }
+    out
+}
+
+/// Translates the escape at the beginning of `rest`, and says how long it is.
+fn escape(rest: &str, out: &mut String) -> usize {
+    let letter = rest[1..].chars().next();
+    let mut taken = 1 + letter.map_or(0, char::len_utf8);
+    match letter {
+        Some('d') => out.push_str("[0-9]"),
+        Some('D') => out.push_str("[^0-9]"),
+        Some('w') => out.push_str("[0-9A-Za-z_]"),
+        Some('W') => out.push_str("[^0-9A-Za-z_]"),
+        Some('<' | '>') => out.push_str(&rest[1..2]),
+        Some('Q') => {
+            let end = rest.find("\\E");
+            out.push_str(&regex::escape(&rest[2..end.unwrap_or(rest.len())]));
+            taken = end.map_or(rest.len(), |end| end + 2);
+        }
+        Some('p' | 'P' | 'x') if rest[2..].starts_with('{') => {
+            taken = rest.find('}').map_or(taken, |end| end + 1);
+            out.push_str(&rest[..taken]);
+        }
+        _ => out.push_str(&rest[..taken]),
+    }
+    taken
+}
+
+/// Whether the brace at the beginning opens `{2}`, `{2,}` or `{2,5}`.
+fn counts(rest: &str) -> bool {
+    let after = rest[1..].trim_start_matches(|c: char| c.is_ascii_digit() || c == ',');
+    rest[1..].starts_with(|c: char| c.is_ascii_digit()) && after.starts_with('}')
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn patterns_mean_what_they_mean_in_prometheus() {
+        for (pattern, value, matches) in [
+            ("a.c", "a\nc", true),
+            ("b", "abc", false),
+            (r"(a|b\.c)", "b.c", true),
+            ("(a)|(b)", "b", true),
+            ("a|", "", true),
+            (r"\w+", "ä", false),
+            (r"/x/{id}/\d{2}", "/x/{id}/42", true),
+            (r"\Qa.b\E.", "a.bc", true),
+            (r"[[:digit:][]+\p{Lu}", "4[Ä", true),
+        ] {
+            let matcher = Matcher::new("x", Operator::Matches, pattern).unwrap();
+            assert_eq!(matcher.admits(value), matches, "{pattern}");
+        }
+    }
+
+    #[test]
+    fn a_pattern_that_blows_up_or_breaks_out_is_refused() {
+        assert!(pattern("((a{100}){100}){100}").unwrap_err().contains("size limit"));
+        assert!(pattern("a)|(b").unwrap_err().contains("unopened group"));
+    }
+}

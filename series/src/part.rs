@@ -1,0 +1,186 @@
+//! An immutable file with samples of one day. It needs nothing else to be read, so that a peer can use a copy.
+//!
+//! After four bytes of magic come pieces, each followed by its CRC-32C: the blocks of one series, or a column of times
+//! that several share. The last piece is the table of contents, and the last eight bytes say where it begins.
+
+mod block;
+mod write;
+
+use std::{
+    fs::File,
+    io,
+    ops::RangeInclusive,
+    os::unix::fs::FileExt,
+    path::{Path, PathBuf},
+    sync::atomic::{AtomicU8, Ordering},
+};
+
+use serde::{Deserialize, Serialize};
+
+use crate::{
+    DAY, LabelsRef,
+    codec::{Damaged, Reader},
+};
+pub(crate) use block::Scratch;
+pub(crate) use write::PartWriter;
+
+const MAGIC: &[u8; 4] = b"BWS1";
+const CHECKSUM: usize = 4;
+/// The table is compressed in pages of about this size, so that reading it takes little memory.
+const PAGE: usize = 1 << 20;
+
+/// What is known about the bytes of a part.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Condition {
+    /// Not all were read since it was opened.
+    Unread,
+    Sound,
+    Damaged,
+    /// It is damaged, and the store has a copy of the day from elsewhere.
+    Replaced,
+}
+
+/// What a part holds.
+#[derive(Debug, Clone, Copy, Serialize, Deserialize)]
+pub(crate) struct Summary {
+    pub(crate) first: i64,
+    pub(crate) last: i64,
+    pub(crate) samples: u64,
+    /// The window of the roll-up, in milliseconds; zero if all samples are there.
+    pub(crate) resolution: i64,
+}
+
+#[derive(Debug, Clone, Copy)]
+struct Place {
+    id: u32,
+    length: u32,
+    offset: u64,
+}
+
+/// See the module. It can be read for as long as it is held, even after its file was deleted.
+#[derive(Debug)]
+pub struct Part {
+    pub(crate) path: PathBuf,
+    pub(crate) summary: Summary,
+    file: File,
+    size: u64,
+    /// By number.
+    places: Vec<Place>,
+    condition: AtomicU8,
+}
+
+impl Part {
+    /// Reads the table. `enter` gives the series of each of its pages their numbers.
+    pub(crate) fn open(
+        path: &Path,
+        mut enter: impl FnMut(&[LabelsRef<'_>], &Summary) -> Vec<u32>,
+    ) -> io::Result<Self> {
+        let file = File::open(path)?;
+        let size = file.metadata()?.len();
+        let (mut magic, mut start, mut table) = ([0; 4], [0; 8], Vec::new());
+        let end = size.checked_sub(8).ok_or(Damaged)?;
+        file.read_exact_at(&mut magic, 0)?;
+        file.read_exact_at(&mut start, end)?;
+        let start = u64::from_le_bytes(start);
+        let length = end.checked_sub(start).filter(|_| magic == *MAGIC).ok_or(Damaged)?;
+        let mut reader = Reader(piece(&file, start, length as usize, &mut table)?);
+        let summary: Summary = reader.record()?;
+        let (mut places, mut offset) = (Vec::new(), 0);
+        while !reader.is_empty() {
+            let page = zstd::decode_all(reader.sized()?).map_err(|_| Damaged)?;
+            let (mut page, mut labels, from) = (Reader(&page), Vec::new(), places.len());
+            while !page.is_empty() {
+                labels.push(LabelsRef(page.text()?));
+                offset += page.unsigned()?;
+                places.push(Place { id: 0, length: page.unsigned()? as u32, offset });
+                offset += u64::from(places[places.len() - 1].length);
+            }
+            places[from..]
+                .iter_mut()
+                .zip(enter(&labels, &summary))
+                .for_each(|(place, id)| place.id = id);
+        }
+        Ok(Self::new(path, (file, size), summary, places))
+    }
+
+    fn new(
+        path: &Path,
+        (file, size): (File, u64),
+        summary: Summary,
+        mut places: Vec<Place>,
+    ) -> Self {
+        places.sort_unstable_by_key(|place| place.id);
+        places.shrink_to_fit();
+        Self { path: path.to_owned(), summary, file, size, places, condition: AtomicU8::new(0) }
+    }
+
+    /// The name of its file, which no other part of its store has.
+    #[must_use]
+    pub fn name(&self) -> String {
+        self.path.file_name().unwrap_or_default().to_string_lossy().into_owned()
+    }
+
+    /// The bytes of its file.
+    #[must_use]
+    pub fn size(&self) -> u64 {
+        self.size
+    }
+
+    /// Up to `most` bytes of its file, for a copy.
+    ///
+    /// # Errors
+    /// What the device says.
+    pub fn bytes(&self, offset: u64, most: usize) -> io::Result<Vec<u8>> {
+        let mut bytes = vec![0; self.size.saturating_sub(offset).min(most as u64) as usize];
+        self.file.read_exact_at(&mut bytes, offset).map(|()| bytes)
+    }
+
+    pub(crate) fn day(&self) -> i64 {
+        self.summary.first.div_euclid(DAY)
+    }
+
+    pub(crate) fn meets(&self, range: &RangeInclusive<i64>) -> bool {
+        self.summary.first <= *range.end() && self.summary.last >= *range.start()
+    }
+
+    pub(crate) fn ids(&self) -> impl Iterator<Item = u32> {
+        self.places.iter().map(|place| place.id)
+    }
+
+    pub(crate) fn memory(&self) -> usize {
+        self.places.len() * size_of::<Place>()
+    }
+
+    pub(crate) fn condition(&self) -> Condition {
+        let all = [Condition::Unread, Condition::Sound, Condition::Damaged, Condition::Replaced];
+        all[usize::from(self.condition.load(Ordering::Relaxed))]
+    }
+
+    /// Never goes back to an earlier condition.
+    pub(crate) fn mark(&self, condition: Condition) {
+        self.condition.fetch_max(condition as u8, Ordering::Relaxed);
+    }
+
+    /// Reads all of it, and says whether it is sound.
+    pub fn verify(&self) -> bool {
+        let mut scratch = Scratch::default();
+        let mut places = self.places.clone();
+        places.sort_unstable_by_key(|place| place.offset);
+        let is_sound = places.iter().all(|place| self.check(*place, &mut scratch).is_ok());
+        self.mark(if is_sound { Condition::Sound } else { Condition::Damaged });
+        is_sound
+    }
+}
+
+/// Reads a piece, and returns it without its checksum.
+fn piece<'a>(
+    file: &File,
+    offset: u64,
+    length: usize,
+    buffer: &'a mut Vec<u8>,
+) -> io::Result<&'a [u8]> {
+    buffer.resize(length, 0);
+    file.read_exact_at(buffer, offset)?;
+    let (bytes, sum) = buffer.split_last_chunk::<CHECKSUM>().ok_or(Damaged)?;
+    if crc32c::crc32c(bytes) == u32::from_le_bytes(*sum) { Ok(bytes) } else { Err(Damaged.into()) }
+}

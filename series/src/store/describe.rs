@@ -1,0 +1,166 @@
+//! What a store holds, without its samples.
+
+use std::{collections::BTreeSet, ops::RangeInclusive};
+
+use roaring::{MultiOps, RoaringBitmap};
+
+use super::{Inner, Store, TooMany};
+use crate::{Labels, Matcher, NAME};
+
+/// How much a store holds.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct Usage {
+    /// Series with any sample.
+    pub series: usize,
+    /// Samples; one that came twice counts twice until its parts are merged.
+    pub samples: u64,
+    /// Files.
+    pub parts: usize,
+    /// Their bytes.
+    pub disk_bytes: u64,
+    /// The memory for the names and places of series.
+    pub series_bytes: usize,
+    /// The memory for samples that are in no file.
+    pub head_bytes: usize,
+    /// The time of the oldest sample in a file.
+    pub oldest: Option<i64>,
+    /// That of the newest.
+    pub newest: Option<i64>,
+}
+
+/// Who makes series: names and counts, the largest first.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Top {
+    /// How many series were counted.
+    pub series: u64,
+    /// Series by metric.
+    pub metrics: Vec<(String, u64)>,
+    /// Series by job.
+    pub jobs: Vec<(String, u64)>,
+    /// Values by label.
+    pub labels: Vec<(String, u64)>,
+    /// The bytes of these values by label.
+    pub bytes: Vec<(String, u64)>,
+    /// Series by `label=value`.
+    pub pairs: Vec<(String, u64)>,
+}
+
+impl Inner {
+    /// The series that meet any of the selectors, or all if there is none.
+    fn any_of(&self, selectors: &[Vec<Matcher>], range: &RangeInclusive<i64>) -> RoaringBitmap {
+        let all =
+            || self.index.postings.get(NAME).into_iter().flat_map(|names| names.values()).union();
+        let found = match selectors {
+            [] => all(),
+            _ => selectors.iter().map(|matchers| self.index.select(matchers)).union(),
+        };
+        found.iter().filter(|id| self.index.get(*id).meets(range)).collect()
+    }
+}
+
+impl Store {
+    /// How much it holds.
+    #[must_use]
+    pub fn usage(&self) -> Usage {
+        let inner = self.inner.read();
+        let heads = || [&inner.head].into_iter().chain(inner.sealed.as_deref());
+        let stored: u64 = inner.parts.iter().map(|part| part.summary.samples).sum();
+        Usage {
+            series: inner.index.len(),
+            samples: stored + heads().map(|head| head.samples).sum::<u64>(),
+            parts: inner.parts.len(),
+            disk_bytes: inner.parts.iter().map(|part| part.size()).sum(),
+            series_bytes: inner.series_bytes(),
+            head_bytes: heads().map(|head| head.bytes).sum(),
+            newest: inner.parts.iter().map(|part| part.summary.last).max(),
+            oldest: inner.parts.first().map(|part| part.summary.first),
+        }
+    }
+
+    /// The series that meet any of the selectors and may have samples in a range, in order.
+    ///
+    /// # Errors
+    /// They are more than `most`.
+    pub fn series(
+        &self,
+        selectors: &[Vec<Matcher>],
+        range: &RangeInclusive<i64>,
+        most: usize,
+    ) -> Result<Vec<Labels>, TooMany> {
+        let inner = self.inner.read();
+        let ids = Some(inner.any_of(selectors, range)).filter(|ids| ids.len() <= most as u64);
+        let mut found: Vec<_> =
+            ids.ok_or(TooMany)?.iter().map(|id| inner.index.get(id).labels.clone()).collect();
+        drop(inner);
+        found.sort_unstable();
+        Ok(found)
+    }
+
+    /// The names of the labels of such series, in order.
+    #[must_use]
+    pub fn label_names(
+        &self,
+        selectors: &[Vec<Matcher>],
+        range: &RangeInclusive<i64>,
+    ) -> BTreeSet<String> {
+        let inner = self.inner.read();
+        let ids = inner.any_of(selectors, range);
+        let used = inner
+            .index
+            .postings
+            .iter()
+            .filter(|(_, values)| values.values().any(|with| !with.is_disjoint(&ids)));
+        used.map(|(name, _)| name.to_string()).collect()
+    }
+
+    /// The values that such series have for a label, in order.
+    #[must_use]
+    pub fn label_values(
+        &self,
+        name: &str,
+        selectors: &[Vec<Matcher>],
+        range: &RangeInclusive<i64>,
+    ) -> BTreeSet<String> {
+        let inner = self.inner.read();
+        let ids = inner.any_of(selectors, range);
+        let values = inner.index.postings.get(name).into_iter().flatten();
+        values
+            .filter(|(_, with)| !with.is_disjoint(&ids))
+            .map(|(value, _)| value.to_string())
+            .collect()
+    }
+
+    /// The `most` largest makers of such series.
+    #[must_use]
+    pub fn top(&self, selectors: &[Vec<Matcher>], range: &RangeInclusive<i64>, most: usize) -> Top {
+        let inner = self.inner.read();
+        let ids = inner.any_of(selectors, range);
+        let mut top = Top { series: ids.len(), ..Top::default() };
+        for (name, values) in &inner.index.postings {
+            let counts = values.iter().map(|(value, with)| (&**value, with.intersection_len(&ids)));
+            let counts: Vec<_> = counts.filter(|(_, count)| *count > 0).collect();
+            top.labels.push((name.to_string(), counts.len() as u64));
+            top.bytes
+                .push((name.to_string(), counts.iter().map(|(value, _)| value.len() as u64).sum()));
+            let counts = largest(counts, most);
+            top.pairs
+                .extend(counts.iter().map(|(value, count)| (format!("{name}={value}"), *count)));
+            let counts = counts.into_iter().map(|(value, count)| (value.to_owned(), count));
+            match &**name {
+                NAME => top.metrics.extend(counts),
+                "job" => top.jobs.extend(counts),
+                _ => {}
+            }
+        }
+        let [labels, bytes, pairs] =
+            [top.labels, top.bytes, top.pairs].map(|all| largest(all, most));
+        Top { labels, bytes, pairs, ..top }
+    }
+}
+
+fn largest<T: Ord>(mut counts: Vec<(T, u64)>, most: usize) -> Vec<(T, u64)> {
+    counts.retain(|(_, count)| *count > 0);
+    counts.sort_unstable_by(|one, other| other.1.cmp(&one.1).then_with(|| one.0.cmp(&other.0)));
+    counts.truncate(most);
+    counts
+}

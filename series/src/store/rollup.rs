@@ -1,0 +1,51 @@
+//! Thins out old samples.
+//!
+//! A window keeps its first, last, lowest and highest sample, which draw the same line (Jugel et al., "M4", VLDB 2014).
+//! A counter also keeps both sides of each reset, so that it grows by the same amount. All are real samples: queries
+//! need not know.
+
+use crate::{Labels, Samples};
+
+/// How old samples are thinned out.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Rollup {
+    /// Once their day has been over for so many milliseconds.
+    pub after: i64,
+    /// The window, in milliseconds.
+    pub every: i64,
+}
+
+pub(super) fn thin(labels: &Labels, samples: &mut Samples, every: i64) {
+    let counts =
+        ["_total", "_count", "_sum", "_bucket"].iter().any(|end| labels.name().ends_with(end));
+    let mut keep = vec![false; samples.times.len()];
+    let mut from = 0;
+    for window in
+        samples.times.chunk_by(|one, next| one.div_euclid(every) == next.div_euclid(every))
+    {
+        let places = from..from + window.len();
+        let numbers = places.clone().filter(|place| !samples.values[*place].is_nan());
+        let by_value =
+            |one: &usize, other: &usize| samples.values[*one].total_cmp(&samples.values[*other]);
+        let extremes = [numbers.clone().min_by(by_value), numbers.max_by(by_value)];
+        for place in extremes.into_iter().flatten().chain([places.start, places.end - 1]) {
+            keep[place] = true;
+        }
+        for place in places.clone().skip(1) {
+            let (before, value) = (samples.values[place - 1], samples.values[place]);
+            if counts && value < before || before.is_nan() != value.is_nan() {
+                keep[place - 1..=place].fill(true);
+            }
+        }
+        from = places.end;
+    }
+    let mut keep = keep.into_iter();
+    samples.retain(|_, _| keep.next().unwrap_or(true));
+    let all = std::mem::take(&mut samples.histograms);
+    let runs = all.chunk_by(|one, next| {
+        one.0.div_euclid(every) == next.0.div_euclid(every) && next.1.count >= one.1.count
+    });
+    samples.histograms =
+        runs.flat_map(|run| [run[0].clone(), run[run.len() - 1].clone()]).collect();
+    samples.histograms.dedup_by_key(|(time, _)| *time);
+}

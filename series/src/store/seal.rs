@@ -1,0 +1,99 @@
+//! Turns the head into parts, one for each day that it has samples of.
+
+use std::{
+    collections::{BTreeMap, btree_map::Entry},
+    io,
+    sync::Arc,
+};
+
+use super::Store;
+use crate::{DAY, Labels, Part, Samples, head::Head, part::PartWriter};
+
+impl Store {
+    /// Makes all samples durable that were appended before. Appending and reading go on meanwhile.
+    ///
+    /// # Errors
+    /// What the device says. The samples stay in memory, and the next call tries again.
+    pub fn seal(&self) -> io::Result<()> {
+        let _one = self.sealing.lock();
+        self.write_sealed()?;
+        {
+            let mut inner = self.inner.write();
+            inner.sealed = Some(Arc::new(std::mem::take(&mut inner.head)));
+        }
+        self.write_sealed()
+    }
+
+    /// Gives up the samples that are in no file, and says how many they were.
+    pub fn discard_unsealed(&self) -> u64 {
+        let _one = self.sealing.lock();
+        let mut inner = self.inner.write();
+        std::mem::take(&mut inner.head).samples + inner.sealed.take().map_or(0, |head| head.samples)
+    }
+
+    fn write_sealed(&self) -> io::Result<()> {
+        let Some(head) = self.inner.read().sealed.clone() else { return Ok(()) };
+        let ids: Vec<u32> = self.inner.read().index.ids().filter(|id| head.has(*id)).collect();
+        let parts = self.write_head(&head, &self.in_file_order(ids))?;
+        let mut inner = self.inner.write();
+        inner.add(parts);
+        inner.sealed = None;
+        Ok(())
+    }
+
+    /// The series of one metric stand together, since queries read them together.
+    pub(super) fn in_file_order(&self, ids: impl IntoIterator<Item = u32>) -> Vec<(u32, Labels)> {
+        let inner = self.inner.read();
+        let mut series: Vec<_> =
+            ids.into_iter().map(|id| (id, inner.index.get(id).labels.clone())).collect();
+        drop(inner);
+        series.sort_unstable_by(|one, other| one.1.packed().cmp(other.1.packed()));
+        series
+    }
+
+    fn write_head(&self, head: &Head, series: &[(u32, Labels)]) -> io::Result<Vec<Part>> {
+        let (mut writers, mut samples) = (BTreeMap::new(), Samples::default());
+        for (id, labels) in series {
+            samples.clear();
+            head.excerpt(*id).read(&(i64::MIN..=i64::MAX), &mut samples)?;
+            samples.settle();
+            let (mut times, mut values, mut histograms) =
+                (&samples.times[..], &samples.values[..], &samples.histograms[..]);
+            while let Some(first) =
+                times.first().into_iter().chain(histograms.first().map(|(time, _)| time)).min()
+            {
+                let day = first.div_euclid(DAY);
+                let is_of_day = |time: &i64| time.div_euclid(DAY) == day;
+                let floats = times.partition_point(is_of_day);
+                let others = histograms.partition_point(|(time, _)| is_of_day(time));
+                let writer = match writers.entry(day) {
+                    Entry::Occupied(open) => open.into_mut(),
+                    Entry::Vacant(none) => {
+                        none.insert(PartWriter::create(&self.fresh_path(day), 0)?)
+                    }
+                };
+                writer.add(
+                    (*id, labels),
+                    (&times[..floats], &values[..floats]),
+                    &histograms[..others],
+                )?;
+                (times, values, histograms) =
+                    (&times[floats..], &values[floats..], &histograms[others..]);
+            }
+        }
+        let mut parts: Vec<Part> = Vec::new();
+        for writer in writers.into_values() {
+            match writer.finish() {
+                Ok(part) => parts.extend(part),
+                // The next try writes them all again.
+                Err(error) => {
+                    return parts
+                        .iter()
+                        .try_for_each(|part| std::fs::remove_file(&part.path))
+                        .and(Err(error));
+                }
+            }
+        }
+        Ok(parts)
+    }
+}

@@ -1,0 +1,193 @@
+use std::collections::BTreeMap;
+
+use proptest::{prelude::*, test_runner::RngSeed};
+
+use super::*;
+use crate::{DAY, Histogram, Labels, Matcher, NAME, Operator, STALE, Samples};
+
+const ALWAYS: std::ops::RangeInclusive<i64> = i64::MIN..=i64::MAX;
+
+fn policy() -> Policy {
+    Policy {
+        retention: 30 * DAY,
+        disk_bytes: u64::MAX,
+        room: u64::MAX,
+        late: 0,
+        rollups: Vec::new(),
+    }
+}
+
+fn put(store: &Store, name: &str, samples: impl IntoIterator<Item = (i64, f64)>) {
+    let (labels, mut batch) = (Labels::of([(NAME, name)]), Batch::default());
+    samples.into_iter().for_each(|(time, value)| batch.push_float(&labels, time, value));
+    store.append(&batch);
+}
+
+/// The samples of a metric, and whether none was damaged.
+fn read(store: &Store, name: &str) -> (Samples, bool) {
+    let mut selection = store.select(&[Matcher::is(NAME, name)], ALWAYS, usize::MAX).unwrap();
+    let mut samples = Samples::default();
+    if !selection.is_empty() {
+        selection.read(0, &mut samples, usize::MAX).unwrap();
+    }
+    (samples, selection.is_whole())
+}
+
+fn tidy(store: &Store, now: i64, policy: &Policy) {
+    while store.tidy(now, policy, false).unwrap() {}
+}
+
+fn value() -> impl Strategy<Value = f64> {
+    prop_oneof![
+        200 => (-50_000..50_000).prop_map(|cents| f64::from(cents) / 100.0),
+        1 => any::<u64>().prop_map(f64::from_bits),
+        1 => prop::sample::select(vec![STALE, f64::NAN, -0.0, f64::INFINITY, 1e300, 9.3e18]),
+    ]
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig { cases: 24, rng_seed: RngSeed::Fixed(31), ..ProptestConfig::default() })]
+
+    #[test]
+    fn samples_come_back_bit_for_bit_whatever_is_done_in_between(
+        steps in prop::collection::vec((0..5, prop::collection::vec((-300_i64..300, value()), 0..300)), 1..10),
+    ) {
+        let directory = tempfile::tempdir().unwrap();
+        let (mut store, mut expected) = (Store::open(directory.path()).unwrap(), BTreeMap::new());
+        for (then, samples) in steps {
+            for (time, value) in &samples {
+                let kept = expected.entry(*time).or_insert(0);
+                *kept = value.to_bits().max(*kept);
+            }
+            put(&store, "m", samples);
+            if then > 0 {
+                store.seal().unwrap();
+            }
+            match then {
+                2 => tidy(&store, DAY, &policy()),
+                3 => store = Store::open(directory.path()).unwrap(),
+                _ => store.forget_series(),
+            }
+            let found: Vec<_> = read(&store, "m").0.floats().map(|(time, value)| (time, value.to_bits())).collect();
+            prop_assert_eq!(found, expected.clone().into_iter().collect::<Vec<_>>());
+        }
+    }
+}
+
+#[test]
+fn floats_and_histograms_of_several_days_are_all_kept() {
+    let directory = tempfile::tempdir().unwrap();
+    let store = Store::open(directory.path()).unwrap();
+    let (labels, mut batch) = (Labels::of([(NAME, "m")]), Batch::default());
+    let histogram = Histogram { count: 2.0, positive: vec![(1, 2.0)], ..Histogram::default() };
+    for day in [0, 1, 3] {
+        batch.push(labels.lend(), day * DAY + 1, &Datum::Histogram(Box::new(histogram.clone())));
+    }
+    store.append(&batch);
+    put(&store, "m", [(DAY, 1.0), (2 * DAY, 2.0)]);
+    store.seal().unwrap();
+    let (samples, _) = read(&Store::open(directory.path()).unwrap(), "m");
+    assert_eq!((samples.times.len(), samples.histograms.len()), (2, 3));
+    assert_eq!(*samples.histograms[2].1, histogram);
+}
+
+#[test]
+fn a_label_that_is_absent_has_the_empty_value() {
+    let directory = tempfile::tempdir().unwrap();
+    let (store, mut batch) = (Store::open(directory.path()).unwrap(), Batch::default());
+    for zone in ["", "a", "ab"] {
+        batch.push_float(&Labels::of([(NAME, "m"), ("zone", zone)]), 0, 1.0);
+    }
+    store.append(&batch);
+    for (operator, value, expected) in [
+        (Operator::Is, "", &[""][..]),
+        (Operator::IsNot, "a", &["", "ab"]),
+        (Operator::Matches, "a.*", &["a", "ab"]),
+        (Operator::Matches, "a|", &["", "a"]),
+        (Operator::MatchesNot, ".+", &[""]),
+    ] {
+        let matchers = vec![Matcher::new("zone", operator, value).unwrap(), Matcher::is(NAME, "m")];
+        let found = store.series(&[matchers], &ALWAYS, 10).unwrap();
+        assert_eq!(found.iter().map(|labels| labels.get("zone")).collect::<Vec<_>>(), expected);
+    }
+}
+
+#[test]
+fn the_oldest_days_go_first_and_their_series_with_them() {
+    let directory = tempfile::tempdir().unwrap();
+    let store = Store::open(directory.path()).unwrap();
+    for (day, name) in [(0, "ancient"), (39, "old"), (40, "new")] {
+        put(&store, name, (0..10).map(|second| (day * DAY + second * 1_000, 1.0)));
+    }
+    store.seal().unwrap();
+    assert_eq!((store.expire(40 * DAY, &policy()).unwrap(), store.usage().parts), (0, 2));
+    let tight = Policy { disk_bytes: store.usage().disk_bytes - 1, ..policy() };
+    assert!(store.expire(40 * DAY, &tight).unwrap() > 0);
+    store.forget_series();
+    assert_eq!(store.label_values(NAME, &[], &ALWAYS), ["new".to_owned()].into());
+    put(&store, "heir", [(40 * DAY, 7.0)]);
+    assert_eq!((read(&store, "heir").0.values, read(&store, "new").0.len()), (vec![7.0], 10));
+}
+
+#[test]
+fn without_memory_for_new_series_the_known_ones_go_on() {
+    let directory = tempfile::tempdir().unwrap();
+    let (store, mut batch) = (Store::open(directory.path()).unwrap(), Batch::default());
+    put(&store, "known", [(0, 1.0)]);
+    ["new", "known"]
+        .into_iter()
+        .for_each(|name| batch.push_float(&Labels::of([(NAME, name)]), 1, 2.0));
+    assert_eq!(store.append_within(&batch, 1), 1);
+    assert_eq!((read(&store, "known").0.len(), store.usage().series), (2, 1));
+}
+
+#[test]
+fn a_roll_up_keeps_the_extremes_and_what_a_counter_has_grown() {
+    let directory = tempfile::tempdir().unwrap();
+    let store = Store::open(directory.path()).unwrap();
+    let saw = |step: i64| (step * 15_000, (step % 47) as f64);
+    put(&store, "hits_total", (0..2_000).map(saw));
+    let grown = |values: &[f64]| {
+        values
+            .windows(2)
+            .map(|two| if two[1] < two[0] { two[1] } else { two[1] - two[0] })
+            .sum::<f64>()
+    };
+    let before = read(&store, "hits_total").0;
+    store.seal().unwrap();
+    tidy(
+        &store,
+        9 * DAY,
+        &Policy { rollups: vec![Rollup { after: DAY, every: 3_600_000 }], ..policy() },
+    );
+    let after = read(&store, "hits_total").0;
+    assert!(after.len() < before.len() / 10 && after.values.contains(&46.0));
+    assert_eq!(grown(&after.values), grown(&before.values));
+}
+
+#[test]
+fn no_flipped_byte_is_served_and_a_copy_mends_it() {
+    let (ours, theirs) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+    let peer = Store::open(theirs.path()).unwrap();
+    put(&peer, "m", (0..100).map(|step| (step * 1_000, step as f64)));
+    peer.seal().unwrap();
+    let sound = peer.sound_parts(&ALWAYS)[0].bytes(0, 1 << 20).unwrap();
+    for place in 0..sound.len() {
+        let directory = ours.path().join(place.to_string());
+        let mut bytes = sound.clone();
+        bytes[place] ^= 0x10;
+        fs::create_dir(&directory).unwrap();
+        fs::write(directory.join("0_0.part"), bytes).unwrap();
+        let store = Store::open(&directory).unwrap();
+        assert!(read(&store, "m").0.is_empty(), "byte {place}");
+        assert_eq!(store.damaged(), [0..=DAY - 1], "byte {place}");
+        let draft = store.draft();
+        fs::write(&draft, &sound).unwrap();
+        store.adopt(&draft).unwrap();
+        store.mended(&(0..=DAY - 1)).unwrap();
+        tidy(&store, 0, &policy());
+        let (samples, is_whole) = read(&store, "m");
+        assert!(is_whole && samples.len() == 100 && store.damaged().is_empty());
+        assert_eq!(fs::read_dir(&directory).unwrap().count(), 1);
+    }
+}

@@ -1,0 +1,257 @@
+//! Prometheus's remote write: 1.0 and 2.0 are read, and 1.0, which all receivers take, is written.
+
+mod histogram;
+mod send;
+#[cfg(test)]
+mod tests;
+
+use series::{Datum, Exemplar, Labels, Metadata, NAME, Packer};
+
+use crate::{
+    Decoded, Fault,
+    protobuf::{Field, fields, text, varint},
+};
+pub use send::Message;
+
+/// The most bytes of a message, packed or not.
+pub const MOST_BYTES: usize = 32 << 20;
+const MOST_SYMBOLS: usize = 1 << 20;
+/// More labels than any series may have, and than are read of one.
+const MOST_PAIRS: usize = 1_024;
+
+/// The types of metric, by their number.
+const TYPES: [&str; 8] =
+    ["unknown", "counter", "gauge", "histogram", "gaugehistogram", "summary", "info", "stateset"];
+
+/// Which message it is.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Version {
+    /// `prometheus.WriteRequest`
+    One,
+    /// `io.prometheus.write.v2.Request`
+    Two,
+}
+
+impl Version {
+    /// By the `Content-Type`, which old senders leave out.
+    #[must_use]
+    pub fn of(content_type: &str) -> Option<Self> {
+        let mut parts = content_type.split(';').map(str::trim);
+        parts.next().filter(|kind| {
+            kind.is_empty() || kind.eq_ignore_ascii_case("application/x-protobuf")
+        })?;
+        match parts.find_map(|part| part.strip_prefix("proto=")) {
+            None | Some("prometheus.WriteRequest") => Some(Self::One),
+            Some("io.prometheus.write.v2.Request") => Some(Self::Two),
+            Some(_) => None,
+        }
+    }
+}
+
+/// Reads a body.
+///
+/// # Errors
+/// See [`Fault`].
+pub fn decode(version: Version, body: &[u8]) -> Result<Decoded, Fault> {
+    let not_snappy =
+        |error| Fault::Malformed(format!("the body is not in the block format of snappy: {error}"));
+    if snap::raw::decompress_len(body).map_err(not_snappy)? > MOST_BYTES {
+        return Err(Fault::TooLarge(MOST_BYTES));
+    }
+    read(version, &snap::raw::Decoder::new().decompress_vec(body).map_err(not_snappy)?)
+}
+
+fn read(version: Version, message: &[u8]) -> Result<Decoded, Fault> {
+    let mut reader = Reader {
+        version,
+        symbols: Vec::new(),
+        pairs: Vec::new(),
+        packer: Packer::default(),
+        described: "",
+    };
+    let mut decoded = Decoded::default();
+    fields(message, |number, field| match (version, number, field) {
+        (Version::Two, 4, Field::Bytes(_)) if reader.symbols.len() >= MOST_SYMBOLS => {
+            Err(Fault::TooLarge(MOST_BYTES))
+        }
+        (Version::Two, 4, Field::Bytes(symbol)) => {
+            text(symbol).map(|symbol| reader.symbols.push(symbol))
+        }
+        (Version::One, 5, _) => {
+            Err(Fault::malformed("this is remote write 2.0: say so in Content-Type"))
+        }
+        (Version::Two, 1, _) => {
+            Err(Fault::malformed("this is remote write 1.0, but Content-Type says 2.0"))
+        }
+        _ => Ok(()),
+    })?;
+    fields(message, |number, field| match (version, number, field) {
+        (Version::One, 1, Field::Bytes(series)) | (Version::Two, 5, Field::Bytes(series)) => {
+            reader.series(series, &mut decoded)
+        }
+        (Version::One, 3, Field::Bytes(about)) => reader.metadata(about, "", &mut decoded),
+        _ => Ok(()),
+    })?;
+    Ok(decoded)
+}
+
+type Pairs<'a> = Vec<(&'a str, &'a str)>;
+
+struct Reader<'a> {
+    version: Version,
+    symbols: Vec<&'a str>,
+    pairs: Pairs<'a>,
+    packer: Packer,
+    /// The metric whose metadata came last: 2.0 repeats them with each series.
+    described: &'a str,
+}
+
+impl<'a> Reader<'a> {
+    fn symbol(&self, number: u64) -> Result<&'a str, Fault> {
+        let found = usize::try_from(number).ok().and_then(|number| self.symbols.get(number));
+        found
+            .copied()
+            .ok_or_else(|| Fault::malformed("a label refers to a symbol that is not there"))
+    }
+
+    /// The labels of a series or an exemplar.
+    fn labels(&self, message: &'a [u8], pairs: &mut Pairs<'a>) -> Result<(), Fault> {
+        let mut name = None;
+        let mut refer = |pairs: &mut Pairs<'a>, number| {
+            match (name.take(), self.symbol(number)?) {
+                (None, symbol) => name = Some(symbol),
+                (Some(name), value) => {
+                    pairs.extend((pairs.len() < MOST_PAIRS).then_some((name, value)));
+                }
+            }
+            Ok(())
+        };
+        pairs.clear();
+        fields(message, |number, field| match (self.version, number, field) {
+            (Version::One, 1, Field::Bytes(label)) if pairs.len() < MOST_PAIRS => {
+                pair(label).map(|pair| pairs.push(pair))
+            }
+            (Version::Two, 1, Field::Number(number)) => refer(pairs, number),
+            (Version::Two, 1, Field::Bytes(mut packed)) => {
+                while !packed.is_empty() {
+                    refer(pairs, varint(&mut packed)?)?;
+                }
+                Ok(())
+            }
+            _ => Ok(()),
+        })?;
+        name.map_or(Ok(()), |_| Err(Fault::malformed("a label has a name and no value")))
+    }
+
+    fn series(&mut self, message: &'a [u8], decoded: &mut Decoded) -> Result<(), Fault> {
+        let (mut pairs, mut packer) =
+            (std::mem::take(&mut self.pairs), std::mem::take(&mut self.packer));
+        if let Err(why) = self.labels(message, &mut pairs) {
+            decoded.admission.refuse(1, &why.to_string(), || {
+                format!("{:.200}", pairs.first().map_or("", |pair| pair.1))
+            });
+            return Ok(());
+        }
+        let metric = pairs.iter().find(|(name, _)| *name == NAME).map_or("", |(_, value)| value);
+        // References to one long symbol are short.
+        let size = pairs.iter().map(|(name, value)| name.len() + value.len()).sum();
+        decoded.charge(size)?;
+        let labels = match size {
+            ..=0xffff => packer
+                .pack(&mut pairs)
+                .map_err(|twice| format!("the label {twice:.60} is there twice")),
+            _ => Err("the labels of a series are longer than 64 KiB".to_owned()),
+        };
+        fields(message, |number, field| {
+            let Field::Bytes(bytes) = field else { return Ok(()) };
+            let (time, datum) = match (self.version, number) {
+                (_, 2) => timed(bytes, 1).map(|(time, value)| (time, Datum::Float(value)))?,
+                (Version::One, 4) | (Version::Two, 3) => match histogram::read(bytes) {
+                    Ok(read) => read,
+                    Err(why) => {
+                        decoded.admission.refuse(1, &why.to_string(), || format!("{metric:.200}"));
+                        return Ok(());
+                    }
+                },
+                (Version::One, 3) | (Version::Two, 4) => {
+                    decoded.charge(4_096).and_then(|()| self.exemplar(bytes))?
+                }
+                (Version::Two, 5) if decoded.charge(size).is_ok() && self.described != metric => {
+                    return self.metadata(bytes, metric, decoded);
+                }
+                _ => return Ok(()),
+            };
+            match &labels {
+                Ok(labels) => decoded.push(*labels, time, &datum)?,
+                Err(why) => decoded.admission.refuse(1, why, || format!("{metric:.200}")),
+            }
+            Ok(())
+        })?;
+        (self.pairs, self.packer) = (pairs, packer);
+        Ok(())
+    }
+
+    fn exemplar(&self, message: &'a [u8]) -> Result<(i64, Datum), Fault> {
+        let (mut pairs, (time, value)) = (Vec::new(), timed(message, 2)?);
+        self.labels(message, &mut pairs)?;
+        if pairs.iter().map(|(name, value)| name.len() + value.len()).sum::<usize>() > 0xffff {
+            return Err(Fault::malformed("the labels of an exemplar are longer than 64 KiB"));
+        }
+        Ok((time, Datum::Exemplar(Exemplar { labels: Labels::of(pairs), value })))
+    }
+
+    fn metadata(
+        &mut self,
+        message: &'a [u8],
+        mut metric: &'a str,
+        decoded: &mut Decoded,
+    ) -> Result<(), Fault> {
+        let (mut kind, mut help, mut unit) = (0, "", "");
+        fields(message, |number, field| {
+            match (self.version, number, field) {
+                (_, 1, Field::Number(number)) => kind = number,
+                (Version::One, 2, Field::Bytes(bytes)) => metric = text(bytes)?,
+                (Version::One, 4, Field::Bytes(bytes)) => help = text(bytes)?,
+                (Version::One, 5, Field::Bytes(bytes)) => unit = text(bytes)?,
+                (Version::Two, 3, Field::Number(number)) => help = self.symbol(number)?,
+                (Version::Two, 4, Field::Number(number)) => unit = self.symbol(number)?,
+                _ => {}
+            }
+            Ok(())
+        })?;
+        self.described = metric;
+        if kind == 0 && help.is_empty() || metric.is_empty() {
+            return Ok(());
+        }
+        let kind = TYPES.get(kind as usize).unwrap_or(&TYPES[0]).to_string();
+        let about = Metadata { kind, help: format!("{help:.1000}"), unit: format!("{unit:.20}") };
+        decoded.push(Labels::of([(NAME, metric)]).lend(), 0, &Datum::Metadata(Box::new(about)))
+    }
+}
+
+fn pair(message: &[u8]) -> Result<(&str, &str), Fault> {
+    let mut pair = ("", "");
+    fields(message, |number, field| {
+        match (number, field) {
+            (1, Field::Bytes(name)) => pair.0 = text(name)?,
+            (2, Field::Bytes(value)) => pair.1 = text(value)?,
+            _ => {}
+        }
+        Ok(())
+    })?;
+    Ok(pair)
+}
+
+/// The value in the field of this number, and the time in the next.
+fn timed(message: &[u8], first: u64) -> Result<(i64, f64), Fault> {
+    let mut found = (0, 0.0);
+    fields(message, |number, field| {
+        match field {
+            Field::Double(value) if number == first => found.1 = value,
+            Field::Number(time) if number == first + 1 => found.0 = time.cast_signed(),
+            _ => {}
+        }
+        Ok(())
+    })?;
+    Ok(found)
+}

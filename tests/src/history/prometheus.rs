@@ -1,0 +1,64 @@
+//! A real Prometheus on loopback, which takes remote write.
+
+use std::{
+    fs,
+    path::{Path, PathBuf},
+    process::Command,
+    time::Duration,
+};
+
+use anyhow::Result;
+use serde_json::Value;
+use tempfile::TempDir;
+
+use super::Api;
+use crate::{component, control, process::Process};
+
+/// See the module. It ends when it is dropped.
+pub struct Prometheus {
+    /// Its API.
+    pub api: Api,
+    /// Its process.
+    pub process: Process,
+    directory: TempDir,
+}
+
+impl Prometheus {
+    /// The folder with `prometheus` and `promtool`; none, and a skip, if this machine cannot have them.
+    pub async fn available() -> Option<PathBuf> {
+        component::find("prometheus")
+            .await
+            .map_err(|why| control::skip("prometheus", &why.to_string()))
+            .ok()
+    }
+
+    /// Starts one with this configuration.
+    ///
+    /// # Errors
+    /// It does not become ready.
+    pub async fn start(programs: &Path, port: u16, config: &Value) -> Result<Self> {
+        let (directory, address) = (tempfile::tempdir()?, format!("127.0.0.1:{port}"));
+        fs::write(directory.path().join("prometheus.yml"), config.to_string())?;
+        let mut command = Command::new(programs.join("prometheus"));
+        command.current_dir(directory.path()).arg(format!("--web.listen-address={address}"));
+        command.args([
+            "--web.enable-remote-write-receiver",
+            "--enable-feature=promql-experimental-functions",
+        ]);
+        let mut process =
+            Process::start("prometheus", &mut command, &directory.path().join("log"))?;
+        let is_ready = async || {
+            reqwest::get(format!("http://{address}/-/ready"))
+                .await
+                .is_ok_and(|answer| answer.status().is_success())
+        };
+        process.until_ready(Duration::from_secs(60), is_ready).await?;
+        Ok(Self { api: Api::at(&address), process, directory })
+    }
+
+    /// Where its blocks are.
+    #[must_use]
+    pub fn data(&self) -> PathBuf {
+        self.directory.path().join("data")
+    }
+}

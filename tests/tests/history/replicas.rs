@@ -1,0 +1,80 @@
+//! Each of three nodes has every sample, whatever it has missed or lost.
+
+use std::fs;
+
+use anyhow::{Context, Result, ensure};
+use bellwether_tests::{Cluster, Node, cluster::leader_of_meta, eventually, history::now};
+use rand::{RngExt, SeedableRng, distr::Alphanumeric, rngs::StdRng};
+use serde_json::json;
+
+use crate::support::{PATIENCE, api, body, config, until};
+
+const ALL: &str = "sum(sum_over_time(m[1h]))";
+
+async fn said(node: &Node, words: &str) -> Result<()> {
+    eventually(words, PATIENCE, async || {
+        node.log(1 << 20).contains(words).then_some(()).context("it is not in the log")
+    })
+    .await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_node_copies_what_it_has_missed_what_is_damaged_and_what_was_deleted() -> Result<()> {
+    // With so little memory the log keeps a mebibyte of samples.
+    let mut cluster = Cluster::start(3, &config(&json!({"memory": "16MiB"}))).await?;
+    let away = (leader_of_meta(&cluster.nodes[0].client()).await? + 1) % 3;
+    let (writer, reader) = (api(&cluster.nodes[(away + 1) % 3]), api(&cluster.nodes[away]));
+    writer.write(&body("m", &[("a", now() - 9_000, 1.0)])).await?;
+    assert_eq!(reader.value(ALL).await?, 1.0, "what was acknowledged is seen at any node");
+
+    cluster.nodes[away].kill()?;
+    let mut random = StdRng::seed_from_u64(1);
+    let ids: Vec<String> = (0..150)
+        .map(|_| (0..3_000).map(|_| char::from(random.sample(Alphanumeric))).collect())
+        .collect();
+    let mut expected = 1.0;
+    // The log is shortened once a second at most, and to where it was the time before.
+    for _ in 0..16 {
+        writer
+            .write(&body("m", &ids.iter().map(|id| (&**id, now(), 1.0)).collect::<Vec<_>>()))
+            .await?;
+        expected += ids.len() as f64;
+        tokio::time::sleep(std::time::Duration::from_millis(400)).await;
+    }
+    let node = &mut cluster.nodes[away];
+    node.launch().await?;
+    said(node, "the history has the samples that this node had missed").await?;
+    until(&reader, ALL, expected).await?;
+
+    reader.ask("admin/tsdb/compact", &[]).await?.success()?;
+    node.kill()?;
+    let directory = node.data_dir().join("history");
+    for path in fs::read_dir(&directory)?
+        .flatten()
+        .map(|entry| entry.path())
+        .filter(|path| path.extension().is_some_and(|kind| kind == "part"))
+    {
+        let mut bytes = fs::read(&path)?;
+        bytes[9] ^= 1;
+        fs::write(&path, bytes)?;
+    }
+    node.launch().await?;
+    let first = eventually("it answers", PATIENCE, async || {
+        reader.ask("query", &[("query", ALL)]).await?.success()
+    })
+    .await?;
+    ensure!(first.text.contains("damaged"), "{}", first.text);
+    until(&reader, ALL, expected).await?;
+
+    node.kill()?;
+    fs::remove_dir_all(&directory)?;
+    node.launch().await?;
+    until(&reader, ALL, expected).await?;
+
+    cluster.nodes.iter_mut().try_for_each(Node::kill)?;
+    cluster.nodes.iter_mut().try_for_each(Node::start_process)?;
+    for node in &cluster.nodes {
+        until(&api(node), ALL, expected).await?;
+    }
+    Ok(())
+}

@@ -1,0 +1,97 @@
+//! Scraping, recording rules and federation.
+
+use std::{fs, sync::Arc};
+
+use anyhow::Result;
+use axum::{Router, extract::RawQuery, routing::get};
+use bellwether_tests::{
+    history::{Prometheus, now},
+    ports::free_port,
+};
+use parking_lot::Mutex;
+use serde_json::json;
+use tokio::net::TcpListener;
+
+use crate::support::{start, until};
+
+/// Serves a page that the test may change, and at `/probe` one that shows its parameters.
+async fn exporter(page: &str) -> Result<(String, Arc<Mutex<String>>)> {
+    let (listener, page) =
+        (TcpListener::bind("127.0.0.1:0").await?, Arc::new(Mutex::new(page.to_owned())));
+    let (address, served) = (listener.local_addr()?.to_string(), Arc::clone(&page));
+    let probe = async |RawQuery(query): RawQuery| {
+        format!("probed{{query=\"{}\"}} 1\n", query.unwrap_or_default())
+    };
+    let routes = Router::new()
+        .route("/metrics", get(async move || served.lock().clone()))
+        .route("/probe", get(probe));
+    tokio::spawn(async { axum::serve(listener, routes).await });
+    Ok((address, page))
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn targets_are_found_relabelled_and_scraped_and_what_is_gone_ends_at_once() -> Result<()> {
+    let (address, page) =
+        exporter("# TYPE took histogram\ntook_bucket{le=\"1\"} 4\nqueue{job=\"own\"} 3\nnoise 1\n")
+            .await?;
+    let directory = tempfile::tempdir()?;
+    let (file, dead) = (directory.path().join("a.yaml"), format!("127.0.0.1:{}", free_port()?));
+    fs::write(&file, "- targets: [example.net]\r\n  labels: {team: shop}\r\n")?;
+    let (host, port) = address.split_once(':').unwrap_or_default();
+    let jobs = json!([
+        {"job_name": "app", "scrape_interval": "1s", "static_configs": [{"targets": [address, dead]}],
+            "metric_relabel_configs": [{"source_labels": ["__name__"], "regex": "noise", "action": "drop"}]},
+        {"job_name": "named", "scrape_interval": "1s", "honor_labels": true, "dns_sd_configs": [{"names": [host], "type": "A", "port": port.parse::<u16>()?}]},
+        {"job_name": "box", "scrape_interval": "1s", "metrics_path": "/probe", "params": {"module": ["http"]},
+            "file_sd_configs": [{"files": [directory.path().join("*.yaml")]}],
+            "relabel_configs": [
+                {"source_labels": ["__address__"], "target_label": "__param_target"},
+                {"source_labels": ["__param_target"], "regex": "(.*)\\.net", "target_label": "instance"},
+                {"target_label": "__address__", "replacement": address},
+            ]},
+    ]);
+    let rules = json!([{"name": "sums", "interval": "1s", "rules": [{"record": "job:queue", "expr": "2 * sum(queue{job='app'})", "labels": {"by": "rule"}}]}]);
+    let (_node, api) = start(&json!({"scrape_configs": jobs, "rule_groups": rules})).await?;
+    for (query, value) in [
+        (&*format!("queue{{job='app', exported_job='own', instance='{address}'}}"), 3.0),
+        ("queue{job='own'}", 3.0),
+        ("took_bucket{job='app', le='1.0'}", 4.0),
+        ("count(noise{job=~'app|named'})", 1.0),
+        (&format!("up{{instance='{dead}'}}"), 0.0),
+        ("probed{instance='example', team='shop', query='module=http&target=example.net'}", 1.0),
+        ("job:queue{by='rule'}", 6.0),
+    ] {
+        until(&api, query, value).await?;
+    }
+    let targets = api.get("targets", &[]).await?.text;
+    assert!(targets.contains("\"down\"") && targets.contains("refused"), "{targets}");
+    assert_eq!(
+        api.get("rules", &[]).await?.json()["data"]["groups"][0]["rules"][0]["name"],
+        "job:queue"
+    );
+    *page.lock() = "<html>".to_owned();
+    fs::write(&file, "[]")?;
+    let changed = now();
+    until(&api, "absent(queue or job:queue or probed or up{job='box'} or up > 0)", 1.0).await?;
+    assert!(now() - changed < 200_000, "they have ended before the five minutes of the lookback");
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_prometheus_is_scraped_and_federates_from_the_node() -> Result<()> {
+    let Some(programs) = Prometheus::available().await else { return Ok(()) };
+    let port = free_port()?;
+    let job = json!({"job_name": "real", "scrape_interval": "2s", "static_configs": [{"targets": [format!("127.0.0.1:{port}")]}]});
+    let (node, ours) = start(&json!({"scrape_configs": [job]})).await?;
+    let federate = json!({"job_name": "up", "scrape_interval": "1s", "honor_labels": true, "metrics_path": "/federate",
+        "params": {"match[]": ["{job='real'}"]}, "static_configs": [{"targets": [node.address().trim_start_matches("http://")]}]});
+    let prometheus =
+        Prometheus::start(&programs, port, &json!({"scrape_configs": [federate]})).await?;
+    until(&prometheus.api, "prometheus_ready{job='real'}", 1.0).await?;
+    assert_eq!(
+        ours.get("metadata", &[("metric", "go_goroutines")]).await?.json()["data"]["go_goroutines"]
+            [0]["type"],
+        "gauge"
+    );
+    Ok(())
+}

@@ -1,0 +1,51 @@
+//! What the tests of the history share.
+
+use std::time::Duration;
+
+use anyhow::{Result, ensure};
+use bellwether_tests::{Config, Node, eventually, history::Api};
+use serde_json::Value;
+use series::{Datum, Labels, NAME};
+use wire::remote_write::Message;
+
+pub(crate) const PATIENCE: Duration = Duration::from_secs(90);
+pub(crate) const HOUR: i64 = 3_600_000;
+
+pub(crate) fn config(history: &Value) -> Config {
+    Config::new().shards(2).extra(&format!("history: {history}"))
+}
+
+pub(crate) fn api(node: &Node) -> Api {
+    Api::at(&node.address())
+}
+
+/// A node whose history is open.
+pub(crate) async fn start(history: &Value) -> Result<(Node, Api)> {
+    let node = Node::start(&config(history)).await?;
+    let api = api(&node);
+    eventually("the history is open", PATIENCE, || api.value("vector(1)")).await?;
+    Ok((node, api))
+}
+
+/// A body with floats of a metric, each with the value of the label `id`.
+pub(crate) fn body(metric: &str, samples: &[(&str, i64, f64)]) -> Vec<u8> {
+    let mut message = Message::default();
+    for (id, time, value) in samples {
+        message.push(
+            Labels::of([(NAME, metric), ("id", *id)]).lend(),
+            *time,
+            &Datum::Float(*value),
+        );
+    }
+    message.body()
+}
+
+/// Waits until a query gives one series with this value.
+pub(crate) async fn until(api: &Api, query: &str, expected: f64) -> Result<()> {
+    eventually(query, PATIENCE, async || {
+        let value = api.value(query).await?;
+        ensure!(value == expected, "it is {value}, not {expected}");
+        Ok(())
+    })
+    .await
+}

@@ -1,0 +1,52 @@
+//! Pods are scraped by their annotations.
+
+use std::{fs, time::Duration};
+
+use anyhow::Result;
+use axum::{Router, routing::get};
+use bellwether_tests::{
+    Config, Node, eventually,
+    history::Api,
+    kubernetes::objects::{namespace, pod},
+};
+use serde_json::json;
+use tokio::net::TcpListener;
+
+use crate::support::plane;
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_pod_is_scraped_where_its_annotations_say_and_another_is_not() -> Result<()> {
+    let Some(plane) = plane().await? else { return Ok(()) };
+    let listener = TcpListener::bind("127.0.0.1:0").await?;
+    let port = listener.local_addr()?.port().to_string();
+    tokio::spawn(async {
+        axum::serve(listener, Router::new().route("/own", get(async || "orders 5\n"))).await
+    });
+    plane.api().apply(&namespace("shop")).await?;
+    for (name, scrape) in [("cart", "true"), ("quiet", "false")] {
+        // No kubelet has this node, so the status stays as it is set.
+        let mut object = pod("shop", name, "nowhere");
+        object["metadata"]["labels"] = json!({"app.kubernetes.io/name": "web"});
+        object["metadata"]["annotations"] = json!({"prometheus.io/scrape": scrape, "prometheus.io/port": port, "prometheus.io/path": "/own"});
+        plane.api().apply(&object).await?;
+        let running = json!({"status": {"phase": "Running", "podIP": "127.0.0.1"}});
+        plane.api().patch(&format!("/api/v1/namespaces/shop/pods/{name}/status"), &running).await?;
+    }
+    let ((token, certificate), directory) = (plane.credentials(), tempfile::tempdir()?);
+    let authority = directory.path().join("ca.pem");
+    fs::write(&authority, certificate)?;
+    let cluster = json!({"role": "pod", "annotated": true, "api_server": format!("https://{}", plane.address()),
+        "bearer_token_file": token, "tls_config": {"ca_file": authority}});
+    let job = json!({"job_name": "pods", "scrape_interval": "1s", "kubernetes_sd_configs": [cluster],
+        "relabel_configs": [{"action": "labelmap", "regex": "__meta_kubernetes_pod_label_(.+)"}]});
+    let node = Node::start(
+        &Config::new().extra(&format!("history: {}", json!({"scrape_configs": [job]}))),
+    )
+    .await?;
+    let api = Api::at(&node.address());
+    let scraped =
+        || api.value("orders{namespace='shop', pod='cart', app_kubernetes_io_name='web'}");
+    assert_eq!(eventually("the pod is scraped", Duration::from_secs(60), scraped).await?, 5.0);
+    assert!(!api.get("targets", &[]).await?.success()?.text.contains("quiet"));
+    Ok(())
+}
