@@ -54,6 +54,8 @@ pub(crate) struct Inner {
     pub(crate) index: Index,
     pub(crate) head: Head,
     sealed: Option<Arc<Head>>,
+    /// The days of the parts that were set aside.
+    aside: Vec<i64>,
     /// By their first time.
     parts: Vec<Arc<Part>>,
 }
@@ -97,6 +99,7 @@ impl Store {
                 _ => {}
             }
         }
+        store.note_aside();
         Ok(store)
     }
 

@@ -47,6 +47,7 @@ impl From<promql::Error> for Failure {
         match error {
             promql::Error::Invalid(why) => Self::parameter("query", why),
             promql::Error::Execution(why) => Self::execution(why),
+            promql::Error::TooLarge => Self::execution(error.to_string()),
             promql::Error::Timeout => {
                 Self { kind: "timeout", ..Self::unavailable(error.to_string()) }
             }

@@ -66,11 +66,15 @@ pub(super) async fn series(Asked(api): Asked, params: Params) -> Result<Response
         if selectors.is_empty() {
             return Err(Failure::bad("no match[] parameter provided"));
         }
-        let found = asking.store.series(&selectors, &params.range()?, most);
-        let mut found = found.map_err(|_| {
-            Failure::execution(format!("the selectors find more than {most} series"))
-        })?;
-        notes.limit(&mut found, params.limit()?);
+        let limit = params.limit()?.filter(|limit| *limit <= most);
+        let mut found =
+            asking.store.series(&selectors, &params.range()?, limit.unwrap_or(most) + 1);
+        notes.limit(&mut found, limit);
+        if found.len() > most {
+            return Err(Failure::execution(format!(
+                "the selectors find more than {most} series: narrow them, or set a limit"
+            )));
+        }
         Ok(format!(
             "[{}]",
             found

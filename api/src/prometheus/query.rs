@@ -9,7 +9,7 @@ use axum::{
 use history::Asking;
 use promql::{Answer, Query, Steps};
 use serde_json::{Value, json};
-use series::{Labels, Samples, is_stale};
+use series::{Labels, is_stale};
 
 use super::{Failure, Params, answer, history, json};
 use crate::access::Asked;
@@ -104,20 +104,15 @@ pub(super) async fn federate(Asked(api): Asked, params: Params) -> Result<Respon
 type Newest = BTreeMap<(String, Labels), (i64, f64)>;
 
 fn newest(params: &Params, asking: &Asking<'_>) -> Result<Newest, Failure> {
-    let too_many = |_| Failure::execution("the selectors find too many series for one page");
-    let (mut found, mut samples, most) =
-        (Newest::new(), Samples::default(), asking.bounds.bytes / 4);
+    let (mut found, most) = (Newest::new(), asking.bounds.bytes / 8);
     for matchers in params.selectors()? {
         let range = params.now - asking.bounds.lookback + 1..=params.now;
-        let mut selection = asking
-            .store
-            .select(&matchers, range, most / (1 + found.len() / 100_000))
-            .map_err(too_many)?;
-        for place in 0..selection.len() {
-            let labels = selection.read(place, &mut samples, most / 16).map_err(too_many)?;
+        let selection = asking.store.select(&matchers, range, most).map_err(promql::Error::from)?;
+        selection.read(most / 16, |labels, samples| {
             let last = samples.floats().next_back().filter(|(_, value)| !is_stale(*value));
-            found.extend(last.map(|sample| ((labels.name().to_owned(), labels), sample)));
-        }
+            found.extend(last.map(|sample| ((labels.name().to_owned(), labels.clone()), sample)));
+            if found.len() > most / 64 { Err(promql::Error::TooLarge) } else { Ok(()) }
+        })?;
     }
     Ok(found)
 }

@@ -86,7 +86,7 @@ impl Span {
         let start = self.from.unwrap_or(end - HOUR);
         // An id has nothing that needs escaping.
         let selector = format!(
-            r#"{{resource_id="{id}", __name__=~"{PREFIX}.+", __name__!="{PREFIX}health"}}"#
+            r#"{{resource_id="{id}", __name__=~"{PREFIX}.+", __name__!~"{PREFIX}(health|metric)"}}"#
         );
         match self.step.or((end - start > RAW.0).then(|| (end - start) / RAW.1)) {
             _ if start > end => Err(ApiError::invalid_at("?from", "is after `to`")),

@@ -37,10 +37,14 @@ impl Groups {
         &self.meta().replica.disk
     }
 
+    pub(crate) fn takes_samples(&self) -> bool {
+        self.meta().replica.state.read().head.rules_version >= FIFTH
+    }
+
     /// Proposes a command of the history to `meta`, which decides no health and so delays none.
     pub(crate) async fn propose_history(&self, command: Command) -> Result<u64, ProposeError> {
         let meta = self.meta();
-        if meta.replica.state.read().head.rules_version < FIFTH {
+        if !self.takes_samples() {
             return Err(ProposeError::OlderNodes(meta.shard));
         }
         let answer = match command {

@@ -28,6 +28,12 @@ impl Shards {
         self.groups().all.iter().map(|group| group.replica.revision().0).collect()
     }
 
+    /// Whether all nodes are known to have a history.
+    #[must_use]
+    pub fn takes_samples(&self) -> bool {
+        self.groups().takes_samples()
+    }
+
     /// Whether this node leads `meta`.
     #[must_use]
     pub fn leads_meta(&self) -> bool {

@@ -62,6 +62,18 @@ impl Endpoint {
     }
 }
 
+/// Within the same server, so that credentials go where they are configured to; and only if a POST stays one.
+fn follow(attempt: redirect::Attempt<'_>) -> redirect::Action {
+    let before = attempt.previous();
+    let is_near =
+        before.len() <= 5 && before.iter().all(|url| url.origin() == attempt.url().origin());
+    if is_near && matches!(attempt.status().as_u16(), 307 | 308) {
+        attempt.follow()
+    } else {
+        attempt.stop()
+    }
+}
+
 async fn read(file: &Path) -> Result<String, String> {
     let text = tokio::fs::read_to_string(file)
         .await
@@ -87,8 +99,7 @@ impl Access {
         }
         let mut builder = Client::builder()
             .user_agent(concat!("Bellwether/", env!("CARGO_PKG_VERSION")))
-            // Credentials go where they are configured to, and a POST stays one.
-            .redirect(redirect::Policy::none())
+            .redirect(redirect::Policy::custom(follow))
             .no_proxy()
             .tls_danger_accept_invalid_certs(self.insecure_skip_verify);
         if let Some(file) = &self.ca_file {

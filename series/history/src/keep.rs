@@ -33,12 +33,12 @@ impl Shared {
         self.memory / 16
     }
 
-    /// What the history may yet write; negative if it is to give room back. It leaves the node four times its reserve.
+    /// What the history may yet write; negative if it is to give room back. It leaves the node five times its reserve.
     pub(crate) fn room(&self) -> i64 {
         let held = self.store().map_or(0, Store::deleted_but_open);
         let signed = |bytes: u64| i64::try_from(bytes).unwrap_or(i64::MAX);
         self.shards.disk_room().map_or(i64::MAX, |room| {
-            signed(room.free.saturating_add(held)) - signed(room.reserve.saturating_mul(4))
+            signed(room.free.saturating_add(held)) - signed(room.reserve.saturating_mul(5))
         })
     }
 

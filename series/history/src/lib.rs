@@ -100,7 +100,8 @@ impl History {
         let memory = settings.memory.unwrap_or((node_memory / 4).max(settings::LEAST_MEMORY));
         let memory = usize::try_from(memory).unwrap_or(usize::MAX);
         let (applied, me) = (shards.applied_indexes(), shards.node_id());
-        let was_member = shards.nodes().iter().any(|(node, _)| *node != me);
+        let was_member =
+            shards.takes_samples() && shards.nodes().iter().any(|(node, _)| *node != me);
         let progress = progress::ProgressFile::read(&directory, &applied, was_member);
         let sealed = progress.get().sealed.clone();
         let shared = Arc::new(Shared {

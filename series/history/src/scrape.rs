@@ -53,7 +53,7 @@ pub struct TargetState {
     pub job: String,
     /// What its series are labelled with.
     pub labels: Labels,
-    /// What is fetched.
+    /// What is fetched, without its secrets.
     pub url: String,
     /// When; none if another node scrapes it.
     pub at: Option<i64>,
@@ -100,7 +100,7 @@ pub(crate) async fn run(shared: Arc<Shared>, number: usize) {
     let mut running: HashMap<Target, DropGuard> = HashMap::new();
     loop {
         for (discovery, (targets, told)) in job.discoveries.iter().zip(&mut found) {
-            let failure = discovery.find(&shared.settings).await.map(|all| *targets = all).err();
+            let failure = discovery.refresh(&shared.settings, targets).await.err();
             if let Some(why) = failure.as_ref().filter(|_| failure != *told) {
                 warn!(job = job.name, why, "targets cannot be found; those that are known stay");
             }
@@ -131,7 +131,7 @@ async fn follow(shared: Arc<Shared>, key: (usize, Target), gone: CancellationTok
     let idle = TargetState {
         job: job.name.clone(),
         labels: target.labels.clone(),
-        url: target.url.clone(),
+        url: model::hidden::url(&target.url),
         ..TargetState::default()
     };
     let mut known = HashSet::new();
@@ -144,7 +144,17 @@ async fn follow(shared: Arc<Shared>, key: (usize, Target), gone: CancellationTok
         } else {
             known.clear();
         }
-        shared.targets.all.lock().insert(key.clone(), state);
+        let former = shared.targets.all.lock().insert(key.clone(), state.clone());
+        if let Some(why) =
+            state.error.filter(|_| former.is_none_or(|former| former.error.is_none()))
+        {
+            warn!(
+                job = job.name,
+                url = state.url,
+                why,
+                "a scrape has failed, or some of its samples were refused"
+            );
+        }
     }
     shared.targets.all.lock().remove(&key);
     let (mut ends, now) = (Batch::default(), shared.now());

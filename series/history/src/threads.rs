@@ -39,6 +39,8 @@ impl Threads {
             .thread_name("history")
             .worker_threads(width / 2)
             .max_blocking_threads(2 * width + 12)
+            // They are there when the system has no more to give.
+            .thread_keep_alive(Duration::from_secs(86_400))
             .thread_stack_size(promql::STACK)
             // On Linux this concerns the calling thread alone.
             .on_thread_start(|| {

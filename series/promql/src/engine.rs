@@ -156,7 +156,7 @@ impl Engine<'_> {
     /// Counts bytes that are held from now on.
     pub(crate) fn hold(&self, bytes: usize) -> Result {
         self.held.set(self.held.get().saturating_add(bytes));
-        if self.held.get() > self.bounds.bytes { Err(self.too_large()) } else { Ok(()) }
+        if self.held.get() > self.bounds.bytes { Err(Error::TooLarge) } else { Ok(()) }
     }
 
     pub(crate) fn release(&self, bytes: usize) {
@@ -172,14 +172,6 @@ impl Engine<'_> {
         self.bounds.bytes.saturating_sub(self.held.get())
     }
 
-    pub(crate) fn too_large(&self) -> Error {
-        Error::Execution(format!(
-            "query processing would load too many samples into memory: it may take {} MiB; select fewer series, \
-             a shorter range or a wider step, or raise history.memory",
-            self.bounds.bytes >> 20
-        ))
-    }
-
     pub(crate) fn in_time(&self) -> Result {
         let is_over =
             self.bounds.cancelled.load(Ordering::Relaxed) || Instant::now() > self.bounds.deadline;
@@ -191,7 +183,7 @@ impl Engine<'_> {
         if let Some(Value::Histogram(made)) = &value {
             row.computed += made.size();
             if row.computed > self.room() {
-                return Err(self.too_large());
+                return Err(Error::TooLarge);
             }
             self.in_time()?;
         }

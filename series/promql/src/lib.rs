@@ -34,9 +34,21 @@ pub enum Error {
     /// It cannot be answered over these samples.
     #[error("{0}")]
     Execution(String),
+    /// It would hold more than it may.
+    #[error(
+        "query processing would load too many samples into memory: select fewer series, a shorter range or a wider step, \
+        or raise history.memory"
+    )]
+    TooLarge,
     /// Its time is over, or nobody waits for it any more.
     #[error("query timed out in expression evaluation")]
     Timeout,
+}
+
+impl From<series::TooMany> for Error {
+    fn from(_: series::TooMany) -> Self {
+        Self::TooLarge
+    }
 }
 
 type Result<T = ()> = std::result::Result<T, Error>;

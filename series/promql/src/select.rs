@@ -63,18 +63,11 @@ impl Engine<'_> {
         each: &mut dyn FnMut(Labels, &mut Samples) -> Result,
     ) -> Result {
         let selection = self.store.select(&matchers(selector)?, range, self.room());
-        let mut selection = selection.map_err(|_| self.too_large())?;
+        let selection = selection?;
         self.hold(selection.size())?;
-        let mut samples = Samples::default();
-        for place in 0..selection.len() {
-            self.in_time()?;
-            let labels = selection
-                .read(place, &mut samples, self.room() / 32)
-                .map_err(|_| self.too_large())?;
-            if !samples.is_empty() {
-                each(labels, &mut samples)?;
-            }
-        }
+        selection.read(self.room() / 32, |labels, samples| {
+            self.in_time().and_then(|()| each(labels.clone(), samples))
+        })?;
         self.release(selection.size());
         if !selection.is_whole() {
             self.notes.warn("some samples are missing: a file of this node is damaged and not yet copied from another");

@@ -14,10 +14,10 @@ pub(super) const ROWS: u8 = 0;
 pub(super) const COLUMNS: u8 = 1;
 pub(super) const HISTOGRAMS: u8 = 2;
 
-/// The most floats of a block.
-pub(super) const MOST_FLOATS: usize = 8_192;
+/// The most floats of a block. A query for five minutes decodes a whole one, and each repeats some dozen bytes.
+pub(super) const MOST_FLOATS: usize = 1_024;
 /// The most times that a reader remembers.
-const REMEMBERED: usize = 1 << 20;
+const REMEMBERED: usize = 3 << 19;
 
 /// What a reader keeps from one series to the next.
 #[derive(Debug, Default)]

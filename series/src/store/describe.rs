@@ -4,7 +4,7 @@ use std::{collections::BTreeSet, ops::RangeInclusive};
 
 use roaring::{MultiOps, RoaringBitmap};
 
-use super::{Inner, Store, TooMany};
+use super::{Inner, Store};
 use crate::{Labels, Matcher, NAME};
 
 /// How much a store holds.
@@ -77,23 +77,24 @@ impl Store {
         }
     }
 
-    /// The series that meet any of the selectors and may have samples in a range, in order.
-    ///
-    /// # Errors
-    /// They are more than `most`.
+    /// Up to `most` of the series that meet any of the selectors and may have samples in a range, in order.
+    #[must_use]
     pub fn series(
         &self,
         selectors: &[Vec<Matcher>],
         range: &RangeInclusive<i64>,
         most: usize,
-    ) -> Result<Vec<Labels>, TooMany> {
+    ) -> Vec<Labels> {
         let inner = self.inner.read();
-        let ids = Some(inner.any_of(selectors, range)).filter(|ids| ids.len() <= most as u64);
-        let mut found: Vec<_> =
-            ids.ok_or(TooMany)?.iter().map(|id| inner.index.get(id).labels.clone()).collect();
+        let mut found: Vec<_> = inner
+            .any_of(selectors, range)
+            .iter()
+            .take(most)
+            .map(|id| inner.index.get(id).labels.clone())
+            .collect();
         drop(inner);
         found.sort_unstable();
-        Ok(found)
+        found
     }
 
     /// The names of the labels of such series, in order.

@@ -74,7 +74,12 @@ impl Store {
     pub(super) fn remove_aside(&self, is_meant: impl Fn(i64) -> bool) -> io::Result<()> {
         self.aside()
             .filter(|(day, _)| is_meant(*day))
-            .try_for_each(|(_, path)| fs::remove_file(path))
+            .try_for_each(|(_, path)| fs::remove_file(path).map(|()| self.note_aside()))
+    }
+
+    pub(super) fn note_aside(&self) {
+        let days = self.aside().map(|(day, _)| day).collect();
+        self.inner.write().aside = days;
     }
 
     fn aside(&self) -> impl Iterator<Item = (i64, PathBuf)> + use<> {

@@ -1,13 +1,33 @@
 //! Finds series, and reads their samples one series at a time.
 
-use std::{ops::RangeInclusive, sync::Arc};
+use std::{
+    ops::RangeInclusive,
+    sync::{
+        Arc, LazyLock,
+        atomic::{AtomicBool, Ordering::Relaxed},
+        mpsc::{Receiver, sync_channel},
+    },
+    thread::{self, Scope},
+};
 
 use super::Store;
 use crate::{
-    Labels, Matcher, Part, Samples,
+    DAY, Labels, Matcher, Part, Samples,
     head::Excerpt,
     part::{Condition, Scratch},
 };
+
+/// So many series go from a helper to the reader at a time.
+const RUN: usize = 24;
+
+/// The threads that decode for one query.
+static HELPERS: LazyLock<usize> = LazyLock::new(|| {
+    thread::available_parallelism()
+        .map_or(0, |cores| if cores.get() > 1 { cores.get().min(4) } else { 0 })
+});
+
+/// A series, and what the two heads have of it.
+type Chosen = (u32, Labels, [Excerpt; 2]);
 
 /// More was found than the caller has room for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
@@ -18,11 +38,10 @@ pub struct TooMany;
 #[derive(Debug)]
 pub struct Selection {
     range: RangeInclusive<i64>,
-    series: Vec<(u32, Labels, [Excerpt; 2])>,
+    series: Vec<Chosen>,
     parts: Vec<Arc<Part>>,
-    scratch: Scratch,
     bytes: usize,
-    is_whole: bool,
+    is_whole: AtomicBool,
 }
 
 impl Store {
@@ -36,7 +55,7 @@ impl Store {
             .reduce(|one, other| (one.0.max(other.0), one.1.max(other.1)))
     }
 
-    /// The series that meet all matchers and may have samples in a range, ordered by their labels.
+    /// The series that meet all matchers and may have samples in a range, in the order of the files.
     ///
     /// # Errors
     /// The selection would take more than `most_bytes`.
@@ -61,25 +80,15 @@ impl Store {
             }
         }
         let parts = inner.parts.iter().filter(|part| part.meets(&range)).cloned().collect();
+        let days = range.start().div_euclid(DAY)..=range.end().div_euclid(DAY);
+        let is_whole = !inner.aside.iter().any(|day| days.contains(day));
         drop(inner);
-        series.sort_unstable_by(|one, other| one.1.cmp(&other.1));
-        Ok(Selection { range, series, parts, scratch: Scratch::default(), bytes, is_whole: true })
+        series.sort_unstable_by(|one, other| one.1.packed().cmp(other.1.packed()));
+        Ok(Selection { range, series, parts, bytes, is_whole: is_whole.into() })
     }
 }
 
 impl Selection {
-    /// How many series it has.
-    #[must_use]
-    pub fn len(&self) -> usize {
-        self.series.len()
-    }
-
-    /// Whether it has none.
-    #[must_use]
-    pub fn is_empty(&self) -> bool {
-        self.series.is_empty()
-    }
-
     /// The memory that it holds.
     #[must_use]
     pub fn size(&self) -> usize {
@@ -89,7 +98,7 @@ impl Selection {
     /// Whether no sample was left out so far because it is damaged.
     #[must_use]
     pub fn is_whole(&self) -> bool {
-        self.is_whole
+        self.is_whole.load(Relaxed)
     }
 
     /// Whether some of its samples were thinned out.
@@ -98,29 +107,93 @@ impl Selection {
         self.parts.iter().any(|part| part.summary.resolution > 0)
     }
 
-    /// Puts the samples of the series at a place into `samples`, and returns its labels.
+    /// Hands over each series that has samples, in order. Other threads decode ahead if there are many.
     ///
     /// # Errors
-    /// They take more memory than `most` floats.
-    pub fn read(
-        &mut self,
-        place: usize,
+    /// What `each` says, or that a series takes more memory than `most` floats.
+    pub fn read<E: From<TooMany>>(
+        &self,
+        most: usize,
+        mut each: impl FnMut(&Labels, &mut Samples) -> Result<(), E>,
+    ) -> Result<(), E> {
+        let (mut scratch, mut own) = (Scratch::default(), Samples::default());
+        let count = if self.series.len() >= 4 * RUN { *HELPERS } else { 0 };
+        thread::scope(|scope| {
+            let helpers: Vec<_> = (0..count)
+                .map(|number| self.help(scope, (number, count), most / (4 * RUN * count)))
+                .collect();
+            for (number, run) in self.series.chunks(RUN).enumerate() {
+                let ahead =
+                    helpers.get(number % count.max(1)).and_then(|helper| helper.recv().ok());
+                let mut ahead = ahead.unwrap_or_default().into_iter();
+                for series in run {
+                    let mut read = ahead.next().flatten();
+                    if read.is_none() {
+                        self.decode(series, &mut scratch, &mut own, most)?;
+                    }
+                    let samples = read.as_mut().unwrap_or(&mut own);
+                    if !samples.is_empty() {
+                        each(&series.1, samples)?;
+                    }
+                }
+            }
+            Ok(())
+        })
+    }
+
+    /// Starts a thread that decodes one run in so many. It leaves large series to the reader, and so does a thread that
+    /// the system has refused.
+    fn help<'s>(
+        &'s self,
+        scope: &'s Scope<'s, '_>,
+        (first, every): (usize, usize),
+        most: usize,
+    ) -> Receiver<Vec<Option<Samples>>> {
+        let (sender, receiver) = sync_channel(1);
+        let _ = thread::Builder::new().spawn_scoped(scope, move || {
+            let (mut scratch, mut usual) = (Scratch::default(), 0);
+            let mut decode = |series| {
+                let mut samples = Samples {
+                    times: Vec::with_capacity(usual),
+                    values: Vec::with_capacity(usual),
+                    ..Samples::default()
+                };
+                self.decode(series, &mut scratch, &mut samples, most).ok()?;
+                usual = samples.times.len();
+                Some(samples)
+            };
+            self.series
+                .chunks(RUN)
+                .skip(first)
+                .step_by(every)
+                .try_for_each(|run| sender.send(run.iter().map(&mut decode).collect()))
+        });
+        receiver
+    }
+
+    fn decode(
+        &self,
+        (id, _, heads): &Chosen,
+        scratch: &mut Scratch,
         samples: &mut Samples,
         most: usize,
-    ) -> Result<Labels, TooMany> {
-        let (id, labels, heads) = &self.series[place];
+    ) -> Result<(), TooMany> {
         samples.clear();
+        let mut is_whole = true;
         for part in &self.parts {
-            let read = part.read((*id, &self.range), &mut self.scratch, (samples, most));
-            self.is_whole &= read.is_ok() || part.condition() == Condition::Replaced;
+            let read = part.read((*id, &self.range), scratch, (samples, most));
+            is_whole &= read.is_ok() || part.condition() == Condition::Replaced;
         }
         for head in heads {
-            self.is_whole &= head.read(&self.range, samples).is_ok();
+            is_whole &= head.read(&self.range, samples).is_ok();
+        }
+        if !is_whole {
+            self.is_whole.store(false, Relaxed);
         }
         if samples.weight() > most {
             return Err(TooMany);
         }
         samples.settle();
-        Ok(labels.clone())
+        Ok(())
     }
 }

@@ -25,11 +25,14 @@ fn put(store: &Store, name: &str, samples: impl IntoIterator<Item = (i64, f64)>)
 
 /// The samples of a metric, and whether none was damaged.
 fn read(store: &Store, name: &str) -> (Samples, bool) {
-    let mut selection = store.select(&[Matcher::is(NAME, name)], ALWAYS, usize::MAX).unwrap();
+    let selection = store.select(&[Matcher::is(NAME, name)], ALWAYS, usize::MAX).unwrap();
     let mut samples = Samples::default();
-    if !selection.is_empty() {
-        selection.read(0, &mut samples, usize::MAX).unwrap();
-    }
+    selection
+        .read(usize::MAX, |_, found| {
+            std::mem::swap(&mut samples, found);
+            Ok::<_, TooMany>(())
+        })
+        .unwrap();
     (samples, selection.is_whole())
 }
 
@@ -107,7 +110,7 @@ fn a_label_that_is_absent_has_the_empty_value() {
         (Operator::MatchesNot, ".+", &[""]),
     ] {
         let matchers = vec![Matcher::new("zone", operator, value).unwrap(), Matcher::is(NAME, "m")];
-        let found = store.series(&[matchers], &ALWAYS, 10).unwrap();
+        let found = store.series(&[matchers], &ALWAYS, 10);
         assert_eq!(found.iter().map(|labels| labels.get("zone")).collect::<Vec<_>>(), expected);
     }
 }
@@ -139,6 +142,26 @@ fn without_memory_for_new_series_the_known_ones_go_on() {
         .for_each(|name| batch.push_float(&Labels::of([(NAME, name)]), 1, 2.0));
     assert_eq!(store.append_within(&batch, 1), 1);
     assert_eq!((read(&store, "known").0.len(), store.usage().series), (2, 1));
+}
+
+#[test]
+fn many_series_come_in_order_whoever_decodes_them_and_reading_may_end_early() {
+    let directory = tempfile::tempdir().unwrap();
+    let store = Store::open(directory.path()).unwrap();
+    (100..400)
+        .for_each(|count| put(&store, &format!("m{count}"), (0..count).map(|time| (time, 1.0))));
+    let selection = store
+        .select(&[Matcher::new(NAME, Operator::Matches, ".+").unwrap()], ALWAYS, usize::MAX)
+        .unwrap();
+    // The helpers have room for the smaller ones only.
+    for (most, expected) in [(50_000, (Ok(()), 300)), (150, (Err(TooMany), 51))] {
+        let mut counts = Vec::new();
+        let read = selection.read(most, |_, samples| {
+            counts.push(samples.len());
+            Ok(())
+        });
+        assert_eq!((read, counts), (expected.0, (100..100 + expected.1).collect()));
+    }
 }
 
 #[test]
@@ -179,7 +202,8 @@ fn no_flipped_byte_is_served_and_a_copy_mends_it() {
         fs::create_dir(&directory).unwrap();
         fs::write(directory.join("0_0.part"), bytes).unwrap();
         let store = Store::open(&directory).unwrap();
-        assert!(read(&store, "m").0.is_empty(), "byte {place}");
+        let (samples, is_whole) = read(&store, "m");
+        assert!(samples.is_empty() && !is_whole, "byte {place}");
         assert_eq!(store.damaged(), [0..=DAY - 1], "byte {place}");
         let draft = store.draft();
         fs::write(&draft, &sound).unwrap();

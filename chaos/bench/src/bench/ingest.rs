@@ -79,7 +79,7 @@ async fn decisions(clients: &[Client], span: Duration) -> Result<f64> {
         let due = began + DECISIONS * turn;
         sleep_until(due).await;
         let observation =
-            json!({"outcome": if (turn / 50).is_multiple_of(2) { "failed" } else { "ok" }});
+            json!({"outcome": if (turn / 50).is_multiple_of(2) { "critical" } else { "ok" }});
         clients[turn as usize % clients.len()]
             .observe(&format!("r{}", turn % 50), &observation)
             .await?

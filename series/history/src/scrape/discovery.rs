@@ -11,6 +11,7 @@ use series::Labels;
 use super::target::ADDRESS;
 use crate::{Endpoint, Settings};
 
+const FILE: &str = "__meta_filepath";
 /// The most bytes of a file of targets.
 const LONGEST: u64 = 16 << 20;
 
@@ -19,8 +20,10 @@ pub(crate) enum Discovery {
     Static(Vec<Labels>),
     /// A pattern of paths.
     Files(String),
-    /// A name, and the port of its addresses; without one its SRV records are asked for.
-    Dns(String, Option<u16>),
+    /// A name with SRV records.
+    Services(String),
+    /// A name, the port of its addresses, and whether those of IPv6 are meant.
+    Addresses(String, u16, bool),
     Pods {
         server: Box<Endpoint>,
         /// All if there is none.
@@ -31,22 +34,33 @@ pub(crate) enum Discovery {
 }
 
 impl Discovery {
-    pub(super) async fn find(&self, settings: &Settings) -> Result<Vec<Labels>, String> {
-        match self {
+    /// Brings `targets` up to date as far as it can, and says what went wrong.
+    pub(super) async fn refresh(
+        &self,
+        settings: &Settings,
+        targets: &mut Vec<Labels>,
+    ) -> Result<(), String> {
+        *targets = match self {
             Self::Static(targets) => Ok(targets.clone()),
-            Self::Dns(name, port) => {
-                dns::find(name, *port).await.map_err(|error| format!("{name}: {error}"))
+            Self::Services(name) => {
+                dns::find(name, None).await.map_err(|error| format!("{name}: {error}"))
             }
+            Self::Addresses(name, port, is_v6) => dns::find(name, Some((*port, *is_v6)))
+                .await
+                .map_err(|error| format!("{name}: {error}")),
             Self::Pods { server, namespaces, annotated } => {
                 pods::find(server, namespaces, *annotated).await
             }
             Self::Files(pattern) => {
-                let (pattern, parse) = (pattern.clone(), settings.parse_yaml);
-                tokio::task::spawn_blocking(move || files(&pattern, parse))
-                    .await
-                    .map_err(|error| error.to_string())?
+                let (pattern, parse, known) =
+                    (pattern.clone(), settings.parse_yaml, targets.clone());
+                let read = tokio::task::spawn_blocking(move || files(&pattern, parse, &known));
+                let outcome;
+                (*targets, outcome) = read.await.map_err(|error| error.to_string())?;
+                return outcome;
             }
-        }
+        }?;
+        Ok(())
     }
 
     /// The targets of `{targets: […], labels: {…}}`.
@@ -61,7 +75,12 @@ impl Discovery {
     }
 }
 
-fn files(pattern: &str, parse: fn(&[u8]) -> Result<Value, String>) -> Result<Vec<Labels>, String> {
+/// A file that cannot be read keeps the targets that are `known` of it.
+fn files(
+    pattern: &str,
+    parse: fn(&[u8]) -> Result<Value, String>,
+    known: &[Labels],
+) -> (Vec<Labels>, Result<(), String>) {
     let read = |path: &Path| -> Result<Vec<Labels>, String> {
         let size = path.metadata().map_err(|error| error.to_string())?.len();
         let bytes = if size > LONGEST {
@@ -74,15 +93,22 @@ fn files(pattern: &str, parse: fn(&[u8]) -> Result<Value, String>) -> Result<Vec
         let groups =
             groups.as_array().ok_or("expected a list of groups with `targets` and `labels`")?;
         let all = groups.iter().map(Discovery::group).collect::<Result<Vec<_>, _>>()?.concat();
-        Ok(all
-            .iter()
-            .map(|labels| labels.with("__meta_filepath", &path.to_string_lossy()))
-            .collect())
+        Ok(all.iter().map(|labels| labels.with(FILE, &path.to_string_lossy())).collect())
     };
-    let mut all = Vec::new();
-    for path in glob::glob(pattern).map_err(|error| format!("{pattern}: {error}"))? {
-        let path = path.map_err(|error| error.to_string())?;
-        all.extend(read(&path).map_err(|why| format!("{}: {why}", path.display()))?);
+    let paths = match glob::glob(pattern) {
+        Ok(paths) => paths,
+        Err(error) => return (Vec::new(), Err(format!("{pattern}: {error}"))),
+    };
+    let (mut all, mut outcome) = (Vec::new(), Ok(()));
+    for path in paths.flatten() {
+        all.extend(read(&path).unwrap_or_else(|why| {
+            outcome = Err(format!("{}: {why}", path.display()));
+            known
+                .iter()
+                .filter(|labels| labels.get(FILE) == path.to_string_lossy())
+                .cloned()
+                .collect()
+        }));
     }
-    Ok(all)
+    (all, outcome)
 }

@@ -151,25 +151,27 @@ fn harvest(
 
 /// Those of the sample with those of the target. If both have one, that of the sample gives way, unless it is honoured.
 fn labels(job: &Job, target: &Target, sample: &Sample<'_>, kind: &str) -> Labels {
-    let own = sample.labels.iter().filter(|(_, value)| !value.is_empty()).map(|(name, value)| {
-        let mut name = name.clone();
-        let is_bound = matches!(
-            (&*name, kind),
-            ("le", "histogram" | "gaugehistogram") | ("quantile", "summary")
-        );
-        let whole = value
-            .parse::<f64>()
-            .ok()
-            .filter(|bound| is_bound && bound.fract() == 0.0 && bound.abs() < 1e6);
-        let is_taken = |name: &str| !target.labels.get(name).is_empty();
-        if !job.honor_labels && is_taken(&name) {
-            while is_taken(&name) || sample.labels.iter().any(|(other, _)| *other == name) {
-                name = format!("exported_{name}").into();
+    let own = sample.labels.iter().filter(|(_, value)| job.honor_labels || !value.is_empty()).map(
+        |(name, value)| {
+            let mut name = name.clone();
+            let is_bound = matches!(
+                (&*name, kind),
+                ("le", "histogram" | "gaugehistogram") | ("quantile", "summary")
+            );
+            let whole = value
+                .parse::<f64>()
+                .ok()
+                .filter(|bound| is_bound && bound.fract() == 0.0 && bound.abs() < 1e6);
+            let is_taken = |name: &str| !target.labels.get(name).is_empty();
+            if !job.honor_labels && is_taken(&name) {
+                while is_taken(&name) || sample.labels.iter().any(|(other, _)| *other == name) {
+                    name = format!("exported_{name}").into();
+                }
             }
-        }
-        // Prometheus 3 stores `le="1"` as `le="1.0"`, whichever format brought it.
-        (name, whole.map_or_else(|| value.clone(), |bound| format!("{bound:.1}").into()))
-    });
+            // Prometheus 3 stores `le="1"` as `le="1.0"`, whichever format brought it.
+            (name, whole.map_or_else(|| value.clone(), |bound| format!("{bound:.1}").into()))
+        },
+    );
     let own: Vec<_> = own.collect();
     Labels::of(target.labels.iter().chain(own.iter().map(|(name, value)| (&**name, &**value))))
 }

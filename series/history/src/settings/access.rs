@@ -54,8 +54,13 @@ pub(super) fn access(fields: &mut Fields<'_>, reading: &Reading<'_>) -> Access {
         (file(tls, "ca_file", reading), tls.optional("insecure_skip_verify", boolean))
     });
     let (ca_file, insecure) = tls.unwrap_or_default();
-    let token = within(fields, "authorization", |header| file(header, "credentials_file", reading))
-        .flatten();
+    let token = within(fields, "authorization", |header| {
+        header.optional("type", |kind| {
+            (kind == "Bearer").then_some(()).ok_or_else(|| "expected Bearer".to_owned())
+        });
+        file(header, "credentials_file", reading)
+    })
+    .flatten();
     Access {
         bearer_token_file: file(fields, "bearer_token_file", reading).or(token),
         basic_auth: basic_auth.flatten(),

@@ -28,7 +28,11 @@ fn list(item: &Value) -> Value {
 /// These keys, and those of credentials.
 fn with_access(about: &str, required: &[&str], mut keys: Value) -> Value {
     let token = of("string", "A file with a token, read for each request.");
-    keys["authorization"] = object("A bearer token.", &[], json!({"credentials_file": token}));
+    keys["authorization"] = object(
+        "A bearer token.",
+        &[],
+        json!({"credentials_file": token, "type": {"description": "Its scheme.", "enum": ["Bearer"]}}),
+    );
     keys["bearer_token_file"] = token;
     keys["basic_auth"] = object(
         "A user and a password.",

@@ -107,16 +107,18 @@ fn discoveries<'v>(fields: &mut Fields<'v>, reading: &'v Reading<'_>) -> Vec<Dis
 
 fn dns(fields: &mut Fields<'_>) -> Option<Vec<Discovery>> {
     let names = fields.required("names", texts);
-    let needs_port = fields
-        .optional("type", one_of(&[("SRV", false), ("A", true), ("AAAA", true)]))
-        .unwrap_or(false);
-    let port = fields.optional("port", integer(1, 65_535)).filter(|_| needs_port);
-    if needs_port && port.is_none() {
+    let is_v6 = fields
+        .optional("type", one_of(&[("SRV", None), ("A", Some(false)), ("AAAA", Some(true))]))
+        .flatten();
+    let port = fields.optional("port", integer(1, 65_535));
+    if is_v6.is_some() && port.is_none() {
         fields.problem("port", "addresses need a `port`");
     }
-    Some(
-        names?.into_iter().map(|name| Discovery::Dns(name, port.map(|port| port as u16))).collect(),
-    )
+    let discovery = |name| match port.zip(is_v6) {
+        Some((port, is_v6)) => Discovery::Addresses(name, port as u16, is_v6),
+        None => Discovery::Services(name),
+    };
+    Some(names?.into_iter().map(discovery).collect())
 }
 
 fn pods(fields: &mut Fields<'_>, reading: &Reading<'_>) -> Option<Discovery> {

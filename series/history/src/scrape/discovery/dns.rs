@@ -17,9 +17,13 @@ use super::ADDRESS;
 
 const PATIENCE: Duration = Duration::from_secs(5);
 
-pub(super) async fn find(name: &str, port: Option<u16>) -> io::Result<Vec<Labels>> {
+pub(super) async fn find(name: &str, port: Option<(u16, bool)>) -> io::Result<Vec<Labels>> {
     let addresses: Vec<String> = match port {
-        Some(port) => lookup_host((name, port)).await?.map(|address| address.to_string()).collect(),
+        Some((port, is_v6)) => lookup_host((name, port))
+            .await?
+            .filter(|address| address.is_ipv6() == is_v6)
+            .map(|address| address.to_string())
+            .collect(),
         None => {
             let servers = resolv_conf::Config::parse(tokio::fs::read("/etc/resolv.conf").await?)
                 .map_err(io::Error::other)?

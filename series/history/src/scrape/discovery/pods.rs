@@ -68,7 +68,10 @@ fn text(value: &Value) -> &str {
 fn targets(pod: &Value, annotated: bool) -> Vec<Labels> {
     let (about, ip) = (&pod["metadata"], text(&pod["status"]["podIP"]));
     let note = |key: &str| text(&about["annotations"][format!("prometheus.io/{key}")]);
-    if ip.is_empty() || annotated && note("scrape") != "true" {
+    // Whoever may annotate a pod must not choose another address than the pod's.
+    let is_sound = ["", "http", "https"].contains(&note("scheme"))
+        && (note("port").is_empty() || note("port").parse::<u16>().is_ok());
+    if ip.is_empty() || annotated && (note("scrape") != "true" || !is_sound) {
         return Vec::new();
     }
     let address = |port: &str| match (ip.contains(':'), port) {
@@ -142,4 +145,30 @@ fn described(pod: &Value) -> Labels {
             .map(|(name, value)| (&**name, *value))
             .chain([("__meta_kubernetes_namespace", text(&about["namespace"]))]),
     )
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn annotations_cannot_lead_away_from_the_pod() {
+        for (scheme, port, expected) in [
+            ("https", "80", &["[fd00::1]:80"][..]),
+            ("http://other/#", "80", &[]),
+            ("", "80@other", &[]),
+        ] {
+            let notes = json!({"prometheus.io/scrape": "true", "prometheus.io/scheme": scheme, "prometheus.io/port": port});
+            let found = targets(
+                &json!({"metadata": {"annotations": notes}, "status": {"podIP": "fd00::1"}}),
+                true,
+            );
+            assert_eq!(
+                found.iter().map(|labels| labels.get(ADDRESS)).collect::<Vec<_>>(),
+                expected
+            );
+        }
+    }
 }
