@@ -6,6 +6,7 @@ mod configurations;
 mod extreme;
 mod feed;
 mod harness;
+mod journal;
 mod maintenance;
 mod nodes;
 mod parents;

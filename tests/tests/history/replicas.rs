@@ -1,11 +1,22 @@
 //! Each of three nodes has every sample, whatever it has missed or lost.
 
-use std::fs;
+use std::{collections::HashSet, fs, sync::Arc};
 
 use anyhow::{Context, Result, ensure};
+use axum::{
+    Router,
+    body::Bytes,
+    extract::{DefaultBodyLimit, State},
+    http::StatusCode,
+    routing::post,
+};
 use bellwether_tests::{Cluster, Node, cluster::leader_of_meta, eventually, history::now};
+use parking_lot::Mutex;
 use rand::{RngExt, SeedableRng, distr::Alphanumeric, rngs::StdRng};
+use rustix::process::Signal;
 use serde_json::json;
+use tokio::net::TcpListener;
+use wire::remote_write::{Version, decode};
 
 use crate::support::{PATIENCE, api, body, config, until};
 
@@ -18,10 +29,8 @@ async fn said(node: &Node, words: &str) -> Result<()> {
     .await
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn a_node_copies_what_it_has_missed_what_is_damaged_and_what_was_deleted() -> Result<()> {
-    // With so little memory the log keeps a mebibyte of samples.
-    let mut cluster = Cluster::start(3, &config(&json!({"memory": "16MiB"}))).await?;
+/// A follower is away until the log has lost what it lacks. Says which, and how many samples of the value 1 there are.
+async fn miss_much(cluster: &mut Cluster) -> Result<(usize, f64)> {
     let away = (leader_of_meta(&cluster.nodes[0].client()).await? + 1) % 3;
     let (writer, reader) = (api(&cluster.nodes[(away + 1) % 3]), api(&cluster.nodes[away]));
     writer.write(&body("m", &[("a", now() - 9_000, 1.0)])).await?;
@@ -44,6 +53,16 @@ async fn a_node_copies_what_it_has_missed_what_is_damaged_and_what_was_deleted()
     let node = &mut cluster.nodes[away];
     node.launch().await?;
     said(node, "the history has the samples that this node had missed").await?;
+    Ok((away, expected))
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_node_copies_what_it_has_missed_what_is_damaged_and_what_was_deleted() -> Result<()> {
+    // With so little memory the log keeps a mebibyte of samples.
+    let mut cluster = Cluster::start(3, &config(&json!({"memory": "16MiB"}))).await?;
+    let (away, expected) = miss_much(&mut cluster).await?;
+    let node = &mut cluster.nodes[away];
+    let reader = api(node);
     until(&reader, ALL, expected).await?;
 
     reader.ask("admin/tsdb/compact", &[]).await?.success()?;
@@ -77,4 +96,59 @@ async fn a_node_copies_what_it_has_missed_what_is_damaged_and_what_was_deleted()
         until(&api(node), ALL, expected).await?;
     }
     Ok(())
+}
+
+/// Counts the samples that it is sent, each once, and answers 503 until it is opened.
+#[derive(Default)]
+struct Receiver {
+    is_open: bool,
+    samples: HashSet<(String, i64)>,
+}
+
+async fn receive(State(receiver): State<Arc<Mutex<Receiver>>>, body: Bytes) -> StatusCode {
+    let mut receiver = receiver.lock();
+    let Some(decoded) = decode(Version::One, &body).ok().filter(|_| receiver.is_open) else {
+        return StatusCode::SERVICE_UNAVAILABLE;
+    };
+    receiver
+        .samples
+        .extend(decoded.batch.entries().map(|entry| (entry.labels.to_string(), entry.time)));
+    StatusCode::NO_CONTENT
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_leader_that_has_missed_samples_sends_them_on_from_the_journal_of_a_peer() -> Result<()> {
+    let (listener, receiver) =
+        (TcpListener::bind("127.0.0.1:0").await?, Arc::new(Mutex::new(Receiver::default())));
+    let history = json!({"memory": "16MiB", "remote_write": [{"url": format!("http://{}/", listener.local_addr()?)}]});
+    let routes = Router::new()
+        .route("/", post(receive))
+        .layer(DefaultBodyLimit::disable())
+        .with_state(Arc::clone(&receiver));
+    tokio::spawn(async { axum::serve(listener, routes).await });
+    let mut cluster = Cluster::start(3, &config(&history)).await?;
+    let (away, expected) = miss_much(&mut cluster).await?;
+    // Whoever else leads is paused, until that node wins an election.
+    let client = cluster.nodes[away].client();
+    eventually("the node that was away leads", 2 * PATIENCE, async || {
+        let leader = leader_of_meta(&client).await?;
+        if leader != away {
+            cluster.nodes[leader].signal(Signal::STOP)?;
+            let next = eventually("another leads", PATIENCE, async || {
+                leader_of_meta(&client).await.ok().filter(|next| *next != leader).context("not yet")
+            })
+            .await;
+            cluster.nodes[leader].signal(Signal::CONT)?;
+            ensure!(next? == away, "the third node leads");
+        }
+        Ok(())
+    })
+    .await?;
+    receiver.lock().is_open = true;
+    eventually("all is sent", PATIENCE, async || {
+        let count = receiver.lock().samples.len();
+        ensure!(count as f64 == expected, "{count} of {expected}");
+        Ok(())
+    })
+    .await
 }

@@ -22,7 +22,11 @@ fn decoder_keys(pointer: &str, document: &Value) -> BTreeSet<String> {
     let problems = Config::load(&origins).unwrap_err().problems;
     let unknown = problems.iter().find_map(|p| p.detail.split_once("`; allowed are "));
     let (_, allowed) = unknown.unwrap_or_else(|| panic!("{pointer}: {problems:?}"));
-    allowed.split(", ").filter(|key| !LATER.contains(key)).map(str::to_owned).collect()
+    allowed
+        .split(", ")
+        .filter(|key| pointer == "/history" || !LATER.contains(key))
+        .map(str::to_owned)
+        .collect()
 }
 
 fn schema_keys(pointer: &str) -> BTreeSet<String> {

@@ -19,6 +19,15 @@ const MOST_BYTES: usize = 32 << 20;
 const FORMATS: &str =
     "application/openmetrics-text;version=1.0.0,text/plain;version=0.0.4;q=0.5,*/*;q=0.1";
 
+/// The series about a scrape, which even one that fails has.
+const OWN: [&str; 5] = [
+    "up",
+    "scrape_duration_seconds",
+    "scrape_samples_scraped",
+    "scrape_samples_post_metric_relabeling",
+    "scrape_series_added",
+];
+
 struct Page {
     body: Vec<u8>,
     is_packed: bool,
@@ -45,9 +54,9 @@ pub(super) async fn scrape(
     let (job, began) = (&shared.settings.scrape_configs[key.0], Instant::now());
     let fetched = fetch(shared, job, &key.1).await;
     let seconds = began.elapsed().as_secs_f64();
-    // Metadata change seldom.
+    // Metadata change seldom: they go with the first page, and then every ten minutes.
     let (owned, describes) =
-        (key.clone(), known.is_empty() || time % 600_000 < job.interval.0.cast_signed());
+        (key.clone(), known.len() <= OWN.len() || time % 600_000 < job.interval.0.cast_signed());
     let (harvest, _turn) = match fetched {
         Ok((page, turn)) => {
             let read = move |shared: &Shared| {
@@ -230,13 +239,8 @@ fn finish(
 ) -> Batch {
     let Harvest { samples: Decoded { mut batch, .. }, mut series, scraped, kept } = harvest;
     let added = series.difference(known).count();
-    for (name, value) in [
-        ("up", f64::from(u8::from(is_up))),
-        ("scrape_duration_seconds", seconds),
-        ("scrape_samples_scraped", scraped as f64),
-        ("scrape_samples_post_metric_relabeling", kept as f64),
-        ("scrape_series_added", added as f64),
-    ] {
+    let values = [f64::from(u8::from(is_up)), seconds, scraped as f64, kept as f64, added as f64];
+    for (name, value) in OWN.into_iter().zip(values) {
         let labels = target.labels.with(NAME, name);
         batch.push_float(&labels, time, value);
         series.insert(labels);

@@ -1,0 +1,57 @@
+//! What the history is told of resources.
+
+use model::{HealthStatus, NodeId, WallTime};
+
+use super::*;
+use crate::{
+    command::{Proposal, Stamp},
+    state::{JournalEntry, Reading},
+    store::keys::Keys,
+};
+
+fn readings(log: &Harness) -> Vec<Reading> {
+    let entries: Vec<JournalEntry> = log.records((Keys::journal(1, 0), Keys::journal(2, 0)));
+    entries.into_iter().flat_map(|entry| entry.readings).collect()
+}
+
+#[test]
+fn a_quiet_resource_is_noted_again_without_its_metrics_once_it_is_unknown() {
+    let mut log = Harness::founded();
+    log.state.keeps_journal = true;
+    log.declare_push("a");
+    log.push("a", 3);
+    let observed = readings(&log).pop().unwrap();
+    assert_eq!(
+        (observed.now.unwrap().status, observed.measured),
+        (HealthStatus::Healthy, Some(WallTime(3)))
+    );
+    let mut pass = |elapsed: u64| {
+        let wall = WallTime(elapsed.cast_signed());
+        let stamp =
+            Stamp { node: NodeId(1), first_of_term: false, elapsed, boot: 1, boot_millis: 0, wall };
+        let before = readings(&log).len();
+        log.entry(&Proposal { stamp, envelopes: [Command::Tick.into()].into() });
+        readings(&log).split_off(before)
+    };
+    assert!(pass(60_000)[0].before.is_some(), "its silence ends the series of its former status");
+    assert_eq!(pass(80_000), []);
+    let [Reading { before: None, now: Some(again), measured: None }] = &pass(100_000)[..] else {
+        panic!("it is not noted again")
+    };
+    assert_eq!(again.status, HealthStatus::Unknown);
+}
+
+#[test]
+fn the_journal_changes_nothing_that_replicas_share() {
+    let shared = [false, true].map(|keeps_journal| {
+        let mut log = Harness::founded();
+        log.state.keeps_journal = keeps_journal;
+        log.declare_push("a");
+        log.push("a", 3);
+        log.remove("a");
+        assert_eq!(readings(&log).last().is_some_and(|last| last.now.is_none()), keeps_journal);
+        let (from, to) = log.keys.everything();
+        log.bytes().into_iter().filter(|(key, _)| (&from..&to).contains(&key)).collect::<Vec<_>>()
+    });
+    assert_eq!(shared[0], shared[1]);
+}
