@@ -80,6 +80,6 @@ pub use state::{
 pub use store::{
     disk::{Batch, Disk, Fatal, MemoryDisk, RocksDisk, Space, View, Visit, Write},
     identity::is_fresh,
-    privacy::{make_private, replace},
+    privacy::{HISTORY, make_private, replace},
     room::{DiskRoom, Extent, Gauge},
 };

@@ -38,7 +38,7 @@ pub(super) fn history(config: &Config, shards: &Shards) -> std::io::Result<Histo
     History::start(
         shards.clone(),
         config.history.clone(),
-        config.node.data_dir.join("history"),
+        config.node.data_dir.join(raft::HISTORY),
         memory,
     )
 }

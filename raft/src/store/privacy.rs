@@ -30,6 +30,8 @@ const STICKY: u32 = 0o1000;
 const OURS: [&str; 4] = ["CLUSTER", "JOIN", "LOCK", "SYNCED"];
 /// Below it: logs and state.
 pub(crate) const STORE: &str = "raft";
+/// Below it, too: samples.
+pub const HISTORY: &str = "history";
 
 /// For files that are opened where others could have put a link or a pipe.
 pub(crate) fn as_it_is() -> i32 {
@@ -71,12 +73,12 @@ pub(crate) fn close(directory: &Path) {
     let place = directory.display();
     let whole = refuse_shared(directory).and_then(|()| narrow_directory(directory));
     let is_ours = |name: &str| whole.is_ok() || OURS.contains(&name);
-    let store = directory.join(STORE);
-    let parts = [
-        narrow_files(directory, is_ours),
-        if store.is_dir() { narrow_directory(&store) } else { Ok(false) },
-        if store.is_dir() { narrow_files(&store, |_| true) } else { Ok(false) },
-    ];
+    let stores = [STORE, HISTORY].map(|name| directory.join(name));
+    let below = stores
+        .iter()
+        .filter(|store| store.is_dir())
+        .flat_map(|store| [narrow_directory(store), narrow_files(store, |_| true)]);
+    let parts: Vec<_> = [narrow_files(directory, is_ours)].into_iter().chain(below).collect();
     let was_open = whole.as_ref().is_ok_and(|changed| *changed);
     let changed = was_open || parts.iter().flatten().any(|changed| *changed);
     if let Some(error) = parts.iter().find_map(|part| part.as_ref().err()) {

@@ -103,6 +103,8 @@ impl History {
         let was_member =
             shards.takes_samples() && shards.nodes().iter().any(|(node, _)| *node != me);
         let progress = progress::ProgressFile::read(&directory, &applied, was_member);
+        // If this fails, opening the store says why, or the next seal makes up for it.
+        let _ = raft::make_private(&directory).and_then(|()| progress.change(|_| ()));
         let sealed = progress.get().sealed.clone();
         let shared = Arc::new(Shared {
             gate: Gate::new(settings.limits(memory / 8 * 3)),
@@ -161,10 +163,9 @@ impl History {
 
 impl Shared {
     async fn open(self: Arc<Self>, directory: PathBuf) {
-        let open = move |shared: &Self| {
+        let open = move |_: &Self| {
             let opened = raft::make_private(&directory).and_then(|()| Store::open(&directory));
-            // If the disk is full, the next seal writes it.
-            let _ = shared.progress.change(|_| ());
+
             opened.map_err(|error| format!("the history in {} cannot be opened: {error}; mend or delete it, and restart the node", directory.display()))
         };
         let opened = self.blocking(open).await.unwrap_or_else(|why| Err(why.0));

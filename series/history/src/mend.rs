@@ -6,6 +6,7 @@ use std::{
     collections::HashSet,
     fs::{self, File},
     io::{self, Write},
+    os::unix::fs::OpenOptionsExt,
     path::Path,
     sync::Arc,
     time::Duration,
@@ -180,7 +181,7 @@ impl Mender {
 
 /// Syncs every few mebibytes, so that the Raft logs never wait behind a whole file.
 fn append(draft: &Path, piece: &[u8], size: u64) -> io::Result<()> {
-    let mut file = File::options().create(true).append(true).open(draft)?;
+    let mut file = File::options().create(true).append(true).mode(0o600).open(draft)?;
     file.write_all(piece)?;
     if size.is_multiple_of(4 << 20) { file.sync_data() } else { Ok(()) }
 }

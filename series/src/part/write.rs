@@ -4,6 +4,7 @@ use std::{
     collections::HashMap,
     fs::{self, File},
     io::{self, BufWriter, Write},
+    os::unix::fs::OpenOptionsExt,
     path::{Path, PathBuf},
     sync::Arc,
 };
@@ -49,7 +50,8 @@ impl Drop for Draft {
 impl PartWriter {
     pub(crate) fn create(path: &Path, resolution: i64) -> io::Result<Self> {
         let draft = Draft(path.with_extension("new"));
-        let file = File::options().read(true).write(true).create_new(true).open(&draft.0)?;
+        let file =
+            File::options().read(true).write(true).create_new(true).mode(0o600).open(&draft.0)?;
         let mut file = BufWriter::with_capacity(1 << 16, file);
         file.write_all(MAGIC)?;
         Ok(Self {
