@@ -1,7 +1,7 @@
 //! Whole configurations: every kind of problem with its exact line, and what sound ones become.
 
-#[cfg(feature = "pulsar")]
 mod history;
+#[cfg(feature = "pulsar")]
 mod pulsar;
 mod remarks;
 mod secrets;
