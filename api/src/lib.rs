@@ -7,6 +7,7 @@
 //! - nothing is answered before the state behind it is durable on a majority.
 
 mod access;
+mod alerting;
 mod backup;
 mod body;
 mod cluster;
@@ -35,6 +36,7 @@ mod serve;
 mod sinks;
 mod sources;
 mod state;
+mod uptime;
 mod view;
 mod waiting;
 mod watch;

@@ -8,6 +8,7 @@ mod json;
 mod labels;
 mod params;
 mod query;
+mod rules;
 mod status;
 mod write;
 
@@ -38,7 +39,8 @@ pub(crate) fn routes() -> Vec<(Call, &'static str, MethodRouter<ApiState>)> {
         ("/api/v1/labels", get(labels::names).post(labels::names)),
         ("/api/v1/label/{name}/values", get(labels::values)),
         ("/api/v1/metadata", get(labels::metadata)),
-        ("/api/v1/rules", get(status::rules)),
+        ("/api/v1/rules", get(rules::rules)),
+        ("/api/v1/alerts", get(rules::alerts)),
         ("/api/v1/targets", get(status::targets)),
         ("/api/v1/status/buildinfo", get(status::build)),
         ("/api/v1/status/tsdb", get(status::store)),

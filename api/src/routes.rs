@@ -5,16 +5,16 @@
 
 mod guarded;
 
-use axum::{Extension, Router, middleware};
+use axum::{Extension, Router, middleware, routing::MethodRouter};
 use tower_http::{CompressionLevel, compression::CompressionLayer};
 use utoipa_axum::{router::OpenApiRouter, routes};
 
 use crate::{
     access::{self, Call},
-    backup, cluster, config, cost, coverage, docs, events, health, layer, maintenance, metrics,
-    prometheus, recent, resources, sinks, sources,
+    alerting, backup, cluster, config, cost, coverage, docs, events, health, layer, maintenance,
+    metrics, prometheus, recent, resources, sinks, sources,
     state::ApiState,
-    watch,
+    uptime, watch,
 };
 use guarded::Guarded;
 
@@ -48,7 +48,13 @@ pub fn router(state: ApiState) -> Router {
 
 /// Answers that come in bounded time, under the limit of requests in flight.
 fn questions(api: &ApiState) -> OpenApiRouter<ApiState> {
-    Guarded::new(api)
+    undescribed(api, alerting::routes())
+        .add(Call::ListAlerts, routes!(alerting::get_incident))
+        .add(Call::ListAlerts, routes!(alerting::get_incident_report))
+        .add(Call::ListAlerts, routes!(alerting::why_not))
+        .add(Call::ListAlerts, routes!(alerting::list_on_call))
+        .add(Call::AcknowledgeIncident, routes!(alerting::acknowledge_incident))
+        .add(Call::ReleaseIncident, routes!(alerting::release_incident))
         .add(Call::GetResource, routes!(resources::get_resource))
         .add(Call::PutResource, routes!(resources::put_resource))
         .add(Call::DeleteResource, routes!(resources::delete_resource))
@@ -92,6 +98,11 @@ fn questions(api: &ApiState) -> OpenApiRouter<ApiState> {
 fn large_questions(api: &ApiState) -> OpenApiRouter<ApiState> {
     Guarded::new(api)
         .add(Call::ListResources, routes!(resources::list_resources))
+        .add(Call::ListAlerts, routes!(alerting::list_incidents))
+        .add(Call::GetUptime, routes!(uptime::get_uptime_summary))
+        .add(Call::GetUptime, routes!(uptime::get_uptime_report))
+        .add(Call::GetUptime, routes!(uptime::get_uptime_timeline))
+        .add(Call::GetUptime, routes!(uptime::get_overview))
         .add(Call::ListSources, routes!(sources::list_sources))
         .add(Call::GetCost, routes!(cost::get_cost))
         .add(Call::GetCost, routes!(cost::list_waste))
@@ -144,6 +155,10 @@ fn unhurried(api: &ApiState) -> OpenApiRouter<ApiState> {
 
 /// What speaks the protocols of Prometheus and OpenTelemetry. The history bounds its time and memory.
 fn samples(api: &ApiState) -> OpenApiRouter<ApiState> {
+    undescribed(api, prometheus::routes()).done()
+}
+
+fn undescribed(api: &ApiState, all: Vec<(Call, &str, MethodRouter<ApiState>)>) -> Guarded {
     let add = |routes: Guarded, (call, path, route)| routes.add_undescribed(call, path, route);
-    prometheus::routes().into_iter().fold(Guarded::new(api), add).done()
+    all.into_iter().fold(Guarded::new(api), add)
 }

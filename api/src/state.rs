@@ -85,6 +85,8 @@ pub struct Hooks {
     pub cost: CostHook,
     /// Its samples; without them, questions about the past are refused.
     pub history: Option<history::History>,
+    /// Its alerting; without it, questions about alerts and uptime are refused.
+    pub pager: Option<pager::Pager>,
     /// What else must hold before the node is ready.
     pub readiness: Readiness,
     /// The kinds of check that there are.
@@ -170,6 +172,7 @@ impl Default for Hooks {
             }),
             cost: Arc::new(|_, _| Box::pin(async { Err("this node runs no sources".to_owned()) })),
             history: None,
+            pager: None,
             readiness: Arc::new(Vec::new),
             kinds: Kinds::default(),
             short_of_memory: Arc::new(|_| None),

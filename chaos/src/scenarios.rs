@@ -1,5 +1,6 @@
 //! The scenarios, in the order of the fault matrix.
 
+mod alerts;
 mod bit_flip;
 mod broker;
 mod clock;
@@ -47,6 +48,7 @@ pub const ALL: &[Scenario] = &[
     leader_kill::LEADER,
     restart::LEADER_POINTS,
     samples::SAMPLES,
+    alerts::ALERTS,
     follower_kill::FOLLOWER,
     majority_kill::MAJORITY,
     leader_pause::PAUSE,

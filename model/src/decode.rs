@@ -80,7 +80,9 @@ impl<'a> Fields<'a> {
 
     /// The raw value of a key; null counts as absent.
     pub fn raw(&mut self, key: &'static str) -> Option<&'a Value> {
-        self.known.push(key);
+        if !self.known.contains(&key) {
+            self.known.push(key);
+        }
         self.map.get(key).filter(|value| !value.is_null())
     }
 
@@ -130,6 +132,31 @@ impl<'a> Fields<'a> {
     pub fn entries(&mut self, key: &'static str, max: usize) -> Vec<(String, &'a str, &'a Value)> {
         let Some(value) = self.raw(key) else { return Vec::new() };
         entries(value, &self.at(key), max, self.problems).unwrap_or_default()
+    }
+
+    /// What `read` makes of a key that holds an object. Keys that it has not asked for are reported.
+    pub fn within<T>(&mut self, key: &'static str, read: impl FnOnce(&mut Self) -> T) -> Option<T> {
+        self.object(key).map(|fields| fields.whole(read))
+    }
+
+    /// The same for each object of a list of at most `max`.
+    pub fn each<T>(
+        &mut self,
+        key: &'static str,
+        max: usize,
+        mut read: impl FnMut(&mut Self) -> Option<T>,
+    ) -> Vec<T> {
+        let objects = self.list(key, max).into_iter();
+        objects
+            .filter_map(|(at, value)| Self::new(value, &at, self.problems)?.whole(&mut read))
+            .collect()
+    }
+
+    /// What `read` makes of this object, which is then finished.
+    pub fn whole<T>(mut self, read: impl FnOnce(&mut Self) -> T) -> T {
+        let found = read(&mut self);
+        self.finish();
+        found
     }
 
     /// Reports a problem of one key.
@@ -274,6 +301,30 @@ pub fn body(max: usize) -> impl Fn(&Value) -> Result<String, String> {
             return Err(format!("expected at most {max} bytes of text, found {}", text.len()));
         }
         Ok(text.to_owned())
+    }
+}
+
+/// Text, or a number or truth value that people wrote without quotes.
+///
+/// # Errors
+/// It is a list or an object.
+pub fn word(value: &Value) -> Result<String, String> {
+    match value {
+        Value::String(text) => Ok(text.clone()),
+        Value::Number(_) | Value::Bool(_) => Ok(value.to_string()),
+        _ => Err("expected text".to_owned()),
+    }
+}
+
+/// A list of [`word`]s.
+///
+/// # Errors
+/// It is something else.
+pub fn texts(value: &Value) -> Result<Vec<String>, String> {
+    match value {
+        Value::Null => Ok(Vec::new()),
+        Value::Array(all) => all.iter().map(word).collect(),
+        _ => Err("expected a list, such as [a, b]".to_owned()),
     }
 }
 

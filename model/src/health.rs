@@ -25,8 +25,8 @@ use streak::{Streak, Verdict};
 
 /// The rules that a version knows. A group goes by them once all of its nodes do (SEMANTICS 3); what was decided
 /// before is decided again as it was. The third decide as the second, and store checks of any kind; the fourth take in
-/// what sources see, and the fifth samples.
-pub const RULES: u32 = 5;
+/// what sources see, the fifth samples, and the sixth keep alerts and uptime.
+pub const RULES: u32 = 6;
 
 /// The five states that everybody sees.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

@@ -38,6 +38,7 @@ pub mod slots;
 pub mod spec;
 pub mod threshold;
 pub mod time;
+pub mod uptime;
 
 pub use check::CheckSpec;
 pub use health::{Health, HealthStatus};

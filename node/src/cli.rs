@@ -1,5 +1,6 @@
 //! The command line: what was typed becomes one command, and its end an exit code.
 
+mod alerting;
 pub(crate) mod args;
 mod ask;
 mod audit;
@@ -128,6 +129,7 @@ async fn ask(command: Command, client: &Client, output: &Output) -> Result<Verdi
         Command::Sources(_) => sources::run(client, output).await,
         Command::Query(args) => query::run(&args, client, output).await,
         Command::Series(command) => series::run(&command, client, output).await,
+        Command::Alerting(command) => alerting::run(&command, client, output).await,
         Command::Cost(args) => cost::run(&args, client, output).await,
         Command::Subscriptions(args) => subscriptions::run(&args, client, output).await,
         Command::Cluster(command) => cluster::run(&command, client, output).await,

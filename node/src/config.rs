@@ -2,6 +2,7 @@
 //!
 //! Invariant: a [`Config`] that exists is valid; nothing in it is checked again later.
 
+mod alerts;
 pub(crate) mod applied;
 mod auth;
 mod cycles;
@@ -47,6 +48,7 @@ use model::{
 use serde_json::{Map, Value};
 use sha2::{Digest, Sha256};
 
+pub(crate) use self::alerts::document;
 use crate::kinds::KINDS;
 pub(crate) use auth::Auth;
 use files::Reader;
@@ -85,6 +87,8 @@ pub(crate) struct Config {
     pub(crate) sinks: Vec<Sink>,
     /// How samples are kept, scraped and sent on.
     pub(crate) history: ::history::Settings,
+    /// Who is told of what.
+    pub(crate) alerts: pager::Settings,
     /// Secrets by name.
     pub(crate) secrets: BTreeMap<String, Secret>,
     /// Where checks of the API may connect to.
@@ -270,6 +274,7 @@ fn decode(
     let targets = targets::decode(&mut root, problems);
     let sinks = sinks::decode(&mut root, &place, problems);
     let history = history::decode(&mut root, &place, problems);
+    let alerts = alerts::decode(&mut root, &listen, &place, problems);
     let decoder = SpecDecoder {
         kinds: KINDS,
         defaults: &defaults,
@@ -303,6 +308,7 @@ fn decode(
         peers,
         sinks,
         history,
+        alerts,
         secrets,
         targets,
         sections,

@@ -27,6 +27,7 @@ use std::{process::ExitCode, sync::Arc};
 use actors::{Actors, Settings};
 use api::{Access, ApiState, Certificates, Hooks};
 use history::History;
+use pager::Pager;
 use raft::{Options, Shards};
 use tokio::net::TcpListener;
 use tokio_util::sync::CancellationToken;
@@ -76,6 +77,8 @@ enum RunError {
     Api(std::io::Error),
     #[error("the history cannot start: {0}")]
     History(std::io::Error),
+    #[error("alerting cannot start: {0}")]
+    Alerting(std::io::Error),
     #[error("signals cannot be received: {0}")]
     Signals(std::io::Error),
 }
@@ -146,7 +149,10 @@ async fn try_run(args: RunArgs) -> Result<(), RunError> {
     let served = async {
         let history = wiring::history(&config, &shards).map_err(RunError::History)?;
         let doors = ((listener, grpc, shown), signals, descriptors);
-        let served = serve(config, origins, (&shards, &history), doors, metrics).await;
+        let pager = Pager::start(shards.clone(), history.clone(), config.alerts.clone())
+            .map_err(RunError::Alerting)?;
+        let served = serve(config, origins, (&shards, &history, &pager), doors, metrics).await;
+        pager.stop().await;
         history.stop().await;
         served
     };
@@ -211,7 +217,7 @@ impl ApiListener {
 async fn serve(
     mut config: Config,
     origins: crate::config::Origins,
-    (shards, history): (&Shards, &History),
+    (shards, history, pager): (&Shards, &History, &Pager),
     ((listener, grpc, tls), mut signals, descriptors): (
         (ApiListener, Option<ApiListener>, Option<Certificates>),
         signals::Signals,
@@ -220,8 +226,10 @@ async fn serve(
     metrics: NodeMetrics,
 ) -> Result<(), RunError> {
     let (stored, changes) = reload::store_at_start(shards, &config).await?;
-    let known = (&config, changes);
-    let reloader = Arc::new(Reloader::new(origins, known, shards.clone(), metrics.clone()));
+    let (known, paging) = ((&config, changes), pager.clone());
+    let configure = Box::new(move |settings| paging.configure(settings));
+    let reloader =
+        Arc::new(Reloader::new(origins, known, (shards.clone(), configure), metrics.clone()));
     let declared = config.resources.len();
     config.forget_resources();
     signals.loaded();
@@ -245,7 +253,8 @@ async fn serve(
     metrics.reloaded(stored);
     let guards = (memory, descriptors);
     let tokens = [draining.clone(), stop.clone()];
-    let hooks = hooks::hooks(&actors, &reloader, (shards, history), &metrics, guards, tokens);
+    let hooks =
+        hooks::hooks(&actors, &reloader, (shards, history, pager), &metrics, guards, tokens);
     let access = config.auth.as_ref().map(|auth| Access { people: auth.people.clone() });
     let mut hooks =
         Hooks { hosts: names::hosts(&config), tls, access, cost: sources.hook(shards), ..hooks };
@@ -285,6 +294,8 @@ async fn serve(
     info!("the node is stopping: running probes finish, then everything is stored");
     tokio::spawn(signals.insist(early.is_none()));
     draining.cancel();
+    // While it still leads, and can tell the next leader what became of its messages.
+    pager.stop_sending().await;
     // Each shard's actors end, and another node leads at once. No question is refused for as long as
     // probes still report: actors first, then the API.
     shards.yield_leads(YIELD).await;

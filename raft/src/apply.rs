@@ -5,6 +5,7 @@
 
 mod adopt_config;
 mod audit;
+mod book;
 mod changes;
 mod context;
 mod events;
@@ -26,6 +27,7 @@ mod tick;
 mod tokens;
 mod trim;
 mod turns;
+mod uptime;
 
 #[cfg(test)]
 mod tests;
@@ -151,6 +153,7 @@ fn dispatch(context: &mut Context<'_>, command: &Command) -> Reply {
         }
         Command::ReplaceNode { node, left } => nodes::replace(context, *node, *left),
         Command::Turn(change) => turns::apply(context, *change),
+        Command::Book(change) => book::apply(context, change),
         Command::Samples(batch) => journal::samples(context, batch),
         Command::Forwarded { receiver, upto } => journal::forwarded(context, receiver, upto),
     }
@@ -179,6 +182,7 @@ fn is_for_meta(command: &Command) -> bool {
             | Command::ReplaceNode { .. }
             | Command::Turn(_)
             | Command::Samples(_)
+            | Command::Book(_)
             | Command::Forwarded { .. }
     )
 }

@@ -5,6 +5,7 @@
 
 mod applied;
 mod audit;
+mod book;
 mod node;
 mod reply;
 mod source;
@@ -20,6 +21,7 @@ use serde::{Deserialize, Serialize};
 
 pub use applied::Applied;
 pub use audit::{Asked, Audited, Deed, Token};
+pub use book::BookChange;
 pub(crate) use node::FOUNDER;
 pub use node::{KeyDigest, NodeFacts, NodeStanding, Shown};
 pub use reply::{DeclareOutcome, Refusal, Reply, ReportReply};
@@ -239,6 +241,8 @@ pub enum Command {
         /// The last index of each group.
         upto: Vec<u64>,
     },
+    /// `meta`: what alerting keeps.
+    Book(Box<BookChange>),
 }
 
 /// What a group learns at its founding.

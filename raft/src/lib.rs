@@ -38,10 +38,10 @@ pub use base::{
     name::GroupName,
 };
 pub use command::{
-    Applied, Asked, Audited, Command, DeclareOutcome, Deed, Envelope, FeedSight, Feeding, Finding,
-    KeyDigest, NodeFacts, NodeRun, NodeStanding, ParentSight, Precondition, Push, Refusal,
-    Registration, Removal, Reply, Report, ReportBody, ReportReply, Shown, SinkChange, Token,
-    TurnChange,
+    Applied, Asked, Audited, BookChange, Command, DeclareOutcome, Deed, Envelope, FeedSight,
+    Feeding, Finding, KeyDigest, NodeFacts, NodeRun, NodeStanding, ParentSight, Precondition, Push,
+    Refusal, Registration, Removal, Reply, Report, ReportBody, ReportReply, Shown, SinkChange,
+    Token, TurnChange,
 };
 pub use fleet::{
     examine::Examine,

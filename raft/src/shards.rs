@@ -6,6 +6,7 @@
 mod access;
 mod author;
 mod backup;
+mod book;
 mod changes;
 mod documents;
 mod journal;

@@ -5,6 +5,7 @@
 
 pub(crate) mod acquaintance;
 mod audit;
+mod book;
 mod change;
 mod filter;
 mod index;
@@ -36,6 +37,7 @@ use crate::{
 };
 pub(crate) use audit::AuditHead;
 pub use audit::AuditLine;
+pub(crate) use book::{Book, BookPage, SIXTH, Unled};
 pub use change::ChangeKind;
 pub(crate) use change::ChangeRecord;
 pub use filter::{Filter, FilterFields};
@@ -223,6 +225,7 @@ pub(crate) struct State {
     pub(crate) audit: AuditHead,
     /// Which node may be away for a restart, as `meta` has it.
     pub(crate) turns: Turns,
+    pub(crate) book: Book,
 }
 
 impl State {

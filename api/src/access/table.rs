@@ -57,6 +57,7 @@ calls! {
     ListMissedChecks: Needs::Some(See),
     ListMaintenance: Needs::Some(See),
     GetMaintenance: Needs::Some(See),
+    GetUptime: Needs::Some(See),
     // What is said and changed of them.
     PushObservation: Needs::Some(Report),
     PushObservations: Needs::Some(Report),
@@ -71,6 +72,15 @@ calls! {
     QuerySamples: Needs::All(See),
     WriteSamples: Needs::All(Report),
     CompactHistory: Needs::All(Manage),
+    // Nor do most alerts.
+    ListAlerts: Needs::All(See),
+    PostAlerts: Needs::All(Report),
+    PutSilence: Needs::All(Change),
+    ExpireSilence: Needs::All(Change),
+    AcknowledgeIncident: Needs::All(Change),
+    ReleaseIncident: Needs::All(Change),
+    // The link in a notification has a key of its own.
+    FollowLink: Needs::Nothing,
     // The monitor itself.
     GetMetrics: Needs::All(See),
     GetCluster: Needs::All(See),
@@ -154,6 +164,9 @@ mod tests {
     #[test]
     fn strangers_are_told_how_the_node_is_and_may_say_who_they_are() {
         let open: Vec<_> = Call::ALL.iter().filter(|call| call.needs() == Needs::Nothing).collect();
-        assert_eq!(open, [&Call::SignIn, &Call::GetOpenApi, &Call::GetDocs, &Call::Health]);
+        assert_eq!(
+            open,
+            [&Call::FollowLink, &Call::SignIn, &Call::GetOpenApi, &Call::GetDocs, &Call::Health]
+        );
     }
 }

@@ -19,19 +19,27 @@ use crate::{
     view::check_schemas,
 };
 
-const TAGS: [(&str, &str); 7] = [
+const TAGS: [(&str, &str); 9] = [
     ("resources", "What is watched, and how it is"),
     ("events", "What happens, as it happens and afterwards"),
     ("maintenance", "Announced work on resources"),
     ("coverage", "How much of the schedule was kept"),
+    ("alerts", "Incidents, who takes them, and why somebody was not told"),
+    ("uptime", "How long resources were up"),
     ("cluster", "The monitor's own nodes, shards and configuration"),
     ("access", "Who may do what, and who has changed what"),
     ("operations", "What orchestrators, Prometheus and people who run a node need"),
 ];
 
 /// Bodies whose unknown keys are errors.
-const STRICT: [&str; 5] =
-    ["Declaration", "MaintenanceRequest", "Observation", "ResourceObservation", "TokenRequest"];
+const STRICT: [&str; 6] = [
+    "Acknowledgement",
+    "Declaration",
+    "MaintenanceRequest",
+    "Observation",
+    "ResourceObservation",
+    "TokenRequest",
+];
 
 /// What calls are made with, where access is limited.
 const TOKEN: &str = "token";

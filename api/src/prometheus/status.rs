@@ -19,15 +19,11 @@ const LIKE: &str = "3.14.0";
 /// Without `start`, series count that had a sample within so many milliseconds.
 const ACTIVE: i64 = 3_600_000;
 
-fn success(data: &Value) -> Response {
+pub(super) fn success(data: &Value) -> Response {
     Json(json!({"status": "success", "data": data})).into_response()
 }
 
-fn health(has_run: bool, error: Option<&String>, words: [&'static str; 2]) -> &'static str {
-    if has_run { words[usize::from(error.is_some())] } else { "unknown" }
-}
-
-fn moment(at: Option<i64>) -> String {
+pub(super) fn moment(at: Option<i64>) -> String {
     at.map_or_else(|| "0001-01-01T00:00:00Z".to_owned(), |at| WallTime(at).to_string())
 }
 
@@ -36,25 +32,6 @@ pub(super) async fn build() -> Response {
         &json!({"application": "Bellwether", "version": LIKE, "revision": env!("CARGO_PKG_VERSION"),
         "branch": "", "buildUser": "", "buildDate": "", "goVersion": ""}),
     )
-}
-
-pub(super) async fn rules(Asked(api): Asked, params: Params) -> Result<Response, Failure> {
-    let history = history(&api)?;
-    let groups = history
-        .settings()
-        .rules
-        .iter()
-        .zip(history.rule_states())
-        .filter(|_| params.text("type") != Some("alert"));
-    let groups = groups.map(|(group, states)| {
-        let rules = group.rules.iter().zip(&states).map(|(rule, state)| {
-            json!({"type": "recording", "name": rule.record, "query": rule.expr, "labels": json::labels(&rule.labels),
-                "health": health(state.at.is_some(), state.error.as_ref(), ["ok", "err"]), "lastError": state.error.as_deref().unwrap_or(""),
-                "evaluationTime": state.seconds, "lastEvaluation": moment(state.at)})
-        });
-        json!({"name": group.name, "file": "", "interval": group.interval.as_duration().as_secs_f64(), "rules": rules.collect::<Value>()})
-    });
-    Ok(success(&json!({"groups": groups.collect::<Value>()})))
 }
 
 /// Of a target that another node scrapes, `up` tells the health.

@@ -19,6 +19,7 @@ mod pair_of_clusters;
 mod promql;
 mod queries;
 mod restart;
+mod rules;
 mod subscribers;
 mod topic;
 mod writes;
@@ -62,6 +63,7 @@ pub fn all() -> Vec<Bench> {
         writes::three::BENCH,
         events::BENCH,
         clouds::BENCH,
+        rules::BENCH,
         idle::BENCH,
     ]
 }

@@ -12,6 +12,7 @@ use clap_complete::Shell;
 use model::{HealthStatus, Millis, ResourceId, WallTime, selector::Selector};
 use reqwest::Url;
 
+use super::alerting::{AlertingCommand, CheckFiles};
 pub(crate) use super::audit::AuditCommand;
 pub(crate) use super::backup::BackupCommand;
 pub(crate) use super::bench::BenchArgs;
@@ -95,7 +96,7 @@ pub(crate) enum Format {
 pub(crate) enum Command {
     /// Run a node
     Run(RunArgs),
-    /// Check a configuration without running it
+    /// Check a configuration, rules or routes without running them
     #[command(subcommand)]
     Check(CheckCommand),
     /// Show which checks, sources and sinks there are, their keys and what they measure
@@ -145,6 +146,8 @@ pub(crate) enum Command {
     /// Show who makes series
     #[command(subcommand)]
     Series(SeriesCommand),
+    #[command(flatten)]
+    Alerting(AlertingCommand),
     /// Show what clouds charge, by owner, resource or day, and what costs money for nothing
     Cost(CostArgs),
     /// Show and change who consumes events in Apache Pulsar
@@ -234,6 +237,8 @@ pub(crate) enum CheckCommand {
         #[arg(long, conflicts_with = "file")]
         schema: bool,
     },
+    #[command(flatten)]
+    Files(CheckFiles),
 }
 
 /// `bellwether get`.

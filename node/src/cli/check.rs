@@ -20,7 +20,10 @@ const REMARKS: usize = 20;
 
 /// Checks a file, or prints the schema.
 pub(super) fn run(command: &CheckCommand, output: &Output) -> Result<Verdict, CliError> {
-    let CheckCommand::Config { file, schema } = command;
+    let (file, schema) = match command {
+        CheckCommand::Config { file, schema } => (file, schema),
+        CheckCommand::Files(files) => return files.run(output),
+    };
     match file {
         Some(file) if !schema => check(file, output),
         _ => {
@@ -78,7 +81,7 @@ fn remark(remarks: &[ConfigProblem]) {
     }
 }
 
-fn refuse(file: &Path, invalid: &Invalid, output: &Output) -> Result<Verdict, CliError> {
+pub(super) fn refuse(file: &Path, invalid: &Invalid, output: &Output) -> Result<Verdict, CliError> {
     match output.format {
         Format::Table | Format::Wide | Format::Name => {
             let count = invalid.problems.len();

@@ -26,8 +26,10 @@ use super::{
 use crate::kinds::KINDS;
 
 /// Sections that each node has for itself, beside those of kinds.
-const OWN: [&str; 10] =
-    ["cluster", "node", "listen", "peers", "tls", "auth", "sinks", "secrets", "targets", "history"];
+const OWN: [&str; 11] = [
+    "cluster", "node", "listen", "peers", "tls", "auth", "sinks", "secrets", "targets", "history",
+    "alerts",
+];
 
 /// The document is one entry of the log, which has to fit into a message between nodes.
 const MOST_MIB: usize = 64;

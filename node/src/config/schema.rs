@@ -50,6 +50,7 @@ pub(crate) fn schema() -> Value {
                 "additionalProperties": resource::template()},
             "sinks": sinks(),
             "history": history::schema(),
+            "alerts": pager::schema(),
             "secrets": secrets(),
             "targets": targets(),
             "resources": {"description": "What is watched.", "type": ["array", "null"],

@@ -273,7 +273,7 @@ pub(super) fn missing_entries(
 
 /// Sections whose shape is known but whose function is not in this version.
 pub(super) fn later_sections(root: &mut Fields<'_>) {
-    root.later(&["retention", "alerts", "routes", "receivers"]);
+    root.later(&["retention", "routes", "receivers"]);
 }
 
 pub(super) fn name(value: &Value) -> Result<String, String> {

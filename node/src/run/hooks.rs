@@ -16,7 +16,7 @@ use crate::{config::applied, kinds::KINDS};
 pub(super) fn hooks(
     actors: &Arc<Actors>,
     reloader: &Arc<Reloader>,
-    (shards, history): (&Shards, &History),
+    (shards, history, pager): (&Shards, &History, &pager::Pager),
     metrics: &NodeMetrics,
     (memory, descriptors): (Memory, Descriptors),
     [draining, shutdown]: [CancellationToken; 2],
@@ -24,7 +24,8 @@ pub(super) fn hooks(
     let [declaring, reloading, knowing, reading] = [(); 4].map(|()| Arc::clone(reloader));
     let roomy = shards.clone();
     Hooks {
-        registry: metrics.registry(shards, &memory, history),
+        registry: metrics.registry(shards, &memory, (history, pager)),
+        pager: Some(pager.clone()),
         history: Some(history.clone()),
         declarations: Arc::new(move || declaring.declarations()),
         reload: Arc::new(move || {

@@ -31,6 +31,9 @@ const MOST: usize = 16;
 const NOT_LOADED: &str = "the resources in this node's configuration file are not loaded, because the configuration \
     is that of the whole cluster; apply them there (`bellwether config apply FILE`), and remove them from the file";
 
+/// Has alerting go by other settings.
+type ConfigureAlerts = Box<dyn Fn(pager::Settings) + Send + Sync>;
+
 /// A configuration that was brought in.
 struct Loaded {
     outcome: ConfigOutcome,
@@ -134,6 +137,7 @@ pub(super) async fn store_at_start(
 pub(super) struct Reloader {
     origins: Origins,
     shards: Shards,
+    configure_alerts: ConfigureAlerts,
     metrics: NodeMetrics,
     /// What only a restart can change.
     fixed: Fixed,
@@ -173,7 +177,7 @@ impl Reloader {
     pub(super) fn new(
         origins: Origins,
         (config, changes): (&Config, Option<ConfigChanges>),
-        shards: Shards,
+        (shards, configure_alerts): (Shards, ConfigureAlerts),
         metrics: NodeMetrics,
     ) -> Self {
         let overridden = config.overridden.clone();
@@ -181,6 +185,7 @@ impl Reloader {
             facts: Mutex::new(ConfigFacts { overridden, changes, refusal: None }),
             origins,
             shards,
+            configure_alerts,
             metrics,
             fixed: Fixed::of(config),
             declarations: Mutex::new(Arc::new(declarations(config))),
@@ -252,6 +257,7 @@ impl Reloader {
         if loaded.is_none() && !config.resources.is_empty() {
             return Err(vec![NOT_LOADED.to_owned()]);
         }
+        (self.configure_alerts)(config.alerts.clone());
         let fresh = Arc::new(declarations(&config));
         *self.declarations.lock().unwrap_or_else(PoisonError::into_inner) = fresh;
         let changes = loaded.and_then(|loaded| loaded.changes);
@@ -307,7 +313,8 @@ mod tests {
         shards.describe_self(named("n1")).await.unwrap().unwrap();
         shards.admit_node("k2".to_owned(), named("n2"), Shown::default()).await.unwrap().unwrap();
         let metrics = NodeMetrics::new();
-        let reloader = Reloader::new(origins, (&config, None), shards.clone(), metrics);
+        let reloader =
+            Reloader::new(origins, (&config, None), (shards.clone(), Box::new(drop)), metrics);
         let reloader = Arc::new(reloader);
         reloader.reload().await.unwrap().unwrap();
         assert_eq!(shards.status()[0].resources, 1);

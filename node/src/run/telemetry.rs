@@ -37,7 +37,7 @@ impl NodeMetrics {
         &self,
         shards: &Shards,
         memory: &Memory,
-        history: &history::History,
+        (history, pager): (&history::History, &pager::Pager),
     ) -> Arc<Registry> {
         let mut registry = Registry::default();
         self.publishing.register(&mut registry);
@@ -51,6 +51,7 @@ impl NodeMetrics {
         registry.register_collector(Box::new(Syncs(shards.clone())));
         registry.register_collector(Box::new(Guards(shards.clone(), memory.clone())));
         registry.register_collector(Box::new(history.clone()));
+        registry.register_collector(Box::new(pager.clone()));
         registry.register_collector(Box::new(Process));
         Arc::new(registry)
     }

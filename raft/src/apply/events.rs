@@ -8,7 +8,7 @@ use model::{
     health::{self, Input},
 };
 
-use super::{Context, changes, parents};
+use super::{Context, changes, parents, uptime};
 use crate::{
     state::{ChangeKind, FilterFields, OutboxRecord},
     store::keys::Kind,
@@ -54,6 +54,7 @@ pub(super) fn publish(
     change: Option<&health::Change>,
     decided_from: Option<DecidedFrom>,
 ) {
+    uptime::told(context, resource, kind);
     let sequence = resource.state.sequence.next();
     let offset = context.state.head.outbox_head.next();
     resource.state.sequence = sequence;

@@ -2,7 +2,7 @@
 
 use model::{Millis, Miss, WallTime};
 
-use super::Context;
+use super::{Context, uptime};
 use crate::command::Stamp;
 
 /// No clock can tell a longer span; a faulty leader's would bring the group's time to its end, where it stands still.
@@ -27,5 +27,6 @@ pub(super) fn advance(context: &mut Context<'_>, stamp: &Stamp) {
     head.stamp = Some(*stamp);
     if stamp.first_of_term {
         context.state.set_silences();
+        uptime::led_again(context, elapsed);
     }
 }

@@ -7,9 +7,9 @@ use std::ops::ControlFlow;
 
 use model::{Millis, Resource, ShardTime, schedule::Epoch, slots::ClosedEpoch};
 
-use super::Context;
+use super::{Context, uptime};
 use crate::{
-    state::{ChangeRecord, OutboxRecord, State},
+    state::{ChangeRecord, OutboxRecord, SIXTH, State},
     store::{
         disk::Space,
         keys::{Kind, after, position_of},
@@ -39,6 +39,7 @@ pub(super) fn trim(context: &mut Context<'_>) -> std::io::Result<()> {
     trim_changes(context)?;
     if former.0 / DAY.0 != context.now().0 / DAY.0 {
         trim_runs(context)?;
+        uptime::trim(context)?;
     }
     Ok(())
 }
@@ -100,7 +101,8 @@ fn trim_changes(context: &mut Context<'_>) -> std::io::Result<()> {
 /// Runs are small and rarely old: once a day they go, without being read. A run's key ends in
 /// its last slot, so one that reaches into the kept time stays.
 fn trim_runs(context: &mut Context<'_>) -> std::io::Result<()> {
-    let horizon = context.now().minus(RUNS_KEPT);
+    let horizon =
+        context.now().minus(if context.rules() < SIXTH { RUNS_KEPT } else { uptime::KEPT });
     let resources: Vec<_> = context.state.resources.values().cloned().collect();
     for resource in resources {
         let Some(epoch) = in_force(context, &resource, horizon)? else { continue };

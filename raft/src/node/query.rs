@@ -8,6 +8,7 @@ mod coverage;
 mod events;
 mod list;
 mod status;
+mod uptime;
 
 use std::sync::Arc;
 

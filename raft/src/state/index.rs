@@ -63,6 +63,10 @@ impl Index {
         self.ids.get(&Property::Owner(owner.to_owned())).into_iter().flatten()
     }
 
+    pub(crate) fn with_status(&self, status: HealthStatus) -> impl Iterator<Item = &ResourceId> {
+        self.ids.get(&Property::Status(status)).into_iter().flatten()
+    }
+
     /// The resources that have a label.
     pub(crate) fn labelled(
         &self,

@@ -10,8 +10,8 @@ use model::{
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
 use super::{
-    AuditHead, AuditLine, ChangeRecord, MetaMaintenance, NodeRecord, SinkCursor, SourceRecord,
-    State, StoredConfig, StoredRequest, Unpaged, place_of,
+    AuditHead, AuditLine, BookPage, ChangeRecord, MetaMaintenance, NodeRecord, SinkCursor,
+    SourceRecord, State, StoredConfig, StoredRequest, Unpaged, place_of,
 };
 use crate::{
     command::Token,
@@ -80,6 +80,9 @@ pub(crate) fn load(view: &dyn View, keys: Keys) -> io::Result<State> {
     })?;
     records(view, keys, Kind::Token, |id, token: Token| {
         state.tokens.insert(id, Arc::new(token));
+    })?;
+    records(view, keys, Kind::OpenPage, |name, BookPage(value)| {
+        state.book.pages.insert(name, value);
     })?;
     state.audit = last_audited(view, keys)?;
     let turns = keys.single(Kind::Turns);

@@ -3,7 +3,7 @@
 //! Every key is `[group: u64 big-endian][kind: u8][rest]`. Numbers are big-endian, so that
 //! byte order is their order; a resource id within a key ends in a zero byte, which no id holds.
 
-use model::{Incarnation, ResourceId, cursor::Position};
+use model::{Incarnation, ResourceId, WallTime, cursor::Position};
 
 /// What a key holds. The value's record type stands in parentheses.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -31,6 +31,8 @@ pub(crate) enum Kind {
     Run = 0x22,
     /// `[id][epoch]` a schedule that is over (`ClosedEpoch`).
     Epoch = 0x23,
+    /// `[id][wall time]` a change of health (`Mark`).
+    Mark = 0x24,
     /// `[offset]` a committed event (`OutboxRecord`).
     Outbox = 0x30,
     /// `[id][incarnation][sequence]` the offset of a resource's event (`u64`).
@@ -64,6 +66,12 @@ pub(crate) enum Kind {
     Turns = 0x5a,
     /// `[receiver]` how far samples were sent on, in `meta` (`Forwarded`).
     Forwarded = 0x5b,
+    /// `[key]` what alerting works with, in `meta` (`BookPage`).
+    OpenPage = 0x5c,
+    /// `[key]` what it is done with, in `meta` (`BookPage`).
+    FiledPage = 0x5d,
+    /// `[end]` a long time in which the shard had no leader (`Unled`).
+    Unled = 0x5e,
     /// `[group][index]` what an entry means for the history, in [`OWN`] (`JournalEntry`).
     Journal = 0x60,
     /// `[group]` which entries the journal lacks, in [`OWN`] (`Gap`).
@@ -122,6 +130,12 @@ impl Keys {
     pub(crate) fn epoch(self, id: &ResourceId, epoch: u32) -> Vec<u8> {
         let mut key = self.resource(Kind::Epoch, id);
         key.extend(epoch.to_be_bytes());
+        key
+    }
+
+    pub(crate) fn mark(self, id: &ResourceId, at: WallTime) -> Vec<u8> {
+        let mut key = self.resource(Kind::Mark, id);
+        key.extend(at.0.max(0).to_be_bytes());
         key
     }
 

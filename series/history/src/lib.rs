@@ -18,7 +18,6 @@ mod metrics;
 mod peers;
 mod progress;
 mod resources;
-mod rules;
 mod scrape;
 mod settings;
 mod threads;
@@ -30,7 +29,6 @@ use std::{
     sync::{Arc, OnceLock},
 };
 
-use parking_lot::Mutex;
 use raft::Shards;
 use series::{Gate, Store};
 use tokio::sync::{Notify, watch};
@@ -39,8 +37,7 @@ use tracing::error;
 pub use ask::{Asking, QUERY_TIME};
 pub use endpoint::Endpoint;
 pub use peers::is_peer_request;
-pub use resources::{ITEM, PREFIX};
-pub use rules::{Group, Rule, RuleState};
+pub use resources::{ITEM, PREFIX, label_name};
 pub use scrape::TargetState;
 pub use settings::{Reading, Settings, schema};
 use threads::Threads;
@@ -82,7 +79,6 @@ struct Shared {
     progress: progress::ProgressFile,
     leases: peers::Leases,
     targets: scrape::States,
-    rules: Mutex<Vec<Vec<RuleState>>>,
 }
 
 impl History {
@@ -110,13 +106,6 @@ impl History {
             gate: Gate::new(settings.limits(memory / 8 * 3)),
             threads: Threads::start()?,
             fed: watch::Sender::new(sealed),
-            rules: Mutex::new(
-                settings
-                    .rules
-                    .iter()
-                    .map(|group| vec![RuleState::default(); group.rules.len()])
-                    .collect(),
-            ),
             store: OnceLock::new(),
             hurry: Notify::new(),
             counts: metrics::Counts::default(),
@@ -180,8 +169,6 @@ impl Shared {
         self.threads.spawn(mend::run(shared()));
         (0..self.settings.remote_write.len())
             .for_each(|number| self.threads.spawn(forward::run(shared(), number)));
-        (0..self.settings.rules.len())
-            .for_each(|number| self.threads.spawn(rules::run(shared(), number)));
         (0..self.settings.scrape_configs.len())
             .for_each(|number| self.threads.spawn(scrape::run(shared(), number)));
     }

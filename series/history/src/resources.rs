@@ -44,14 +44,18 @@ fn plain(name: &str) -> String {
     name.replace(|found: char| !found.is_ascii_alphanumeric(), "_")
 }
 
+/// What a label of a resource is called in series and alerts.
+#[must_use]
+pub fn label_name(key: &str) -> String {
+    let name = plain(key);
+    let is_free =
+        name.starts_with(|first: char| first.is_ascii_alphabetic()) && !OURS.contains(&&*name);
+    if is_free { name } else { format!("label_{name}") }
+}
+
 /// The health first, then the metrics.
 fn series(shot: &Shot) -> Vec<(Labels, f64)> {
-    let own = shot.labels.iter().map(|(key, value)| {
-        let name = plain(key);
-        let is_free =
-            name.starts_with(|first: char| first.is_ascii_alphabetic()) && !OURS.contains(&&*name);
-        (if is_free { name } else { format!("label_{name}") }, &**value)
-    });
+    let own = shot.labels.iter().map(|(key, value)| (label_name(key), &**value));
     let own: Vec<(String, &str)> = own.collect();
     let (namespace, cluster) = (shot.namespace.as_deref(), shot.cluster_id.as_deref());
     let ours = [

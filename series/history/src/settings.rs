@@ -8,14 +8,13 @@ use std::{collections::BTreeMap, path::PathBuf};
 
 use model::{
     Millis,
-    decode::{Fields, Problems, duration, integer, text, whole},
+    decode::{Fields, Problems, duration, integer, text, whole, word},
 };
-use promql::Query;
 use serde_json::Value;
 use series::{Labels, Limits, Rollup};
 
 use crate::{
-    Endpoint, Group, Rule,
+    Endpoint,
     scrape::{Job, relabel::Relabel},
 };
 pub use schema::schema;
@@ -36,8 +35,6 @@ pub struct Settings {
     pub retention: Millis,
     /// Who answers queries in place of this node.
     pub read_url: Option<Endpoint>,
-    /// Recording rules.
-    pub rules: Vec<Group>,
     pub(crate) disk: u64,
     pub(crate) memory: Option<u64>,
     pub(crate) queue: u64,
@@ -69,39 +66,6 @@ pub struct Reading<'a> {
     pub parse_yaml: fn(&[u8]) -> Result<Value, String>,
 }
 
-impl Reading<'_> {
-    /// What `read` makes of each object of a list. `read` need not finish the fields.
-    fn each<'v, T>(
-        &'v self,
-        of: &mut Fields<'v>,
-        (key, most): (&'static str, usize),
-        read: impl Fn(&mut Fields<'v>) -> Option<T>,
-    ) -> Vec<T> {
-        let objects = of
-            .list(key, most)
-            .into_iter()
-            .filter_map(|(at, value)| Fields::new(value, &at, self.problems));
-        let read = |mut fields: Fields<'v>| {
-            let found = read(&mut fields);
-            fields.finish();
-            found
-        };
-        objects.filter_map(read).collect()
-    }
-}
-
-/// What `read` makes of an object, if it is there.
-fn within<'v, T>(
-    of: &mut Fields<'v>,
-    key: &'static str,
-    read: impl FnOnce(&mut Fields<'v>) -> T,
-) -> Option<T> {
-    let mut fields = of.object(key)?;
-    let found = read(&mut fields);
-    fields.finish();
-    Some(found)
-}
-
 impl Settings {
     /// Reads the section, or gives the defaults if there is none.
     #[must_use]
@@ -111,7 +75,7 @@ impl Settings {
         let mut fields = section
             .or_else(|| Fields::new(&NOTHING, "/history", reading.problems))
             .expect("it is an object");
-        let (label_values, labels) = within(&mut fields, "limits", limits).unwrap_or_default();
+        let (label_values, labels) = fields.within("limits", limits).unwrap_or_default();
         let settings = Self {
             retention: fields
                 .optional("retention", duration(MINUTE, LONGEST))
@@ -122,15 +86,11 @@ impl Settings {
             late: fields
                 .optional("late", duration(MINUTE, DAY.times(366)))
                 .unwrap_or(MINUTE.times(180)),
-            rollups: reading.each(&mut fields, ("rollups", 8), rollup),
+            rollups: fields.each("rollups", 8, rollup),
             read_url: access::read_url(&mut fields, reading),
-            remote_write: reading
-                .each(&mut fields, ("remote_write", MOST_RECEIVERS), |one| receiver(one, reading)),
-            scrape_configs: reading.each(&mut fields, ("scrape_configs", MOST_ENTRIES), |one| {
-                scrape::job(one, reading)
-            }),
-            rules: reading
-                .each(&mut fields, ("rule_groups", MOST_ENTRIES), |one| group(one, reading)),
+            remote_write: fields.each("remote_write", MOST_RECEIVERS, |one| receiver(one, reading)),
+            scrape_configs: fields
+                .each("scrape_configs", MOST_ENTRIES, |one| scrape::job(one, reading)),
             label_values: label_values.unwrap_or(50_000),
             labels,
             parse_yaml: reading.parse_yaml,
@@ -179,43 +139,10 @@ fn rollup(fields: &mut Fields<'_>) -> Option<Rollup> {
 
 fn receiver<'v>(fields: &mut Fields<'v>, reading: &'v Reading<'_>) -> Option<Receiver> {
     let (name, endpoint) = (fields.optional("name", text(200)), access::endpoint(fields, reading));
-    let relabel = scrape::relabel(fields, "write_relabel_configs", reading);
+    let relabel = scrape::relabel(fields, "write_relabel_configs");
     let endpoint = endpoint?;
     let address = || endpoint.url[url::Position::BeforeHost..url::Position::AfterPath].to_owned();
     Some(Receiver { name: name.unwrap_or_else(address), endpoint, relabel })
-}
-
-fn group<'v>(fields: &mut Fields<'v>, reading: &'v Reading<'_>) -> Option<Group> {
-    let (name, interval) = (
-        fields.required("name", text(200)),
-        fields.optional("interval", duration(Millis(1_000), DAY)),
-    );
-    let rules = reading.each(fields, ("rules", MOST_ENTRIES), rule);
-    Some(Group { name: name?, interval: interval.unwrap_or(MINUTE), rules })
-}
-
-fn rule(fields: &mut Fields<'_>) -> Option<Rule> {
-    fields.later(&["alert"]);
-    let (record, labels) =
-        (fields.required("record", text(200)), fields.optional("labels", labels));
-    let (expr, query) = fields.required("expr", |expr| {
-        let expr = word(expr)?;
-        let parse = || Query::parse(&expr).map_err(|error| error.to_string());
-        let parsed = std::thread::scope(|scope| {
-            let thread =
-                std::thread::Builder::new().stack_size(promql::STACK).spawn_scoped(scope, parse);
-            thread
-                .ok()
-                .and_then(|thread| thread.join().ok())
-                .unwrap_or_else(|| Err("there is no thread to parse it".to_owned()))
-        })?;
-        if parsed.is_instant() {
-            Ok((expr, parsed))
-        } else {
-            Err("expected a query that gives an instant vector or a scalar".to_owned())
-        }
-    })?;
-    Some(Rule { record: record?, expr, labels: labels.unwrap_or_default(), query })
 }
 
 /// Bytes, as a number or such as `20GiB`. As in Prometheus, `GB` means the same.
@@ -232,23 +159,6 @@ fn size(least: u64) -> impl Fn(&Value) -> Result<u64, String> {
         bytes.filter(|bytes| (least..1 << 50).contains(bytes)).ok_or_else(|| {
             format!("expected a size such as 512MiB or 20GiB, of {least} bytes or more")
         })
-    }
-}
-
-/// Text, or a number or truth value that people wrote without quotes.
-fn word(value: &Value) -> Result<String, String> {
-    match value {
-        Value::String(text) => Ok(text.clone()),
-        Value::Number(_) | Value::Bool(_) => Ok(value.to_string()),
-        _ => Err("expected text".to_owned()),
-    }
-}
-
-pub(crate) fn texts(value: &Value) -> Result<Vec<String>, String> {
-    match value {
-        Value::Null => Ok(Vec::new()),
-        Value::Array(all) => all.iter().map(word).collect(),
-        _ => Err("expected a list, such as [a, b]".to_owned()),
     }
 }
 

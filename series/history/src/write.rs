@@ -40,6 +40,14 @@ impl History {
     ) -> Result<Admission, WriteError> {
         self.0.write(decode).await
     }
+
+    /// Stores what rules have recorded, and tries again for so long if nobody leads.
+    ///
+    /// # Errors
+    /// See [`WriteError`].
+    pub async fn record(&self, batch: Batch, patience: Duration) -> Result<Admission, WriteError> {
+        self.0.write_own(batch, patience).await
+    }
 }
 
 impl Shared {

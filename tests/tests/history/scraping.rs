@@ -50,8 +50,7 @@ async fn targets_are_found_relabelled_and_scraped_and_what_is_gone_ends_at_once(
                 {"target_label": "__address__", "replacement": address},
             ]},
     ]);
-    let rules = json!([{"name": "sums", "interval": "1s", "rules": [{"record": "job:queue", "expr": "2 * sum(queue{job='app'})", "labels": {"by": "rule"}}]}]);
-    let (_node, api) = start(&json!({"scrape_configs": jobs, "rule_groups": rules})).await?;
+    let (_node, api) = start(&json!({"scrape_configs": jobs})).await?;
     for (query, value) in [
         (&*format!("queue{{job='app', exported_job='own', instance='{address}'}}"), 3.0),
         ("queue{job='own'}", 3.0),
@@ -59,7 +58,6 @@ async fn targets_are_found_relabelled_and_scraped_and_what_is_gone_ends_at_once(
         ("count(noise{job=~'app|named'})", 1.0),
         (&format!("up{{instance='{dead}'}}"), 0.0),
         ("probed{instance='example', team='shop', query='module=http&target=example.net'}", 1.0),
-        ("job:queue{by='rule'}", 6.0),
     ] {
         until(&api, query, value).await?;
     }

@@ -24,7 +24,9 @@ fn decoder_keys(pointer: &str, document: &Value) -> BTreeSet<String> {
     let (_, allowed) = unknown.unwrap_or_else(|| panic!("{pointer}: {problems:?}"));
     allowed
         .split(", ")
-        .filter(|key| pointer == "/history" || !LATER.contains(key))
+        .filter(|key| {
+            pointer == "/history" || (pointer, *key) == ("", "alerts") || !LATER.contains(key)
+        })
         .map(str::to_owned)
         .collect()
 }
@@ -43,6 +45,7 @@ fn the_schema_has_exactly_the_keys_of_the_decoders() {
         "sinks": [{"file": {"path": "x"}}, {"pulsar": {"url": "x", "topic": "x", "tls": {}, "oauth2": {}}}], "secrets": {"s": {"file": "x"}},
         "history": {"limits": {}, "rollups": [{}], "remote_write": [{}], "scrape_configs": [{"relabel_configs": [{}],
             "kubernetes_sd_configs": [{}]}]},
+        "alerts": {"heartbeat": {}, "schedules": [{}], "objectives": [{}]},
         "targets": {}, "resources": [resource]});
     let item = "/properties/resources/items";
     let job = "/properties/history/properties/scrape_configs/items";
@@ -62,6 +65,10 @@ fn the_schema_has_exactly_the_keys_of_the_decoders() {
         ("/sinks/1/pulsar/tls", "/properties/sinks/items/properties/pulsar/properties/tls"),
         ("/sinks/1/pulsar/oauth2", "/properties/sinks/items/properties/pulsar/properties/oauth2"),
         ("/targets", "/properties/targets"),
+        ("/alerts", "/properties/alerts"),
+        ("/alerts/heartbeat", "/properties/alerts/properties/heartbeat"),
+        ("/alerts/schedules/0", "/properties/alerts/properties/schedules/items"),
+        ("/alerts/objectives/0", "/properties/alerts/properties/objectives/items"),
         ("/history", "/properties/history"),
         ("/history/limits", "/properties/history/properties/limits"),
         ("/history/remote_write/0", "/properties/history/properties/remote_write/items"),

@@ -17,15 +17,9 @@ fn each_example_of_the_manual_is_a_configuration() {
 fn a_mistake_is_named_with_its_line() {
     let text = "history:\n  disk: much\n  memory: 1 gb\n  read_url: http://ann:secret@mimir/\n  scrape_configs:\n    \
         - { job_name: a, relabel_configs: [{ action: hashmod, target_label: x, regex: '(' }] }\n    \
-        - { job_name: a }\n  rule_groups: [{ name: g, rules: [{ record: r, expr: 'up[5m]' }] }]\n";
+        - { job_name: a }\n";
     let problems = Files::new(&[("b.yaml", text)]).problems();
-    let expected = [
-        (2, "a size"),
-        (4, "`basic_auth`"),
-        (6, "unclosed group"),
-        (6, "`modulus`"),
-        (8, "instant vector"),
-    ];
+    let expected = [(2, "a size"), (4, "`basic_auth`"), (6, "unclosed group"), (6, "`modulus`")];
     for (line, words) in expected {
         let is_it = |problem: &String| {
             problem.starts_with(&format!("b.yaml:{line}:")) && problem.contains(words)

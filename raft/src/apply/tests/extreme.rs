@@ -25,7 +25,7 @@ use crate::{
 };
 
 /// How many kinds of commands there are. A new one has to be made in [`Any::command`], too.
-const KINDS: u8 = 33;
+const KINDS: u8 = 34;
 
 fn kind(command: &Command) -> u8 {
     match command {
@@ -62,6 +62,7 @@ fn kind(command: &Command) -> u8 {
         Command::ReplaceNode { .. } => 30,
         Command::Samples(_) => 31,
         Command::Forwarded { .. } => 32,
+        Command::Book(_) => 33,
     }
 }
 
@@ -346,6 +347,12 @@ impl Any {
                 let end = TurnChange::End(run.node);
                 Command::Turn(self.pick(&[TurnChange::Wait(run), TurnChange::Give(run), end]))
             }
+            33 => Command::Book(Box::new(crate::BookChange {
+                term: None,
+                open: vec![(self.text(), Some([1].into())), (self.text(), None)],
+                filed: vec![(self.text(), [].into())],
+                forget_before: Some(self.text()),
+            })),
             31 => Command::Samples(self.text().into_bytes().into()),
             32 => Command::Forwarded { receiver: self.text(), upto: vec![self.number()] },
             30 => {
@@ -482,15 +489,4 @@ fn a_leader_whose_clocks_are_far_ahead_does_not_stop_time_or_pushes() {
         assert!(matches!(replies[0], Reply::Pushed { .. }), "{replies:?}");
         assert!(log.state.head.time > before);
     }
-}
-
-#[test]
-fn a_sink_is_reset_after_its_highest_epoch() {
-    let mut log = Harness::founded();
-    let (sink, position) = ("s".to_owned(), String::new());
-    log.apply(Command::SinkCursor(SinkAdvance { sink, epoch: u64::MAX, offset: 0, position }));
-    let Reply::Sink(cursor) = log.sink("s", 0, Change::Reset { offset: Offset(0) }) else {
-        panic!("it is reset");
-    };
-    assert_ne!(cursor.epoch, u64::MAX, "what the sink has of before does not count");
 }

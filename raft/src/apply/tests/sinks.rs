@@ -125,3 +125,14 @@ fn a_reset_reaches_back_to_what_is_kept_and_ends_the_session() {
     let kept = taken(log.sink("file", 0, Change::Reset { offset: Offset(0) }));
     assert_eq!((kept.epoch, kept.offset), (2, Offset(1)));
 }
+
+#[test]
+fn a_sink_is_reset_after_its_highest_epoch() {
+    let mut log = Harness::founded();
+    let (sink, position) = ("s".to_owned(), String::new());
+    log.apply(Command::SinkCursor(SinkAdvance { sink, epoch: u64::MAX, offset: 0, position }));
+    let Reply::Sink(cursor) = log.sink("s", 0, Change::Reset { offset: Offset(0) }) else {
+        panic!("it is reset");
+    };
+    assert_ne!(cursor.epoch, u64::MAX, "what the sink has of before does not count");
+}

@@ -124,22 +124,32 @@ impl Slice<'_> {
 
     fn of(&self, row: &Resource, from: ShardTime, to: ShardTime) -> io::Result<Coverage> {
         let (view, keys) = (self.group.replica.disk.as_ref(), self.group.replica.keys);
-        let ledger = &row.state.ledger;
-        let to = to.min(ledger.watermark(self.now));
-        let mut epochs: Vec<EpochSpan> = stored::<ClosedEpoch>(view, keys, Kind::Epoch, row.id())?
-            .into_iter()
-            .filter(|closed| closed.epoch.number < ledger.epoch().number)
-            .map(|closed| EpochSpan { epoch: closed.epoch, slots: Some(closed.slots) })
-            .collect();
-        epochs.push(EpochSpan { epoch: *ledger.epoch(), slots: None });
-        let mut runs: Vec<Run> = stored(view, keys, Kind::Run, row.id())?;
-        // Runs that were closed after the row was taken repeat what its open run says.
-        let (number, next) = (ledger.epoch().number, ledger.next());
-        let open_from = ledger.open().map_or(next, |open| open.from);
-        runs.retain(|run| (run.epoch, run.to) <= (number, open_from));
-        runs.extend(ledger.open().copied());
+        let to = to.min(row.state.ledger.watermark(self.now));
+        let (epochs, runs) = ledger(view, keys, row)?;
         Ok(Coverage::of(&epochs, &runs, from, to))
     }
+}
+
+/// The schedules of a resource, and what became of their slots.
+pub(super) fn ledger(
+    view: &dyn View,
+    keys: Keys,
+    row: &Resource,
+) -> io::Result<(Vec<EpochSpan>, Vec<Run>)> {
+    let ledger = &row.state.ledger;
+    let mut epochs: Vec<EpochSpan> = stored::<ClosedEpoch>(view, keys, Kind::Epoch, row.id())?
+        .into_iter()
+        .filter(|closed| closed.epoch.number < ledger.epoch().number)
+        .map(|closed| EpochSpan { epoch: closed.epoch, slots: Some(closed.slots) })
+        .collect();
+    epochs.push(EpochSpan { epoch: *ledger.epoch(), slots: None });
+    let mut runs: Vec<Run> = stored(view, keys, Kind::Run, row.id())?;
+    // Runs that were closed after the row was taken repeat what its open run says.
+    let (number, next) = (ledger.epoch().number, ledger.next());
+    let open_from = ledger.open().map_or(next, |open| open.from);
+    runs.retain(|run| (run.epoch, run.to) <= (number, open_from));
+    runs.extend(ledger.open().copied());
+    Ok((epochs, runs))
 }
 
 fn stored<R: Record>(
@@ -149,17 +159,15 @@ fn stored<R: Record>(
     id: &ResourceId,
 ) -> io::Result<Vec<R>> {
     let from = keys.resource(kind, id);
-    let (mut found, mut outcome) = (Vec::new(), Ok(()));
-    view.scan(Space::State, &from, &after(&from), &mut |key, bytes| match decode(key, bytes) {
-        Ok(record) => {
-            found.push(record);
-            ControlFlow::Continue(())
-        }
-        Err(damaged) => {
-            outcome = Err(damaged);
-            ControlFlow::Break(())
-        }
+    between(view, &from, &after(&from))
+}
+
+/// The records from one key to before another.
+pub(super) fn between<R: Record>(view: &dyn View, from: &[u8], to: &[u8]) -> io::Result<Vec<R>> {
+    let mut found = Vec::new();
+    view.scan(Space::State, from, to, &mut |key, bytes| {
+        found.push(decode(key, bytes));
+        ControlFlow::Continue(())
     })?;
-    outcome?;
-    Ok(found)
+    Ok(found.into_iter().collect::<Result<_, _>>()?)
 }

@@ -70,7 +70,7 @@ impl Discovery {
             return Err(format!("unknown key `{other:.60}`; allowed are targets, labels"));
         }
         let labels = crate::settings::labels(&group["labels"])?;
-        let addresses = crate::settings::texts(&group["targets"])?;
+        let addresses = model::decode::texts(&group["targets"])?;
         Ok(addresses.iter().map(|address| labels.with(ADDRESS, address.trim())).collect())
     }
 }

@@ -7,7 +7,7 @@ use reqwest::header::HeaderMap;
 use serde_json::Value;
 use url::Url;
 
-use super::{Reading, labels, within};
+use super::{Reading, labels};
 use crate::{Endpoint, endpoint::Access};
 
 pub(super) fn url(value: &Value) -> Result<Url, String> {
@@ -42,7 +42,7 @@ fn headers(value: &Value) -> Result<HeaderMap, String> {
 }
 
 pub(super) fn access(fields: &mut Fields<'_>, reading: &Reading<'_>) -> Access {
-    let basic_auth = within(fields, "basic_auth", |basic| {
+    let basic_auth = fields.within("basic_auth", |basic| {
         let (user, password) =
             (basic.required("username", text(1_024)), file(basic, "password_file", reading));
         if password.is_none() {
@@ -50,17 +50,18 @@ pub(super) fn access(fields: &mut Fields<'_>, reading: &Reading<'_>) -> Access {
         }
         user.zip(password)
     });
-    let tls = within(fields, "tls_config", |tls| {
+    let tls = fields.within("tls_config", |tls| {
         (file(tls, "ca_file", reading), tls.optional("insecure_skip_verify", boolean))
     });
     let (ca_file, insecure) = tls.unwrap_or_default();
-    let token = within(fields, "authorization", |header| {
-        header.optional("type", |kind| {
-            (kind == "Bearer").then_some(()).ok_or_else(|| "expected Bearer".to_owned())
-        });
-        file(header, "credentials_file", reading)
-    })
-    .flatten();
+    let token = fields
+        .within("authorization", |header| {
+            header.optional("type", |kind| {
+                (kind == "Bearer").then_some(()).ok_or_else(|| "expected Bearer".to_owned())
+            });
+            file(header, "credentials_file", reading)
+        })
+        .flatten();
     Access {
         bearer_token_file: file(fields, "bearer_token_file", reading).or(token),
         basic_auth: basic_auth.flatten(),

@@ -104,20 +104,6 @@ fn job() -> Value {
     )
 }
 
-fn rule_group() -> Value {
-    object(
-        "Recording rules that are evaluated in order.",
-        &["name"],
-        json!({
-            "name": of("string", "Its name."),
-            "interval": span("How often.", "1m"),
-            "rules": list(&object("A query that is kept as a metric.", &["record", "expr"], json!({
-                "record": of("string", "The metric."), "expr": word("The query."), "labels": of("object", "Labels to add."),
-            }))),
-        }),
-    )
-}
-
 /// The schema of `history`.
 #[must_use]
 pub fn schema() -> Value {
@@ -145,7 +131,6 @@ pub fn schema() -> Value {
                 "write_relabel_configs": relabel("A step that changes or drops samples."),
             }))),
             "scrape_configs": list(&job()),
-            "rule_groups": list(&rule_group()),
         }),
     )
 }

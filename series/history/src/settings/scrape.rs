@@ -4,12 +4,12 @@ use std::{collections::BTreeMap, path::Path};
 
 use model::{
     Millis,
-    decode::{Fields, boolean, duration, integer, text},
+    decode::{Fields, boolean, duration, integer, text, texts, word},
 };
 use serde_json::Value;
 use series::Labels;
 
-use super::{DAY, MINUTE, MOST_ENTRIES, Reading, access, texts, within, word};
+use super::{DAY, MINUTE, MOST_ENTRIES, Reading, access};
 use crate::{
     Endpoint,
     scrape::{
@@ -74,8 +74,8 @@ pub(super) fn job<'v>(fields: &mut Fields<'v>, reading: &'v Reading<'_>) -> Opti
             .map_or(usize::MAX, |most| most as usize),
         access: access::access(fields, reading),
         discoveries: discoveries(fields, reading),
-        relabel: relabel(fields, "relabel_configs", reading),
-        metric_relabel: relabel(fields, "metric_relabel_configs", reading),
+        relabel: relabel(fields, "relabel_configs"),
+        metric_relabel: relabel(fields, "metric_relabel_configs"),
     };
     name.map(|_| job)
 }
@@ -86,7 +86,7 @@ fn discoveries<'v>(fields: &mut Fields<'v>, reading: &'v Reading<'_>) -> Vec<Dis
         Discovery::group(group).map_err(|why| reading.problems.report(at, why)).ok()
     });
     let listed: Vec<Discovery> = groups.map(Discovery::Static).collect();
-    let files = reading.each(fields, ("file_sd_configs", MOST_ENTRIES), |one| {
+    let files = fields.each("file_sd_configs", MOST_ENTRIES, |one| {
         let patterns = one.required("files", texts);
         Some(
             patterns?
@@ -99,9 +99,8 @@ fn discoveries<'v>(fields: &mut Fields<'v>, reading: &'v Reading<'_>) -> Vec<Dis
                 .collect(),
         )
     });
-    let names = reading.each(fields, ("dns_sd_configs", MOST_ENTRIES), dns);
-    let pods =
-        reading.each(fields, ("kubernetes_sd_configs", MOST_ENTRIES), |one| pods(one, reading));
+    let names = fields.each("dns_sd_configs", MOST_ENTRIES, dns);
+    let pods = fields.each("kubernetes_sd_configs", MOST_ENTRIES, |one| pods(one, reading));
     [listed, pods].into_iter().chain(files).chain(names).flatten().collect()
 }
 
@@ -125,7 +124,8 @@ fn pods(fields: &mut Fields<'_>, reading: &Reading<'_>) -> Option<Discovery> {
     let role = fields.required("role", one_of(&[("pod", ())]));
     let (url, mut access) =
         (fields.optional("api_server", access::url), access::access(fields, reading));
-    let namespaces = within(fields, "namespaces", |within| within.optional("names", texts))
+    let namespaces = fields
+        .within("namespaces", |within| within.optional("names", texts))
         .flatten()
         .unwrap_or_default();
     let annotated = fields.optional("annotated", boolean).unwrap_or(false);
@@ -141,12 +141,8 @@ fn pods(fields: &mut Fields<'_>, reading: &Reading<'_>) -> Option<Discovery> {
     })
 }
 
-pub(super) fn relabel<'v>(
-    fields: &mut Fields<'v>,
-    key: &'static str,
-    reading: &'v Reading<'_>,
-) -> Relabel {
-    Relabel(reading.each(fields, (key, MOST_ENTRIES), step))
+pub(super) fn relabel(fields: &mut Fields<'_>, key: &'static str) -> Relabel {
+    Relabel(fields.each(key, MOST_ENTRIES, step))
 }
 
 fn step(fields: &mut Fields<'_>) -> Option<Step> {

@@ -1,0 +1,91 @@
+//! Sends alerts on to an Alertmanager as Prometheus does: each change at once, and everything each minute.
+
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
+
+use alerts::{Alert, Desk, Fingerprint, Outcome};
+use model::{Millis, WallTime};
+use reqwest::Method;
+use serde_json::{Value, json};
+use tokio::time::{Instant, sleep};
+use tracing::warn;
+
+use crate::{Settings, Shared, lead::Office, settings::Peer};
+
+const LOOK: Duration = Duration::from_secs(1);
+const AGAIN: Millis = Millis::from_secs(60);
+const BATCH: usize = 256;
+
+impl Peer {
+    /// Posts a document below its address. Says whether that is done with.
+    pub(crate) async fn post(&self, shared: &Shared, path: &str, body: Value) -> bool {
+        let prepare = || {
+            let url = self.url.clone().or_else(|file| receivers::read(&file))?;
+            self.http.request(
+                Method::POST,
+                &if path.is_empty() { url } else { format!("{}{path}", url.trim_end_matches('/')) },
+            )
+        };
+        let outcome = match tokio::task::block_in_place(prepare) {
+            Ok(request) => receivers::call(request.json(&body).timeout(Duration::from_secs(10)))
+                .await
+                .and_then(|answer| answer.accepted())
+                .err(),
+            Err(why) => Some(Outcome::NotSent(why, None)),
+        };
+        let mut failing = shared.counts.failing.lock();
+        let Some(Outcome::NotSent(why, _) | Outcome::Refused(why) | Outcome::Unknown(why)) =
+            &outcome
+        else {
+            failing.remove(&self.name);
+            return true;
+        };
+        if failing.insert(self.name.clone(), why.clone()).is_none() {
+            warn!(receiver = self.name, why, "it cannot be reached, and is tried again");
+        }
+        // An Alertmanager that answers 400 has stored the valid ones.
+        matches!(outcome, Some(Outcome::Refused(_)))
+    }
+}
+
+pub(crate) async fn run((office, settings): (Arc<Office>, Arc<Settings>), number: usize) {
+    let mut sent: BTreeMap<Fingerprint, (bool, Instant)> = BTreeMap::new();
+    loop {
+        sleep(LOOK).await;
+        let due: Vec<_> = {
+            let (desk, now) = (office.desk.lock(), office.now().wall);
+            sent.retain(|id, (_, at)| {
+                desk.alert(*id).is_some() && at.elapsed() < AGAIN.as_duration()
+            });
+            let own = desk
+                .alerts()
+                .filter(|(_, alert)| alert.fired.is_some() && alert.origin != Desk::POSTED);
+            let due = own.filter(|(id, alert)| {
+                sent.get(id).is_none_or(|(fired, _)| *fired != alert.is_firing())
+            });
+            due.map(|(id, alert)| (id, alert.is_firing(), posted(alert, &settings, now))).collect()
+        };
+        if due.is_empty() || office.shared.shards.meta_barrier().await.is_err() {
+            continue;
+        }
+        for batch in due.chunks(BATCH) {
+            if !settings.alertmanagers[number]
+                .post(
+                    &office.shared,
+                    "/api/v2/alerts",
+                    batch.iter().map(|one| one.2.clone()).collect(),
+                )
+                .await
+            {
+                break;
+            }
+            sent.extend(batch.iter().map(|(id, fires, _)| (*id, (*fires, Instant::now()))));
+        }
+    }
+}
+
+fn posted(alert: &Alert, settings: &Settings, now: WallTime) -> Value {
+    let (mut labels, (began, ended)) = (settings.external_labels.clone(), alert.times());
+    labels.extend(alert.labels.clone());
+    let ends = ended.unwrap_or(now.plus(AGAIN.times(4))).max(began);
+    json!({"labels": labels, "annotations": alert.annotations, "startsAt": began, "endsAt": ends, "generatorURL": alert.link})
+}

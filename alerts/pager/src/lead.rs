@@ -1,0 +1,312 @@
+//! What the leader of `meta` does: it decides, stores, sends, and stores what became of it.
+
+use std::{collections::BTreeSet, sync::Arc, time::Duration};
+
+use alerts::{Changes, Desk, Letter, Note, Now, Outcome, Receipt, pages};
+use model::{Millis, ShardId, ShardTime, Term};
+use parking_lot::Mutex;
+use raft::{BookChange, Role};
+use receivers::Post;
+use tokio::{
+    task::JoinSet,
+    time::{Instant, sleep, sleep_until},
+};
+use tracing::{debug, error, info, warn};
+
+use crate::{Evaluations, Settings, Shared, forward, health, heartbeat, rules, uptime, watchman};
+
+/// The least time between two looks at everything.
+const TICK: Duration = Duration::from_millis(250);
+/// The most bytes of one entry of the log, unless one page has more.
+const ENTRY: usize = 512 * 1_024;
+
+/// What the tasks of one term share.
+pub(crate) struct Office {
+    pub(crate) shared: Arc<Shared>,
+    pub(crate) desk: Mutex<Desk>,
+    /// The shards of which this node has had all that was committed, at some moment of this term. It may have less of
+    /// others than its predecessor, and would resolve what is still wrong.
+    pub(crate) level: Mutex<BTreeSet<ShardId>>,
+    /// When all that was decided was last stored.
+    pub(crate) stored: Mutex<Instant>,
+    term: Term,
+    began: (ShardTime, Instant),
+}
+
+pub(crate) async fn run(shared: Arc<Shared>) {
+    let mut role = shared.shards.meta_role();
+    while let Some(Ok(Role::Leader(leadership))) = shared
+        .stop
+        .run_until_cancelled(role.wait_for(Role::is_leader))
+        .await
+        .map(|role| role.map(|role| *role))
+    {
+        // A fault of ours ends one try, and the next begins with what is stored.
+        if let Err(fault) = tokio::spawn(lead(Arc::clone(&shared), leadership.term)).await {
+            error!(%fault, "alerting has failed, and begins again");
+            sleep(Duration::from_secs(1)).await;
+        }
+        *shared.evaluations.lock() = None;
+        shared.counts.follow();
+    }
+}
+
+/// Stores a change, for as long as its term lasts.
+async fn store(shared: &Shared, change: BookChange) -> Option<ShardTime> {
+    let leads = || matches!(*shared.shards.meta_role().borrow(), Role::Leader(now) if Some(now.term) == change.term);
+    while leads() {
+        match shared.shards.write_book(change.clone()).await {
+            Ok(time) => return Some(time),
+            Err(why) => debug!(%why, "alerts are stored later"),
+        }
+        shared.stop.run_until_cancelled(sleep(TICK)).await?;
+    }
+    None
+}
+
+async fn lead(shared: Arc<Shared>, term: Term) {
+    // Once this is applied, so is all that any leader has stored before.
+    let Some(time) = store(&shared, BookChange { term: Some(term), ..BookChange::default() }).await
+    else {
+        return;
+    };
+    let (began, mut settings) = ((time, Instant::now()), shared.settings.subscribe());
+    let current = Arc::clone(&settings.borrow_and_update());
+    let (mut desk, unread) = Desk::open(
+        &shared.shards.open_pages(""),
+        &current.plan,
+        Now { time, wall: shared.shards.now() },
+    );
+    if !unread.is_empty() {
+        error!(pages = ?unread, "these records of alerting cannot be read, and are passed over");
+    }
+    desk.offer_secret(uuid::Uuid::new_v4().simple().to_string());
+    *shared.evaluations.lock() = Some(Evaluations::stored(&shared));
+    let office = Arc::new(Office {
+        shared,
+        desk: Mutex::new(desk),
+        level: Mutex::default(),
+        stored: Mutex::new(began.1),
+        term,
+        began,
+    });
+    let (mut sends, mut receipts) = (JoinSet::new(), Vec::new());
+    loop {
+        let current = Arc::clone(&settings.borrow_and_update());
+        let _helpers = office.begin(&current);
+        if office.work(&current, &settings, (&mut sends, &mut receipts)).await.is_none() {
+            break;
+        }
+    }
+    // It goes on by itself, since this node may lead again at once.
+    let (shared, is_stopping) = (Arc::clone(&office.shared), office.shared.stop.is_cancelled());
+    let handing = tokio::spawn(hand_over(shared, sends, receipts));
+    if is_stopping {
+        let _ = handing.await;
+    }
+}
+
+/// Tells the next leader what became of messages, so that it need not send them again.
+async fn hand_over(shared: Arc<Shared>, mut sends: JoinSet<Receipt>, mut receipts: Vec<Receipt>) {
+    while !(receipts.is_empty() && sends.is_empty()) {
+        if receipts.is_empty() {
+            receipts.extend(sends.join_next().await.and_then(Result::ok));
+        }
+        receipts.extend(std::iter::from_fn(|| sends.try_join_next()).flatten());
+        if let Err(why) = shared.leave(&Note::Receipts(std::mem::take(&mut receipts))).await {
+            debug!(%why, "the next leader takes the outcome of messages as unknown");
+        }
+    }
+}
+
+impl Office {
+    pub(crate) fn now(&self) -> Now {
+        Now {
+            time: self.began.0.plus(Millis::of(self.began.1.elapsed())),
+            wall: self.shared.shards.now(),
+        }
+    }
+
+    /// Starts what works by these settings. It ends when the set is dropped.
+    fn begin(self: &Arc<Self>, settings: &Arc<Settings>) -> JoinSet<()> {
+        let origins: BTreeSet<&str> = settings
+            .rules
+            .iter()
+            .flat_map(|group| &group.rules)
+            .map(|rule| &*rule.origin)
+            .collect();
+        let exists = |origin: &str| !origin.starts_with("rule/") || origins.contains(origin);
+        let mut desk = self.desk.lock();
+        desk.keep_origins(exists, self.now());
+        desk.replan(&settings.plan, self.now());
+        desk.retry();
+        self.shared.counts.failing.lock().clear();
+        self.shared
+            .evaluations
+            .lock()
+            .iter_mut()
+            .for_each(|all| all.errors.retain(|origin, _| exists(origin)));
+        let (mut tasks, both) = (JoinSet::new(), || (Arc::clone(self), Arc::clone(settings)));
+        tasks.spawn(watchman::run(both()));
+        tasks.spawn(uptime::watch_budgets(both()));
+        tasks.spawn(heartbeat::run(both()));
+        tasks.spawn(rules::publish(both()));
+        for group in 0..settings.rules.len() {
+            tasks.spawn(rules::run(both(), group));
+        }
+        for peer in 0..settings.alertmanagers.len() {
+            tasks.spawn(forward::run(both(), peer));
+        }
+        tasks
+    }
+
+    /// Works until there are other settings. None once the term is over or the node stops.
+    async fn work(
+        &self,
+        settings: &Arc<Settings>,
+        newer: &tokio::sync::watch::Receiver<Arc<Settings>>,
+        (sends, receipts): (&mut JoinSet<Receipt>, &mut Vec<Receipt>),
+    ) -> Option<()> {
+        let (shards, mut next, mut version) = (&self.shared.shards, Instant::now(), None);
+        let mut applied = shards.meta_applied();
+        while !newer.has_changed().ok()? {
+            tokio::select! {
+                () = self.shared.stop.cancelled() => return None,
+                () = sleep_until(next) => {}
+                Some(sent) = sends.join_next() => receipts.extend(sent.ok()),
+                Ok(()) = applied.changed() => if version == Some(shards.book_version()) { continue },
+            }
+            receipts.extend(std::iter::from_fn(|| sends.try_join_next()).flatten());
+            let is_new = version.replace(shards.book_version()) != version;
+            let (letters, changes) =
+                tokio::task::block_in_place(|| self.decide(settings, receipts, is_new, &mut next));
+            let stored = self.store(changes).await;
+            if stored.is_none() {
+                // They may be stored as attempts, and were not made.
+                let unsent = |letter: Letter| {
+                    letter.receipt.with(Outcome::NotSent("the leader has changed".to_owned(), None))
+                };
+                receipts.extend(letters.into_iter().map(unsent));
+                return None;
+            }
+            receipts.clear();
+            *self.stored.lock() = Instant::now();
+            for letter in letters {
+                let deadline = self.began.1 + letter.until.since(self.began.0).as_duration();
+                sends.spawn(send(Arc::clone(&self.shared), Arc::clone(settings), letter, deadline));
+            }
+        }
+        Some(())
+    }
+
+    fn decide(
+        &self,
+        settings: &Settings,
+        receipts: &[Receipt],
+        is_new: bool,
+        next: &mut Instant,
+    ) -> (Vec<Letter>, Changes) {
+        let (shards, began, now) = (&self.shared.shards, Instant::now(), self.now());
+        let mut desk = self.desk.lock();
+        receipts.iter().for_each(|receipt| desk.settle(receipt, now));
+        let mut is_due = began >= *next;
+        if is_new {
+            is_due |= desk.read_silences(&shards.open_pages(pages::SILENCE));
+            shards
+                .open_pages(pages::NOTE)
+                .into_iter()
+                .for_each(|(key, note)| desk.take_note(key, &note, now));
+        }
+        if is_due {
+            let level = self.level.lock().clone();
+            health::raise(&mut desk, shards, &level, settings, now);
+            desk.advance(&settings.plan, now);
+            self.shared.counts.lead(&desk);
+            // With very many alerts it takes a fifth of a processor, and no more.
+            *next = Instant::now() + TICK.max(began.elapsed() * 4);
+        }
+        (desk.letters(&settings.plan, self.now()), desk.changes())
+    }
+
+    /// Whether a majority can store something.
+    pub(crate) async fn probe(&self) -> bool {
+        self.shared
+            .shards
+            .write_book(BookChange { term: Some(self.term), ..BookChange::default() })
+            .await
+            .is_ok()
+    }
+
+    pub(crate) async fn store(
+        &self,
+        Changes { filed, open, forget_before }: Changes,
+    ) -> Option<()> {
+        let empty = || BookChange { term: Some(self.term), ..BookChange::default() };
+        let (mut change, mut bytes) = (BookChange { forget_before, ..empty() }, 0);
+        let all = filed
+            .into_iter()
+            .map(|(key, value)| (key, Some(value), true))
+            .chain(open.into_iter().map(|(key, value)| (key, value, false)));
+        for (key, value, is_filed) in all {
+            bytes += key.len() + value.as_ref().map_or(0, |value| value.len());
+            match value {
+                Some(value) if is_filed => change.filed.push((key, value)),
+                value => change.open.push((key, value)),
+            }
+            if bytes >= ENTRY {
+                store(&self.shared, std::mem::replace(&mut change, empty())).await?;
+                bytes = 0;
+            }
+        }
+        if bytes > 0 {
+            store(&self.shared, change).await?;
+        }
+        let leads = matches!(*self.shared.shards.meta_role().borrow(), Role::Leader(now) if now.term == self.term);
+        leads.then_some(())
+    }
+}
+
+async fn send(
+    shared: Arc<Shared>,
+    settings: Arc<Settings>,
+    letter: Letter,
+    deadline: Instant,
+) -> Receipt {
+    let (mut receipt, alerts, now) =
+        (letter.receipt.clone(), letter.alerts.len(), shared.shards.now());
+    let channel = receipt.channel.clone();
+    let prepare = move || {
+        let integration =
+            settings.integrations.get(&letter.receipt.channel).ok_or("it is not configured")?;
+        Post::new(Arc::clone(integration), letter, &settings.external_url, now)
+    };
+    receipt.outcome =
+        match tokio::time::timeout_at(deadline, tokio::task::spawn_blocking(prepare)).await {
+            Ok(Ok(Ok(post))) => {
+                post.faults.iter().for_each(|why| {
+                    warn!(channel, why, "a template has failed, and the usual text is sent");
+                });
+                // A task of its own, so that a fault of ours leaves a receipt.
+                let sending = tokio::spawn(async move { post.send(deadline).await });
+                sending.await.unwrap_or_else(|fault| Outcome::Unknown(fault.to_string()))
+            }
+            Ok(Ok(Err(why))) => Outcome::NotSent(why, None),
+            Ok(Err(_)) | Err(_) => {
+                Outcome::NotSent("the message could not be made in time".to_owned(), None)
+            }
+        };
+    match &receipt.outcome {
+        Outcome::Sent => info!(channel, alerts, "a notification was sent"),
+        Outcome::NotSent(why, _) => {
+            warn!(channel, why, "a notification was not sent, and is tried again");
+        }
+        Outcome::Refused(why) => {
+            error!(channel, why, "a notification was refused; mend the receiver, and reload");
+        }
+        Outcome::Unknown(why) => {
+            warn!(channel, why, "a notification may not have arrived, and is sent again");
+        }
+    }
+    shared.counts.sent(&receipt);
+    receipt
+}

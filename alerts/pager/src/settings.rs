@@ -1,0 +1,267 @@
+//! The section `alerts`, and the files that it names.
+
+mod schema;
+
+use std::{
+    collections::BTreeMap,
+    path::{Path, PathBuf},
+    sync::Arc,
+};
+
+use alerts::{
+    Labels, NAME, Objective, People, Plan, Routing, Wanted, decode_labels, labels, rules, span,
+    template::Library,
+};
+use model::{
+    Millis,
+    decode::{Fields, Problems, duration, text, texts, word},
+};
+use receivers::{Http, Integration};
+pub use schema::schema;
+use serde_json::{Value, json};
+
+const MINUTE: Millis = Millis::from_secs(60);
+
+/// All that alerting goes by.
+#[derive(Debug, Clone, Default)]
+pub struct Settings {
+    /// Who is told of what.
+    pub plan: Plan,
+    /// The groups of all rule files.
+    pub rules: Vec<rules::Group>,
+    /// How often a group is evaluated that does not say.
+    pub evaluation_interval: Millis,
+    /// How long an alert fires that a client has sent without an end.
+    pub resolve_timeout: Millis,
+    /// Where people reach the cluster, without a slash at its end.
+    pub external_url: String,
+    /// Service level objectives.
+    pub objectives: Vec<Objective>,
+    /// The routes for clients of Alertmanager's API, with nothing of a receiver but its name.
+    pub shown: String,
+    pub(crate) integrations: BTreeMap<String, Arc<Integration>>,
+    pub(crate) external_labels: Labels,
+    pub(crate) monitoring_labels: Labels,
+    pub(crate) health_for: Millis,
+    pub(crate) alertmanagers: Vec<Peer>,
+    pub(crate) heartbeat: Option<(Peer, Millis)>,
+}
+
+/// A server that is no receiver of a route.
+#[derive(Debug, Clone)]
+pub(crate) struct Peer {
+    pub(crate) name: String,
+    /// Its address, or the file that has it.
+    pub(crate) url: Result<String, PathBuf>,
+    pub(crate) http: Http,
+}
+
+/// Reads a file of YAML and hands its keys to a decoder. Returns what is wrong, each with file and line.
+type Document<'a> = &'a dyn Fn(&Path, &mut dyn FnMut(&mut Fields<'_>)) -> Vec<String>;
+
+/// What settings are read with.
+pub struct Reading<'a> {
+    /// Where problems go.
+    pub problems: &'a Problems,
+    /// The path that is meant by what is written at a place of the document.
+    pub place: &'a dyn Fn(&str, &str) -> PathBuf,
+    /// Reads a file of YAML.
+    pub document: Document<'a>,
+    /// `external_url` unless it is given.
+    pub own_url: String,
+}
+
+/// What a file in the form of Alertmanager's configuration says.
+#[derive(Debug, Default)]
+pub struct Alertmanager {
+    /// Where alerts go.
+    pub routing: Routing,
+    /// The integrations of each receiver.
+    pub receivers: BTreeMap<String, Vec<Arc<Integration>>>,
+    resolve_timeout: Option<Millis>,
+    shown: Option<String>,
+}
+
+/// The files that a pattern means. A path without a wildcard means itself, so that it is missed.
+///
+/// # Errors
+/// It is no pattern.
+pub fn files(pattern: &Path) -> Result<Vec<PathBuf>, String> {
+    let text = pattern.to_string_lossy();
+    if pattern.exists() || !text.contains(['*', '?', '[']) {
+        return Ok(vec![pattern.to_owned()]);
+    }
+    let found = glob::glob(&text).map_err(|why| format!("{text}: {why}"))?;
+    found.map(|file| file.map_err(|why| why.to_string())).collect()
+}
+
+impl Alertmanager {
+    /// Reads the keys of a file, whose paths start beside it.
+    pub fn decode(root: &mut Fields<'_>, file: &Path) -> Self {
+        let (base, mut library) = (file.parent().unwrap_or(Path::new("")), Library::default());
+        root.optional("templates", |all| {
+            let found = texts(all)?
+                .iter()
+                .map(|pattern| files(&base.join(pattern)))
+                .collect::<Result<Vec<_>, _>>()?;
+            found.iter().flatten().try_for_each(|file| {
+                library
+                    .add(&receivers::read(file)?)
+                    .map_err(|why| format!("{}: {why}", file.display()))
+            })
+        });
+        let mut reading = receivers::Reading::new(base, &library);
+        let resolve_timeout = root.within("global", |global| {
+            reading.globals(global);
+            global.optional("resolve_timeout", span)
+        });
+        let mut receivers = BTreeMap::new();
+        root.each("receivers", 10_000, |fields| {
+            let name = fields.required("name", word).unwrap_or_default();
+            fields.optional("labels", decode_labels);
+            let integrations = reading.integrations(fields, &name);
+            receivers
+                .insert(name, integrations)
+                .map(|_| fields.problem("name", "another receiver has this name"))
+        });
+        let routing =
+            Routing::decode(root, &receivers.keys().map(String::as_str).collect::<Vec<_>>());
+        let mut shown = json!({"global": {}, "receivers": receivers.keys().map(|name| json!({"name": name})).collect::<Value>()});
+        for key in ["route", "inhibit_rules", "mute_time_intervals", "time_intervals"] {
+            shown[key] = root.raw(key).cloned().unwrap_or_default();
+        }
+        Self {
+            routing,
+            receivers,
+            resolve_timeout: resolve_timeout.flatten(),
+            shown: Some(format!("{shown:#}")),
+        }
+    }
+}
+
+impl Peer {
+    fn decode(fields: &mut Fields<'_>, name: String, reading: &Reading<'_>) -> Option<Self> {
+        let file = fields
+            .optional("url_file", text(4_096))
+            .map(|file| (reading.place)(&fields.at("url_file"), &file));
+        let url = if file.is_some() {
+            fields.optional("url", receivers::url)
+        } else {
+            fields.required("url", receivers::url)
+        };
+        let http = Http::decode(fields, &(reading.place)(&fields.at("http_config"), ""))
+            .unwrap_or_default();
+        Some(Self { name, url: file.map(Err).or(url.map(|url| Ok(url.into())))?, http })
+    }
+}
+
+impl Settings {
+    /// Reads the section, which may be absent.
+    pub fn decode(section: Option<Fields<'_>>, reading: &Reading<'_>) -> Self {
+        let nothing = json!({});
+        match section {
+            Some(fields) => fields.whole(|fields| Self::read(fields, reading)),
+            None => Fields::new(&nothing, "", reading.problems)
+                .map(|mut fields| Self::read(&mut fields, reading))
+                .unwrap_or_default(),
+        }
+    }
+
+    fn read(fields: &mut Fields<'_>, reading: &Reading<'_>) -> Self {
+        let mut alertmanager = Alertmanager::default();
+        if let Some(written) = fields.optional("alertmanager_config_file", text(4_096)) {
+            let file = (reading.place)(&fields.at("alertmanager_config_file"), &written);
+            for problem in (reading.document)(&file, &mut |root| {
+                alertmanager = Alertmanager::decode(root, &file);
+            }) {
+                fields.problem("alertmanager_config_file", problem);
+            }
+        }
+        let Alertmanager { routing, receivers, resolve_timeout, shown } = alertmanager;
+        let people =
+            People::decode(fields, &receivers.keys().map(String::as_str).collect::<Vec<_>>());
+        let channels = receivers
+            .iter()
+            .map(|(name, all)| (name.clone(), all.iter().map(|one| one.channel.clone()).collect()))
+            .collect();
+        let heartbeat = fields.within("heartbeat", |beat| {
+            let interval = beat
+                .optional("interval", duration(Millis(1_000), MINUTE.times(60)))
+                .unwrap_or(MINUTE);
+            Some((Peer::decode(beat, "heartbeat".to_owned(), reading)?, interval))
+        });
+        let external_url = fields
+            .optional("external_url", receivers::url)
+            .map_or_else(|| reading.own_url.clone(), String::from);
+        Self {
+            plan: Plan { routing, people, receivers: channels },
+            integrations: receivers
+                .into_values()
+                .flatten()
+                .map(|one| (one.channel.name.clone(), one))
+                .collect(),
+            shown: shown.unwrap_or_else(|| {
+                "route: {receiver: nobody}\nreceivers: [{name: nobody}]\n".to_owned()
+            }),
+            rules: rule_files(fields, reading),
+            evaluation_interval: fields
+                .optional("evaluation_interval", duration(Millis(100), MINUTE.times(1_440)))
+                .unwrap_or(MINUTE),
+            resolve_timeout: resolve_timeout.unwrap_or(MINUTE.times(5)),
+            external_url: external_url.trim_end_matches('/').to_owned(),
+            external_labels: fields.optional("external_labels", decode_labels).unwrap_or_default(),
+            monitoring_labels: fields
+                .optional("monitoring_labels", decode_labels)
+                .unwrap_or_else(|| labels([("team", "monitoring")])),
+            health_for: fields.optional("health_for", span).unwrap_or_default(),
+            objectives: fields.each("objectives", 1_000, Objective::decode),
+            alertmanagers: alertmanagers(fields, reading),
+            heartbeat: heartbeat.flatten(),
+        }
+    }
+
+    /// An alert for those who run the monitoring.
+    pub(crate) fn own(
+        &self,
+        name: &str,
+        severity: &str,
+        about: &[(&str, &str)],
+        summary: String,
+    ) -> Wanted {
+        let mut all = labels([(NAME, name), ("severity", severity)].iter().chain(about).copied());
+        all.extend(self.monitoring_labels.clone());
+        Wanted { labels: all, annotations: labels([("summary", summary)]), ..Wanted::default() }
+    }
+}
+
+fn rule_files(fields: &mut Fields<'_>, reading: &Reading<'_>) -> Vec<rules::Group> {
+    let (mut groups, mut seen) = (Vec::new(), std::collections::BTreeSet::new());
+    for (at, pattern) in fields.list("rule_files", 1_000) {
+        let found = word(pattern)
+            .and_then(|pattern| files(&(reading.place)(&at, &pattern)))
+            .map_err(|why| reading.problems.report(&at, why));
+        for file in found.into_iter().flatten().filter(|file| seen.insert(file.clone())) {
+            for problem in (reading.document)(&file, &mut |root| {
+                groups.extend(rules::decode(root, &file.to_string_lossy()));
+            }) {
+                reading.problems.report(&at, problem);
+            }
+        }
+    }
+    rules::tell_apart(&mut groups);
+    groups
+}
+
+/// Each is an address, or `url` with `http_config`.
+fn alertmanagers(fields: &mut Fields<'_>, reading: &Reading<'_>) -> Vec<Peer> {
+    let one = |(place, (at, written)): (usize, (String, &Value))| {
+        let name = format!("alertmanagers[{place}]");
+        if written.is_object() {
+            return Fields::new(written, &at, reading.problems)?
+                .whole(|fields| Peer::decode(fields, name, reading));
+        }
+        let url = receivers::url(written).map_err(|why| reading.problems.report(at, why)).ok()?;
+        Some(Peer { name, url: Ok(url.into()), http: Http::default() })
+    };
+    fields.list("alertmanagers", 20).into_iter().enumerate().filter_map(one).collect()
+}

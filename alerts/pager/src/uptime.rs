@@ -1,0 +1,193 @@
+//! Uptime of many resources, and the budgets of objectives.
+
+use std::{collections::BTreeMap, io, ops::Range, sync::Arc, time::Duration};
+
+use alerts::{Burn, Objective};
+use model::{
+    HealthStatus, Millis, Resource, ResourceId, ResourceType, WallTime,
+    selector::Selector,
+    uptime::{Span, Tally},
+};
+use tokio::time::sleep;
+
+use crate::{Pager, Settings, Shared, Trouble, lead::Office};
+
+/// The most outages that a summary names: the longest.
+const OUTAGES: usize = 100;
+const LOOK: Duration = Duration::from_secs(30);
+
+/// What resources went through within a period.
+#[derive(Debug, Clone, Default)]
+pub struct Summary {
+    /// Each resource.
+    pub resources: Vec<(ResourceId, ResourceType, Tally)>,
+    /// The longest outages, the latest first.
+    pub outages: Vec<Outage>,
+    /// How many there were.
+    pub outage_count: usize,
+    /// The objectives that cover any of the resources.
+    pub objectives: Vec<Standing>,
+}
+
+/// A time in which a resource was CRITICAL.
+#[derive(Debug, Clone)]
+pub struct Outage {
+    /// The resource.
+    pub resource: ResourceId,
+    /// When, and why.
+    pub span: Span,
+}
+
+/// How an objective has fared.
+#[derive(Debug, Clone)]
+pub struct Standing {
+    /// Which.
+    pub objective: Objective,
+    /// The sum of its resources.
+    pub tally: Tally,
+    /// How many these are.
+    pub resources: usize,
+}
+
+impl Summary {
+    /// The sum of all.
+    #[must_use]
+    pub fn total(&self) -> Tally {
+        let mut total = Tally::default();
+        self.resources.iter().for_each(|(_, _, tally)| total += *tally);
+        total
+    }
+
+    /// The sums of each type.
+    #[must_use]
+    pub fn by_type(&self) -> BTreeMap<ResourceType, Tally> {
+        let mut all: BTreeMap<_, Tally> = BTreeMap::new();
+        for (_, kind, tally) in &self.resources {
+            *all.entry(*kind).or_default() += *tally;
+        }
+        all
+    }
+
+    fn add(&mut self, row: &Resource, spans: Vec<Span>) {
+        let tally = Tally::of(&spans, WallTime(0));
+        self.resources.push((row.id().clone(), row.spec.resource_type, tally));
+        for standing in self.objectives.iter_mut().filter(|standing| standing.objective.covers(row))
+        {
+            standing.tally += tally;
+            standing.resources += 1;
+        }
+        for span in spans.into_iter().filter(|span| span.status == HealthStatus::Critical) {
+            self.outage_count += 1;
+            self.outages.push(Outage { resource: row.id().clone(), span });
+        }
+        if self.outages.len() > 10 * OUTAGES {
+            self.keep_longest();
+        }
+    }
+
+    fn keep_longest(&mut self) {
+        self.outages
+            .sort_by_key(|one| std::cmp::Reverse(one.span.time.end.since(one.span.time.start)));
+        self.outages.truncate(OUTAGES);
+    }
+}
+
+impl Shared {
+    fn timelines(
+        &self,
+        period: &Range<WallTime>,
+        wanted: &dyn Fn(&Resource) -> bool,
+        visit: &mut dyn FnMut(&Resource, Vec<Span>),
+    ) -> io::Result<()> {
+        self.shards
+            .shard_ids()
+            .try_for_each(|shard| self.shards.timelines(shard, period, wanted, visit))
+    }
+}
+
+impl Pager {
+    /// What the resources that a selector selects went through.
+    ///
+    /// # Errors
+    /// A shard does not answer: its resources would pass for unchanged.
+    pub async fn uptime(
+        &self,
+        period: Range<WallTime>,
+        within: Selector,
+    ) -> Result<Summary, Trouble> {
+        self.0.shards.caught_up().await.map_err(|why| Trouble::Unavailable(why.to_string()))?;
+        let sum = move |shared: &Shared| {
+            let objectives = shared
+                .settings()
+                .objectives
+                .iter()
+                .map(|one| Standing {
+                    objective: one.clone(),
+                    tally: Tally::default(),
+                    resources: 0,
+                })
+                .collect();
+            let mut summary = Summary { objectives, ..Summary::default() };
+            shared.timelines(
+                &period,
+                &|row| within.matches(&row.spec.labels),
+                &mut |row, spans| summary.add(row, spans),
+            )?;
+            summary.keep_longest();
+            summary.outages.sort_by_key(|one| std::cmp::Reverse(one.span.time.start));
+            summary.resources.sort_by(|a, b| a.0.cmp(&b.0));
+            summary.objectives.retain(|standing| standing.resources > 0);
+            Ok(summary)
+        };
+        self.0.reading(sum).await
+    }
+
+    /// What one resource went through, as this node has it.
+    ///
+    /// # Errors
+    /// A record is damaged.
+    pub async fn timeline(
+        &self,
+        id: ResourceId,
+        period: Range<WallTime>,
+    ) -> Result<Vec<Span>, Trouble> {
+        let read = move |Shared { shards, .. }: &Shared| {
+            let mut found = Vec::new();
+            shards.timelines(
+                shards.shard_of(&id),
+                &period,
+                &|row| *row.id() == id,
+                &mut |_, spans| found = spans,
+            )?;
+            Ok(found)
+        };
+        self.0.reading(read).await
+    }
+}
+
+pub(crate) async fn watch_budgets((office, settings): (Arc<Office>, Arc<Settings>)) {
+    loop {
+        let (all, now) = (settings.objectives.clone(), office.now().wall);
+        let measure = move |shared: &Shared| {
+            let mut burns = vec![Burn::default(); all.len()];
+            shared.timelines(
+                &(now.minus(Objective::LOOKS_BACK)..now),
+                &|row| all.iter().any(|one| one.covers(row)),
+                &mut |row, spans| {
+                    let covering = all.iter().zip(&mut burns).filter(|(one, _)| one.covers(row));
+                    covering.for_each(|(_, burn)| burn.add(&spans, row.spec.interval, now));
+                },
+            )?;
+            Ok(all.iter().zip(&burns).filter_map(|(one, burn)| one.burning(burn)).collect())
+        };
+        if settings.objectives.is_empty() {
+            return office.desk.lock().raise("objectives", Vec::new(), Millis(0), office.now());
+        }
+        if office.shared.shards.caught_up().await.is_ok()
+            && let Ok(wanted) = office.shared.reading(measure).await
+        {
+            office.desk.lock().raise("objectives", wanted, Millis(0), office.now());
+        }
+        sleep(LOOK).await;
+    }
+}

@@ -1,0 +1,368 @@
+//! Requests to receivers: Alertmanager's `http_config`, and what an answer means.
+
+use std::{
+    error::Error,
+    path::{Path, PathBuf},
+    sync::{Arc, Mutex, PoisonError},
+    time::Duration,
+};
+
+use alerts::Outcome;
+use model::{
+    Millis,
+    decode::{Fields, texts, word},
+};
+use reqwest::{
+    Certificate, Client, Identity, Method, NoProxy, Proxy, RequestBuilder, header::RETRY_AFTER,
+    redirect,
+};
+use serde_json::Value;
+use url::Url;
+
+use crate::{keys::truth, path, read};
+
+/// The most of an answer that is read.
+const LONGEST: usize = 64 * 1_024;
+/// Shorter than a message may take, so that a server that is not there is told from one that does not answer.
+const CONNECTING: Duration = Duration::from_secs(5);
+/// The longest that a receiver can have us wait.
+const LONGEST_WAIT: u64 = 3_600;
+
+/// What the files of [`Tls`] hold.
+type Pems = [Option<String>; 3];
+
+/// Credentials, trust and the way out.
+#[derive(Debug, Clone, Default)]
+pub struct Http {
+    basic_auth: Option<(String, Option<Secret>)>,
+    authorization: Option<(String, Secret)>,
+    headers: Vec<(String, Secret)>,
+    tls: Tls,
+    proxy: Option<(Url, String)>,
+    proxy_from_environment: bool,
+    stays: bool,
+    /// The client, and the certificates that it was made with.
+    client: Arc<Mutex<Option<(Client, Pems)>>>,
+}
+
+/// `tls_config`.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Tls {
+    /// The authorities, the certificate and its key.
+    files: [Option<PathBuf>; 3],
+    pub(crate) insecure_skip_verify: bool,
+}
+
+#[derive(Clone)]
+enum Secret {
+    Written(String),
+    File(PathBuf),
+}
+
+/// What a server has said.
+#[derive(Debug)]
+pub struct Answer {
+    pub(crate) status: u16,
+    pub(crate) body: String,
+    pub(crate) retry_after: Option<Millis>,
+}
+
+/// Reads the address of a server.
+///
+/// # Errors
+/// It is none.
+pub fn url(value: &Value) -> Result<Url, String> {
+    let text = word(value)?;
+    let url = Url::parse(&text)
+        .ok()
+        .filter(|url| matches!(url.scheme(), "http" | "https") && !text.contains("{{"));
+    url.ok_or_else(|| {
+        "expected a URL that begins with http:// or https://, and is no template".to_owned()
+    })
+}
+
+impl std::fmt::Debug for Secret {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str("<secret>")
+    }
+}
+
+impl Secret {
+    fn decode(
+        fields: &mut Fields<'_>,
+        [written, file]: [&'static str; 2],
+        base: &Path,
+    ) -> Option<Self> {
+        let (text, named) = (fields.optional(written, word), fields.optional(file, path(base)));
+        if text.is_some() && named.is_some() {
+            fields.problem(written, format!("write `{written}` or `{file}`, not both"));
+        }
+        text.map(Self::Written).or(named.map(Self::File))
+    }
+
+    fn text(&self) -> Result<String, String> {
+        match self {
+            Self::Written(text) => Ok(text.clone()),
+            Self::File(file) => read(file),
+        }
+    }
+}
+
+impl Tls {
+    pub(crate) fn decode(fields: &mut Fields<'_>, base: &Path) -> Self {
+        let files =
+            ["ca_file", "cert_file", "key_file"].map(|key| fields.optional(key, path(base)));
+        if files[1].is_some() != files[2].is_some() {
+            fields.problem("cert_file", "`cert_file` and `key_file` go together");
+        }
+        Self {
+            files,
+            insecure_skip_verify: fields.optional("insecure_skip_verify", truth).unwrap_or(false),
+        }
+    }
+
+    /// What its files hold.
+    pub(crate) fn texts(&self) -> Result<Pems, String> {
+        let [authorities, certificate, key] =
+            self.files.each_ref().map(|file| file.as_deref().map(read).transpose());
+        Ok([authorities?, certificate?, key?])
+    }
+}
+
+impl Http {
+    /// Reads `http_config`, if there is one. Its paths start at `base`.
+    pub fn decode(of: &mut Fields<'_>, base: &Path) -> Option<Self> {
+        of.within("http_config", |fields| {
+            let basic_auth = fields.within("basic_auth", |basic| {
+                (
+                    basic.required("username", word).unwrap_or_default(),
+                    Secret::decode(basic, ["password", "password_file"], base),
+                )
+            });
+            let authorization = fields.within("authorization", |header| {
+                let scheme = header.optional("type", word).unwrap_or_else(|| "Bearer".to_owned());
+                Secret::decode(header, ["credentials", "credentials_file"], base)
+                    .map(|secret| (scheme, secret))
+            });
+            let bearer = Secret::decode(fields, ["bearer_token", "bearer_token_file"], base)
+                .map(|secret| ("Bearer".to_owned(), secret));
+            if [basic_auth.is_some(), authorization.is_some(), bearer.is_some()]
+                .into_iter()
+                .filter(|is| *is)
+                .count()
+                > 1
+            {
+                fields.problem(
+                    "authorization",
+                    "write one of `basic_auth`, `authorization` and `bearer_token`",
+                );
+            }
+            fields.optional("enable_http2", truth);
+            let spared = fields.optional("no_proxy", word).unwrap_or_default();
+            Self {
+                basic_auth,
+                authorization: authorization.flatten().or(bearer),
+                headers: fields
+                    .optional("http_headers", |all| headers(all, base))
+                    .unwrap_or_default(),
+                tls: fields.within("tls_config", |tls| Tls::decode(tls, base)).unwrap_or_default(),
+                proxy: fields.optional("proxy_url", url).map(|url| (url, spared)),
+                proxy_from_environment: fields
+                    .optional("proxy_from_environment", truth)
+                    .unwrap_or(false),
+                stays: fields.optional("follow_redirects", truth) == Some(false),
+                client: Arc::default(),
+            }
+        })
+    }
+
+    /// A request with the credentials. It reads files, and so blocks.
+    ///
+    /// # Errors
+    /// Names the file that cannot be used.
+    pub fn request(&self, method: Method, url: &str) -> Result<RequestBuilder, String> {
+        Ok(self.open()?(method, url))
+    }
+
+    /// Reads the files once for several requests.
+    pub(crate) fn open(
+        &self,
+    ) -> Result<impl Fn(Method, &str) -> RequestBuilder + Send + Sync + use<>, String> {
+        let client = self.client()?;
+        let basic = self
+            .basic_auth
+            .as_ref()
+            .map(|(user, password)| {
+                Ok::<_, String>((user.clone(), password.as_ref().map(Secret::text).transpose()?))
+            })
+            .transpose()?;
+        let mut headers = self
+            .headers
+            .iter()
+            .map(|(name, value)| Ok((name.clone(), value.text()?)))
+            .collect::<Result<Vec<_>, String>>()?;
+        if let Some((scheme, secret)) = &self.authorization {
+            headers.push(("Authorization".to_owned(), format!("{scheme} {}", secret.text()?)));
+        }
+        Ok(move |method, url: &str| {
+            let request =
+                headers.iter().fold(client.request(method, url), |request, (name, value)| {
+                    request.header(name, value)
+                });
+            basic.iter().fold(request, |request, (user, password)| {
+                request.basic_auth(user, password.as_ref())
+            })
+        })
+    }
+
+    fn client(&self) -> Result<Client, String> {
+        let (texts, mut known) =
+            (self.tls.texts()?, self.client.lock().unwrap_or_else(PoisonError::into_inner));
+        if let Some((client, _)) = known.as_ref().filter(|(_, former)| *former == texts) {
+            return Ok(client.clone());
+        }
+        let client = self.build(&texts).map_err(explain)?;
+        Ok(known.insert((client, texts)).0.clone())
+    }
+
+    fn build(&self, [authorities, certificate, key]: &Pems) -> reqwest::Result<Client> {
+        let stays = self.stays;
+        // After other redirects a POST is a GET, which would pass for a message that has arrived.
+        let follow = move |attempt: redirect::Attempt<'_>| {
+            let is_near = attempt.previous().len() < 5
+                && attempt.previous().iter().all(|url| url.origin() == attempt.url().origin());
+            if !stays && is_near && matches!(attempt.status().as_u16(), 307 | 308) {
+                attempt.follow()
+            } else {
+                attempt.stop()
+            }
+        };
+        let mut builder = Client::builder()
+            .user_agent(concat!("Bellwether/", env!("CARGO_PKG_VERSION")))
+            .connect_timeout(CONNECTING);
+        builder = builder
+            .redirect(redirect::Policy::custom(follow))
+            .tls_danger_accept_invalid_certs(self.tls.insecure_skip_verify);
+        // A connection that the server closes as it is used again leaves the outcome unknown.
+        builder = builder.pool_idle_timeout(Duration::from_secs(2));
+        builder = match &self.proxy {
+            Some((url, spared)) => {
+                builder.proxy(Proxy::all(url.clone())?.no_proxy(NoProxy::from_string(spared)))
+            }
+            None if self.proxy_from_environment => builder,
+            None => builder.no_proxy(),
+        };
+        if let Some(authorities) = authorities {
+            builder = builder.tls_certs_only(Certificate::from_pem_bundle(authorities.as_bytes())?);
+        }
+        if let Some((certificate, key)) = certificate.as_ref().zip(key.as_ref()) {
+            builder =
+                builder.identity(Identity::from_pem(format!("{certificate}\n{key}\n").as_bytes())?);
+        }
+        builder.build()
+    }
+}
+
+fn headers(all: &Value, base: &Path) -> Result<Vec<(String, Secret)>, String> {
+    let (wrong, mut found) = (
+        "expected such as {X-Team: {values: [shop]}}, with `values`, `secrets` or `files`",
+        Vec::new(),
+    );
+    for (name, ways) in all.as_object().ok_or(wrong)? {
+        name.parse::<reqwest::header::HeaderName>()
+            .map_err(|_| format!("{name:?} is no name of a header"))?;
+        for (way, values) in ways.as_object().ok_or(wrong)? {
+            for value in texts(values)? {
+                found.push((
+                    name.clone(),
+                    match &**way {
+                        "values" | "secrets" => Secret::Written(value),
+                        "files" => Secret::File(base.join(value)),
+                        _ => return Err(wrong.to_owned()),
+                    },
+                ));
+            }
+        }
+    }
+    Ok(found)
+}
+
+/// With its causes, and without the address, which may hold a secret.
+fn explain(error: reqwest::Error) -> String {
+    let error = error.without_url();
+    let deepest = std::iter::successors(error.source(), |cause| (*cause).source()).last();
+    deepest.map_or_else(|| error.to_string(), |cause| format!("{error}: {cause}"))
+}
+
+/// Makes a request, whatever its status turns out to be.
+///
+/// # Errors
+/// There is no answer.
+pub async fn call(request: RequestBuilder) -> Result<Answer, Outcome> {
+    let failed = |error: reqwest::Error| match error {
+        _ if error.is_builder() => Outcome::Refused(explain(error)),
+        _ if error.is_connect() => Outcome::NotSent(explain(error), None),
+        _ => Outcome::Unknown(explain(error)),
+    };
+    let mut response = request.send().await.map_err(failed)?;
+    let retry_after =
+        response.headers().get(RETRY_AFTER).and_then(|value| value.to_str().ok()).and_then(
+            |text| {
+                let until = || {
+                    Some(
+                        jiff::fmt::rfc2822::parse(text)
+                            .ok()?
+                            .timestamp()
+                            .duration_since(jiff::Timestamp::now())
+                            .as_secs()
+                            .max(0)
+                            .cast_unsigned(),
+                    )
+                };
+                text.trim().parse().ok().or_else(until)
+            },
+        );
+    let mut body = Vec::new();
+    while let Some(chunk) = response.chunk().await.map_err(failed)?.filter(|_| body.len() < LONGEST)
+    {
+        body.extend_from_slice(&chunk);
+    }
+    Ok(Answer {
+        status: response.status().as_u16(),
+        body: String::from_utf8_lossy(&body).into_owned(),
+        retry_after: retry_after.map(wait),
+    })
+}
+
+/// A wait that a receiver has asked for.
+pub(crate) fn wait(seconds: u64) -> Millis {
+    Millis::from_secs(seconds.clamp(1, LONGEST_WAIT))
+}
+
+impl Answer {
+    /// Its body; null if that is no JSON.
+    pub(crate) fn json(&self) -> Value {
+        serde_json::from_str(&self.body).unwrap_or_default()
+    }
+
+    /// Its status, and how its body begins.
+    pub(crate) fn told(&self) -> String {
+        format!("HTTP {} {:.200}", self.status, self.body.trim().replace(char::is_control, " "))
+            .trim_end()
+            .to_owned()
+    }
+
+    /// Itself if its status says that all is well.
+    ///
+    /// # Errors
+    /// What the status means for most servers.
+    pub fn accepted(self) -> Result<Self, Outcome> {
+        match self.status {
+            200..300 => Ok(self),
+            // A gateway has passed the request on, and has no answer.
+            502 | 504 => Err(Outcome::Unknown(self.told())),
+            408 | 425 | 429 | 500.. => Err(Outcome::NotSent(self.told(), self.retry_after)),
+            _ => Err(Outcome::Refused(self.told())),
+        }
+    }
+}

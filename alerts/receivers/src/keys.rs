@@ -1,0 +1,212 @@
+//! The keys of a kind, and what is written for them.
+
+use std::path::PathBuf;
+
+use alerts::template::{self, Surroundings, Template};
+use model::decode::{Fields, word};
+use serde_json::Value;
+
+use crate::{Reading, http::Tls, path, read, url};
+
+/// What a key takes.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Takes {
+    Template,
+    /// A template that is one for HTML, unless `parse_mode` says otherwise.
+    Html,
+    /// Lists and objects whose texts are templates.
+    Tree,
+    Text,
+    OneOf(&'static [&'static str]),
+    Url,
+    HostAndPort,
+    Flag,
+    Number,
+    Tls,
+}
+
+/// A key, and the one that names a file in its place, if there is one.
+type Names = (&'static str, Option<&'static str>);
+
+#[derive(Debug)]
+pub(crate) struct Key {
+    pub(crate) name: &'static str,
+    takes: Takes,
+    file: Option<&'static str>,
+    default: &'static str,
+    pub(crate) global: Option<Names>,
+}
+
+#[derive(Debug, Clone)]
+pub(crate) enum Setting {
+    Plain(Value),
+    File(PathBuf),
+    Template(Template),
+    /// A template of the user's, and the one to use if it fails.
+    OrElse(Box<Self>, Template),
+    List(Vec<Self>),
+    Object(Vec<(String, Self)>),
+    Tls(Tls),
+}
+
+/// Alertmanager reads YAML 1.1.
+pub(crate) fn truth(value: &Value) -> Result<bool, String> {
+    match &*word(value)?.to_ascii_lowercase() {
+        "true" | "yes" | "on" => Ok(true),
+        "false" | "no" | "off" => Ok(false),
+        _ => Err("expected true or false".to_owned()),
+    }
+}
+
+impl Key {
+    pub(crate) const fn new(name: &'static str, takes: Takes) -> Self {
+        Self { name, takes, file: None, default: "", global: None }
+    }
+
+    pub(crate) const fn template(name: &'static str, default: &'static str) -> Self {
+        Self::new(name, Takes::Template).or(default)
+    }
+
+    pub(crate) const fn or(self, default: &'static str) -> Self {
+        Self { default, ..self }
+    }
+
+    pub(crate) const fn file(self, key: &'static str) -> Self {
+        Self { file: Some(key), ..self }
+    }
+
+    pub(crate) const fn global(self, key: &'static str, file: Option<&'static str>) -> Self {
+        Self { global: Some((key, file)), ..self }
+    }
+
+    /// What an integration says, or else `global`, or else the default.
+    pub(crate) fn settle(&self, fields: &mut Fields<'_>, reading: &Reading<'_>) -> Option<Setting> {
+        let is_html = self.takes == Takes::Html
+            && (self.name == "html" || fields.raw("parse_mode").is_none_or(|mode| mode == "HTML"));
+        let own = self.read(fields, (self.name, self.file), reading, is_html);
+        let given = own.or_else(|| reading.globals.get(self.global?.0).cloned());
+        let usual = || {
+            self.parse(&self.default.into(), reading, is_html)
+                .ok()
+                .filter(|_| !self.default.is_empty())
+        };
+        let found = given.or_else(usual)?;
+        let safe = || template::Library::default().compile(self.default, is_html).ok();
+        Some(match &found {
+            Setting::Template(template) if !template.is_built_in() => {
+                Setting::OrElse(Box::new(found), safe()?)
+            }
+            _ => found,
+        })
+    }
+
+    pub(crate) fn read(
+        &self,
+        fields: &mut Fields<'_>,
+        (name, file): Names,
+        reading: &Reading<'_>,
+        is_html: bool,
+    ) -> Option<Setting> {
+        if self.takes == Takes::Tls {
+            return fields.within(name, |tls| Setting::Tls(Tls::decode(tls, reading.base)));
+        }
+        let (written, named) = (
+            fields.optional(name, |value| self.parse(value, reading, is_html)),
+            file.and_then(|key| fields.optional(key, path(reading.base))),
+        );
+        if written.is_some() && named.is_some() {
+            fields.problem(name, format!("write `{name}` or `{name}_file`, not both"));
+        }
+        written.or(named.map(Setting::File))
+    }
+
+    fn parse(
+        &self,
+        value: &Value,
+        reading: &Reading<'_>,
+        is_html: bool,
+    ) -> Result<Setting, String> {
+        let plain = match self.takes {
+            Takes::Template | Takes::Html => {
+                return reading.library.compile(&word(value)?, is_html).map(Setting::Template);
+            }
+            Takes::Tree if value.is_array() || value.is_object() => return tree(value, reading),
+            Takes::Tree | Takes::Tls => {
+                return Err("expected a list, or keys and values".to_owned());
+            }
+            Takes::Text => word(value)?.into(),
+            Takes::OneOf(allowed) => {
+                let found = word(value)?;
+                allowed
+                    .contains(&&*found)
+                    .then_some(found)
+                    .ok_or_else(|| format!("expected one of {allowed:?}"))?
+                    .into()
+            }
+            Takes::Url => url(value)?.as_str().into(),
+            Takes::HostAndPort => {
+                let is_one = |text: &String| {
+                    text.rsplit_once(':')
+                        .is_some_and(|(host, port)| !host.is_empty() && port.parse::<u16>().is_ok())
+                };
+                Some(word(value)?)
+                    .filter(is_one)
+                    .ok_or("expected a host and a port, such as mail.example.net:587")?
+                    .into()
+            }
+            Takes::Flag => truth(value)?.into(),
+            Takes::Number => {
+                word(value)?.parse::<i64>().map_err(|_| "expected a whole number")?.into()
+            }
+        };
+        Ok(Setting::Plain(plain))
+    }
+}
+
+fn tree(value: &Value, reading: &Reading<'_>) -> Result<Setting, String> {
+    Ok(match value {
+        Value::String(text) => Setting::Template(reading.library.compile(text, false)?),
+        Value::Array(all) => {
+            Setting::List(all.iter().map(|one| tree(one, reading)).collect::<Result<_, _>>()?)
+        }
+        Value::Object(all) => Setting::Object(
+            all.iter()
+                .map(|(name, one)| Ok((name.clone(), tree(one, reading)?)))
+                .collect::<Result<_, String>>()?,
+        ),
+        other => Setting::Plain(other.clone()),
+    })
+}
+
+impl Setting {
+    /// Its value for one message. A template that fails is told in `faults`.
+    pub(crate) fn value(
+        &self,
+        data: &template::Value,
+        around: &mut Surroundings,
+        faults: &mut Vec<String>,
+    ) -> Result<Value, String> {
+        Ok(match self {
+            Self::Plain(value) => value.clone(),
+            Self::File(file) => read(file)?.into(),
+            Self::Template(template) => template
+                .render(data, around)
+                .map_err(|why| faults.push(why))
+                .unwrap_or_default()
+                .into(),
+            Self::OrElse(own, usual) => {
+                let before = faults.len();
+                let found = own.value(data, around, faults)?;
+                if faults.len() == before { found } else { usual.render(data, around)?.into() }
+            }
+            Self::List(all) => {
+                all.iter().map(|one| one.value(data, around, faults)).collect::<Result<_, _>>()?
+            }
+            Self::Object(all) => all
+                .iter()
+                .map(|(name, one)| Ok((name.clone(), one.value(data, around, faults)?)))
+                .collect::<Result<_, String>>()?,
+            Self::Tls(_) => Value::Null,
+        })
+    }
+}

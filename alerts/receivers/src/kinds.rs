@@ -1,0 +1,50 @@
+//! The kinds of receiver that there are.
+
+mod email;
+mod ntfy;
+mod opsgenie;
+mod pagerduty;
+mod servicenow;
+mod slack;
+mod teams;
+mod telegram;
+mod webhook;
+
+use alerts::Outcome;
+use futures_util::future::BoxFuture;
+use model::Millis;
+
+use crate::{Post, keys::Key};
+
+pub(crate) const KINDS: [&Kind; 9] = [
+    &email::KIND,
+    &webhook::KIND,
+    &slack::KIND,
+    &teams::KIND,
+    &pagerduty::KIND,
+    &opsgenie::KIND,
+    &telegram::KIND,
+    &ntfy::KIND,
+    &servicenow::KIND,
+];
+
+const SUBJECT: &str = r#"{{ template "__subject" . }}"#;
+const TEXT: &str = r#"{{ template "__text" . }}"#;
+
+/// Nothing if the message has arrived.
+type Sent = Result<(), Outcome>;
+
+/// All that is particular to one.
+#[derive(Debug)]
+pub(crate) struct Kind {
+    /// Its list in a receiver.
+    pub(crate) key: &'static str,
+    pub(crate) keys: &'static [Key],
+    /// Of each list one key must be set.
+    pub(crate) needs: &'static [&'static [&'static str]],
+    /// The default.
+    pub(crate) send_resolved: bool,
+    /// The least time between two messages that the service puts up with.
+    pub(crate) pace: Millis,
+    pub(crate) send: fn(&Post) -> BoxFuture<'_, Sent>,
+}

@@ -1,0 +1,55 @@
+//! ntfy. Each message of a group replaces the one before.
+
+use model::Millis;
+use reqwest::Method;
+use serde_json::json;
+
+use super::{Kind, SUBJECT, Sent, TEXT};
+use crate::{
+    Post, call,
+    http::wait,
+    keys::{Key, Takes},
+    post::cut,
+};
+
+pub(super) const KIND: Kind = Kind {
+    key: "ntfy_configs",
+    keys: &[
+        Key::new("url", Takes::Url).or("https://ntfy.sh"),
+        Key::template("topic", "").file("topic_file"),
+        Key::template("title", SUBJECT),
+        Key::template("message", TEXT),
+    ],
+    needs: &[&["topic"]],
+    send_resolved: true,
+    pace: Millis(100),
+    send: |post| Box::pin(send(post)),
+};
+
+async fn send(post: &Post) -> Sent {
+    let (priority, tag) = match post.severity() {
+        _ if !post.is_firing() => (2, "white_check_mark"),
+        "critical" => (5, "rotating_light"),
+        _ => (3, "warning"),
+    };
+    let body = json!({
+        "topic": post.text("topic"),
+        "sequence_id": post.letter.group_id,
+        "title": cut(post.text("title"), 250),
+        "message": cut(&format!("{}{}", post.remarks(true), post.text("message")), 3_500),
+        "priority": priority,
+        "tags": [tag],
+        "actions": Vec::from_iter(post.is_firing().then(|| json!({"action": "view", "label": "Acknowledge", "url": post.link}))),
+    });
+    let mut answer = call(
+        post.request(Method::POST, post.text("url"))
+            .header("X-Sequence-ID", &post.letter.group_id)
+            .json(&body),
+    )
+    .await?;
+    // Too many just now, or for today.
+    let asked =
+        [(42_901, 5), (42_908, 3_600)].into_iter().find(|(code, _)| answer.json()["code"] == *code);
+    answer.retry_after = asked.map(|(_, seconds)| wait(seconds)).or(answer.retry_after);
+    answer.accepted().map(drop)
+}

@@ -1,0 +1,57 @@
+//! Microsoft Teams, by the address of a workflow. It answers before it posts, so a failure of that is not seen.
+
+use alerts::Outcome;
+use model::Millis;
+use serde_json::{Value, json};
+
+use super::{Kind, Sent};
+use crate::{
+    Post,
+    keys::{Key, Takes},
+    post::cut,
+};
+
+pub(super) const KIND: Kind = Kind {
+    key: "msteamsv2_configs",
+    keys: &[
+        Key::new("webhook_url", Takes::Url).file("webhook_url_file"),
+        Key::template("title", r#"{{ template "msteamsv2.default.title" . }}"#),
+        Key::template("text", r#"{{ template "msteamsv2.default.text" . }}"#),
+    ],
+    needs: &[&["webhook_url"]],
+    send_resolved: true,
+    pace: Millis(250),
+    send: |post| Box::pin(send(post)),
+};
+
+async fn send(post: &Post) -> Sent {
+    // Markdown means nothing in a run of text.
+    let block = |key: &str, mut run: Value| {
+        run["wrap"] = json!(true);
+        run["type"] = json!(if post.is_plain(key) { "TextRun" } else { "TextBlock" });
+        if post.is_plain(key) { json!({"type": "RichTextBlock", "inlines": [run]}) } else { run }
+    };
+    let colour = if post.is_firing() { "Attention" } else { "Good" };
+    let title = block(
+        "title",
+        json!({"text": cut(post.text("title"), 1_000), "weight": "Bolder", "size": "Medium", "color": colour}),
+    );
+    // A message has at most 28 KB, in which JSON may double a text.
+    let text = block(
+        "text",
+        json!({"text": format!("{}{}", post.remarks(false), cut(post.text("text"), 12_000))}),
+    );
+    let actions = Vec::from_iter(
+        post.is_firing()
+            .then(|| json!({"type": "Action.OpenUrl", "title": "Acknowledge", "url": post.link})),
+    );
+    let card = json!({"type": "AdaptiveCard", "version": "1.2", "body": [title, text], "actions": actions, "msteams": {"width": "full"}});
+    let body = json!({"type": "message", "attachments": [{"contentType": "application/vnd.microsoft.card.adaptive", "content": card}]});
+    let answer = post.post("webhook_url", &body).await?.accepted()?;
+    // Connectors tell a failure with 200.
+    if answer.body.contains("HTTP error") {
+        Err(Outcome::NotSent(answer.told(), None))
+    } else {
+        Ok(())
+    }
+}

@@ -1,0 +1,83 @@
+//! Telegram's `sendMessage`.
+
+use alerts::Outcome;
+use model::Millis;
+use reqwest::Method;
+use serde_json::json;
+
+use super::{Kind, Sent};
+use crate::{
+    Post, call,
+    http::{Answer, wait},
+    keys::{Key, Takes},
+    post::cut,
+};
+
+pub(super) const KIND: Kind = Kind {
+    key: "telegram_configs",
+    keys: &[
+        Key::new("api_url", Takes::Url)
+            .or("https://api.telegram.org")
+            .global("telegram_api_url", None),
+        Key::new("bot_token", Takes::Text)
+            .file("bot_token_file")
+            .global("telegram_bot_token", Some("telegram_bot_token_file")),
+        Key::new("chat_id", Takes::Number).file("chat_id_file"),
+        Key::new("message_thread_id", Takes::Number),
+        Key::new("message", Takes::Html).or(r#"{{ template "telegram.default.message" . }}"#),
+        Key::new("disable_notifications", Takes::Flag),
+        Key::new("parse_mode", Takes::OneOf(&["HTML", "Markdown", "MarkdownV2", ""])).or("HTML"),
+    ],
+    needs: &[&["bot_token"], &["chat_id"]],
+    send_resolved: true,
+    pace: Millis(1_000),
+    send: |post| Box::pin(send(post)),
+};
+
+async fn send(post: &Post) -> Sent {
+    let mode = Some(post.text("parse_mode"))
+        .filter(|mode| *mode == "HTML" || !mode.is_empty() && !post.is_plain("message"));
+    let mut answer = message(post, mode).await?;
+    // Markup that is wrong, or was cut in two, must not cost the message.
+    if answer.status == 400 && answer.body.contains("parse entities") {
+        answer = message(post, None).await?;
+    }
+    let said = answer.json();
+    answer.retry_after =
+        said["parameters"]["retry_after"].as_u64().map(wait).or(answer.retry_after);
+    let answer = answer.accepted()?;
+    if said["ok"] == true {
+        Ok(())
+    } else {
+        Err(Outcome::NotSent(answer.told(), answer.retry_after))
+    }
+}
+
+async fn message(post: &Post, mode: Option<&str>) -> Result<Answer, Outcome> {
+    let link =
+        if post.link.is_empty() { String::new() } else { format!("\nAcknowledge: {}", post.link) };
+    let [remarks, link] = [post.remarks(false), link].map(|text| match mode {
+        Some("MarkdownV2") => text
+            .chars()
+            .flat_map(|found| {
+                found.is_ascii_punctuation().then_some('\\').into_iter().chain([found])
+            })
+            .collect(),
+        _ => text,
+    });
+    let text = cut(
+        &format!("{remarks}{}", post.text("message")),
+        4_096_usize.saturating_sub(link.len()).max(100),
+    ) + &link;
+    let is_quiet = post.value("disable_notifications") == true;
+    let mut body = json!({"text": text, "disable_notification": is_quiet, "disable_web_page_preview": true, "parse_mode": mode.unwrap_or_default()});
+    post.copy(&["chat_id", "message_thread_id"], &mut body);
+    call(
+        post.request(
+            Method::POST,
+            &post.below("api_url", &format!("bot{}/sendMessage", post.text("bot_token"))),
+        )
+        .json(&body),
+    )
+    .await
+}

@@ -1,0 +1,74 @@
+//! Version 4 of Alertmanager's webhook, with the id of Standard Webhooks.
+
+use model::Millis;
+use reqwest::Method;
+use serde_json::{Value, json};
+
+use super::{Kind, Sent};
+use crate::{
+    Post, call,
+    keys::{Key, Takes},
+    post::{common, status},
+};
+
+pub(super) const KIND: Kind = Kind {
+    key: "webhook_configs",
+    keys: &[
+        Key::new("url", Takes::Url).file("url_file"),
+        Key::new("max_alerts", Takes::Number),
+        Key::new("payload", Takes::Tree),
+    ],
+    needs: &[&["url"]],
+    send_resolved: true,
+    pace: Millis(0),
+    send: |post| Box::pin(send(post)),
+};
+
+async fn send(post: &Post) -> Sent {
+    let request = post.request(Method::POST, post.text("url"));
+    let request = request
+        .header("webhook-id", &post.letter.id)
+        .header("webhook-timestamp", post.now.0 / 1_000);
+    let request = if post.value("payload").is_null() {
+        request.json(&body(post))
+    } else {
+        request.json(post.value("payload"))
+    };
+    call(request).await?.accepted().map(drop)
+}
+
+fn body(post: &Post) -> Value {
+    let letter = &post.letter;
+    let most = post
+        .value("max_alerts")
+        .as_u64()
+        .filter(|most| *most > 0)
+        .map_or(usize::MAX, |most| most as usize);
+    let alerts = letter.alerts.iter().take(most).map(|(fingerprint, alert)| {
+        let (began, ended) = alert.times();
+        json!({
+            "status": status(alert.is_firing()),
+            "labels": alert.labels,
+            "annotations": alert.annotations,
+            "startsAt": began,
+            "endsAt": ended.map_or_else(|| "0001-01-01T00:00:00Z".to_owned(), |at| at.to_string()),
+            "generatorURL": alert.link,
+            "fingerprint": fingerprint.to_string(),
+        })
+    });
+    json!({
+        "version": "4",
+        "receiver": letter.receiver,
+        "status": status(post.is_firing()),
+        "alerts": alerts.collect::<Value>(),
+        "truncatedAlerts": letter.alerts.len().saturating_sub(most),
+        "groupKey": letter.group_key,
+        "groupLabels": letter.group_labels,
+        "commonLabels": common(letter, |alert| &alert.labels),
+        "commonAnnotations": common(letter, |alert| &alert.annotations),
+        "externalURL": post.external_url,
+        "acknowledgeURL": post.link,
+        "late": letter.is_late,
+        "mayBeRepeat": letter.may_repeat,
+    })
+}

@@ -1,0 +1,203 @@
+//! A letter with its templates filled in, ready to be sent.
+
+use std::{collections::BTreeMap, sync::Arc};
+
+use alerts::{
+    Alert, Labels, Letter, Outcome,
+    template::{self, Surroundings, fields, moment, pairs},
+};
+use model::WallTime;
+use reqwest::{Method, RequestBuilder};
+use serde_json::Value;
+use tokio::time::{Instant, timeout_at};
+
+use crate::{
+    Integration,
+    http::{Answer, call},
+    keys::Setting,
+};
+
+type Requests = Box<dyn Fn(Method, &str) -> RequestBuilder + Send + Sync>;
+
+/// One message.
+pub struct Post {
+    pub(crate) letter: Letter,
+    pub(crate) integration: Arc<Integration>,
+    pub(crate) external_url: String,
+    /// Where it is acknowledged; empty if nothing fires.
+    pub(crate) link: String,
+    pub(crate) now: WallTime,
+    /// Why templates have failed.
+    pub faults: Vec<String>,
+    values: BTreeMap<&'static str, Value>,
+    requests: Requests,
+}
+
+/// What all alerts of a letter have in common.
+pub(crate) fn common(letter: &Letter, of: impl Fn(&Alert) -> &Labels) -> Labels {
+    let mut all = letter.alerts.iter().map(|(_, alert)| of(alert));
+    let mut shared = all.next().cloned().unwrap_or_default();
+    all.for_each(|other| shared.retain(|name, value| other.get(name) == Some(value)));
+    shared
+}
+
+pub(crate) fn status(is_firing: bool) -> &'static str {
+    if is_firing { "firing" } else { "resolved" }
+}
+
+/// At most so many bytes, and a mark if that is not all.
+pub(crate) fn cut(text: &str, most: usize) -> String {
+    if text.len() <= most {
+        text.to_owned()
+    } else {
+        format!("{}…", &text[..text.floor_char_boundary(most - "…".len())])
+    }
+}
+
+impl Post {
+    /// Fills in the templates and reads the secrets. It blocks, and needs a large stack.
+    ///
+    /// # Errors
+    /// Names the file that cannot be used.
+    pub fn new(
+        integration: Arc<Integration>,
+        letter: Letter,
+        external_url: &str,
+        now: WallTime,
+    ) -> Result<Self, String> {
+        let (requests, external_url) =
+            (Box::new(integration.http.open()?), external_url.to_owned());
+        let mut post = Self {
+            letter,
+            integration,
+            external_url,
+            link: String::new(),
+            now,
+            faults: Vec::new(),
+            values: BTreeMap::new(),
+            requests,
+        };
+        if post.is_firing() {
+            post.link = format!(
+                "{}/acknowledge/{}?key={}",
+                post.external_url, post.letter.group_id, post.letter.secret
+            );
+        }
+        let has_templates = post
+            .integration
+            .settings
+            .values()
+            .any(|setting| !matches!(setting, Setting::Plain(_) | Setting::File(_)));
+        let (data, mut around) = (
+            if has_templates { post.data() } else { template::Value::Nil },
+            Surroundings::new(now, &post.external_url),
+        );
+        for (key, setting) in &post.integration.settings {
+            post.values.insert(key, setting.value(&data, &mut around, &mut post.faults)?);
+        }
+        Ok(post)
+    }
+
+    /// What Alertmanager gives its templates, and `AcknowledgeURL`.
+    fn data(&self) -> template::Value {
+        let alerts = self.letter.alerts.iter().map(|(fingerprint, alert)| {
+            fields([
+                ("Status", status(alert.is_firing()).into()),
+                ("Labels", pairs(&alert.labels)),
+                ("Annotations", pairs(&alert.annotations)),
+                ("StartsAt", moment(Some(alert.times().0))),
+                ("EndsAt", moment(alert.times().1)),
+                ("GeneratorURL", (*alert.link).into()),
+                ("Fingerprint", fingerprint.to_string().into()),
+            ])
+        });
+        fields([
+            ("Receiver", (*self.letter.receiver).into()),
+            ("Status", status(self.is_firing()).into()),
+            ("Alerts", alerts.collect::<Vec<_>>().into()),
+            ("GroupLabels", pairs(&self.letter.group_labels)),
+            ("CommonLabels", pairs(&common(&self.letter, |alert| &alert.labels))),
+            ("CommonAnnotations", pairs(&common(&self.letter, |alert| &alert.annotations))),
+            ("ExternalURL", (*self.external_url).into()),
+            ("AcknowledgeURL", (*self.link).into()),
+        ])
+    }
+
+    /// Sends it, and gives up at a deadline.
+    pub async fn send(&self, deadline: Instant) -> Outcome {
+        if Instant::now() >= deadline {
+            return Outcome::NotSent("its time was over before it could be sent".to_owned(), None);
+        }
+        match timeout_at(deadline, (self.integration.kind.send)(self)).await {
+            Ok(outcome) => outcome.err().unwrap_or(Outcome::Sent),
+            Err(_) => {
+                Outcome::Unknown(format!("no answer within {}", self.integration.channel.timeout))
+            }
+        }
+    }
+
+    pub(crate) fn is_firing(&self) -> bool {
+        self.letter.alerts.iter().any(|(_, alert)| alert.is_firing())
+    }
+
+    /// The highest severity among its alerts, as far as it is one of the usual.
+    pub(crate) fn severity(&self) -> &'static str {
+        let counts = |alert: &Alert| alert.is_firing() == self.is_firing();
+        let has = |wanted: &&str| {
+            self.letter
+                .alerts
+                .iter()
+                .any(|(_, alert)| counts(alert) && alert.label("severity") == *wanted)
+        };
+        ["critical", "error", "warning", "info"].into_iter().find(has).unwrap_or("error")
+    }
+
+    pub(crate) fn value(&self, key: &str) -> &Value {
+        self.values.get(key).unwrap_or(&Value::Null)
+    }
+
+    /// Empty if it is not set.
+    pub(crate) fn text(&self, key: &str) -> &str {
+        self.value(key).as_str().unwrap_or_default()
+    }
+
+    /// Whether a text comes from a template that has no markup, so that it must be kept from becoming some.
+    pub(crate) fn is_plain(&self, key: &str) -> bool {
+        matches!(self.integration.settings.get(key), Some(Setting::Template(_)))
+            || !self.faults.is_empty()
+    }
+
+    /// What the reader should know first, as lines. A receiver that keeps our key shows no repeat.
+    pub(crate) fn remarks(&self, keeps_key: bool) -> String {
+        let remarks = [
+            (self.letter.is_late, "This began and ended before you could be reached.\n"),
+            (self.letter.may_repeat && !keeps_key, "This may be a repeat.\n"),
+            (
+                !self.faults.is_empty(),
+                "A template has failed, and the log says why. This is the usual text.\n",
+            ),
+        ];
+        remarks.into_iter().filter(|(holds, _)| *holds).map(|(_, remark)| remark).collect()
+    }
+
+    /// Adds the values of these keys to an object, as far as they are set.
+    pub(crate) fn copy(&self, keys: &[&str], into: &mut Value) {
+        for key in keys.iter().filter(|key| !self.value(key).is_null() && self.value(key) != "") {
+            into[*key] = self.value(key).clone();
+        }
+    }
+
+    pub(crate) fn request(&self, method: Method, url: &str) -> RequestBuilder {
+        (self.requests)(method, url)
+    }
+
+    /// Posts a document to the address of a key.
+    pub(crate) async fn post(&self, key: &str, body: &Value) -> Result<Answer, Outcome> {
+        call(self.request(Method::POST, self.text(key)).json(body)).await
+    }
+
+    /// The address of a key, with more path.
+    pub(crate) fn below(&self, key: &str, path: &str) -> String {
+        format!("{}/{path}", self.text(key).trim_end_matches('/'))
+    }
+}

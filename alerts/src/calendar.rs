@@ -1,0 +1,144 @@
+//! Alertmanager's time intervals.
+
+use jiff::{Timestamp, ZonedDateTime, tz::TimeZone};
+use model::{
+    WallTime,
+    decode::{Fields, texts, word},
+};
+use serde_json::Value;
+
+const WEEKDAYS: [&str; 7] =
+    ["sunday", "monday", "tuesday", "wednesday", "thursday", "friday", "saturday"];
+const MONTHS: [&str; 13] = [
+    "",
+    "january",
+    "february",
+    "march",
+    "april",
+    "may",
+    "june",
+    "july",
+    "august",
+    "september",
+    "october",
+    "november",
+    "december",
+];
+
+/// First and last, both included.
+type Ranges = Vec<(i16, i16)>;
+
+/// Moments that meet all of its conditions. An empty list is none.
+#[derive(Debug, Clone)]
+pub(crate) struct Interval {
+    minutes: Ranges,
+    weekdays: Ranges,
+    /// Negative ones count from the end of the month.
+    days: Ranges,
+    months: Ranges,
+    years: Ranges,
+    zone: TimeZone,
+}
+
+impl Interval {
+    pub(crate) fn decode(fields: &mut Fields<'_>) -> Self {
+        let minutes = fields.each("times", 100, |times| {
+            let (start, end) =
+                (times.required("start_time", minute), times.required("end_time", minute));
+            if start? >= end? {
+                times.problem(
+                    "end_time",
+                    "it must be after start_time; write two times for a night",
+                );
+            }
+            Some((start?, end? - 1))
+        });
+        let mut ranges = |key, read: &dyn Fn(&str) -> Option<i16>, example: &str| {
+            let one = |text: &String| {
+                range(text, read).ok_or_else(|| format!("expected such as {example}, the first not after the last; found {text:.40?}"))
+            };
+            fields
+                .optional(key, |all| texts(all)?.iter().map(one).collect::<Result<Ranges, _>>())
+                .unwrap_or_default()
+        };
+        let named = |names: &[&str], text: &str| {
+            names.iter().position(|name| name.eq_ignore_ascii_case(text)).map(|place| place as i16)
+        };
+        let month = |text: &str| {
+            named(&MONTHS, text)
+                .or_else(|| text.parse().ok())
+                .filter(|month| (1..=12).contains(month))
+        };
+        let day =
+            |text: &str| text.parse().ok().filter(|day| (-31..=31).contains(day) && *day != 0);
+        Self {
+            minutes,
+            weekdays: ranges("weekdays", &|text| named(&WEEKDAYS, text), "sunday or monday:friday"),
+            days: ranges("days_of_month", &day, "1:5 or -3:-1"),
+            months: ranges("months", &month, "may or 1:3"),
+            years: ranges("years", &|text| text.parse().ok(), "2027 or 2027:2030"),
+            zone: fields.optional("location", zone).unwrap_or(TimeZone::UTC),
+        }
+    }
+
+    pub(crate) fn contains(&self, at: WallTime) -> bool {
+        let local = zoned(at, &self.zone);
+        let has = |ranges: &Ranges, value: i16| {
+            ranges.is_empty()
+                || ranges.iter().any(|(first, last)| (*first..=*last).contains(&value))
+        };
+        let day = |day: i16| if day < 0 { i16::from(local.days_in_month()) + day + 1 } else { day };
+        has(&self.minutes, i16::from(local.hour()) * 60 + i16::from(local.minute()))
+            && has(&self.weekdays, local.weekday().to_sunday_zero_offset().into())
+            && has(
+                &self.days.iter().map(|(first, last)| (day(*first), day(*last))).collect(),
+                local.day().into(),
+            )
+            && has(&self.months, local.month().into())
+            && has(&self.years, local.year())
+    }
+}
+
+fn range(text: &str, read: &dyn Fn(&str) -> Option<i16>) -> Option<(i16, i16)> {
+    let (first, last) = text.split_once(':').unwrap_or((text, text));
+    let (first, last) = (read(first.trim())?, read(last.trim())?);
+    // A month may have as few as 28 days.
+    let is_in_order = if last < 0 && first > 0 {
+        first <= 28 + last
+    } else {
+        first <= last && (first < 0) == (last < 0)
+    };
+    is_in_order.then_some((first, last))
+}
+
+fn minute(value: &Value) -> Result<i16, String> {
+    let read = |(hour, minute): (&str, &str)| {
+        let is_written_out = hour.len() == 2 && minute.len() == 2;
+        let (hour, minute) =
+            (i16::from(hour.parse::<u8>().ok()?), i16::from(minute.parse::<u8>().ok()?));
+        Some(hour * 60 + minute).filter(|all| is_written_out && minute < 60 && *all <= 1_440)
+    };
+    word(value)?
+        .split_once(':')
+        .and_then(read)
+        .ok_or_else(|| "expected a time from 00:00 to 24:00".to_owned())
+}
+
+/// Reads the name of a time zone.
+pub(crate) fn zone(value: &Value) -> Result<TimeZone, String> {
+    match &*word(value)? {
+        "Local" => {
+            Err("nodes may have different local times; name the zone, such as Europe/Berlin"
+                .to_owned())
+        }
+        name => TimeZone::get(name).map_err(|_| {
+            format!("{name:.40?} is no time zone; expected such as Europe/Berlin or UTC")
+        }),
+    }
+}
+
+pub(crate) fn zoned(at: WallTime, zone: &TimeZone) -> ZonedDateTime {
+    Timestamp::from_millisecond(at.0)
+        .unwrap_or(Timestamp::UNIX_EPOCH)
+        .to_zoned_datetime(zone.clone())
+}

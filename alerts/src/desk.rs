@@ -1,0 +1,331 @@
+//! All that alerting knows, as pages of a book: alerts, groups, incidents, silences.
+//!
+//! Invariant: pages are written in an order in which any beginning of a change leaves a desk that can go on.
+
+mod deliver;
+mod explain;
+mod group;
+mod hush;
+mod notes;
+mod raise;
+#[cfg(test)]
+mod tests;
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
+
+use model::{Millis, ShardTime};
+use serde::{Deserialize, Serialize, de::DeserializeOwned};
+
+use crate::{Alert, Fingerprint, Incident, Matchers, Now, Plan, Silence};
+use deliver::Line;
+pub use deliver::{Letter, Outcome, Receipt};
+pub use explain::Explanation;
+pub use group::Group;
+pub use hush::Hush;
+pub use notes::{Acknowledgement, Note};
+
+/// The most alerts that are pending, firing or not yet told as resolved.
+pub const MOST_ALERTS: usize = 50_000;
+/// How many incidents are kept.
+pub const INCIDENTS_KEPT: u64 = 10_000;
+/// An alert that has ended stays for so long, in which Alertmanagers are told so.
+const AFTERMATH: Millis = Millis::from_secs(900);
+const SILENCES_KEPT: Millis = Millis::from_secs(5 * 86_400);
+/// How often texts and values that have changed are stored, and what is over is forgotten.
+const TIDY: Millis = Millis::from_secs(5);
+
+/// What the keys of pages begin with.
+pub mod pages {
+    /// Any node writes these.
+    pub const SILENCE: &str = "silence/";
+    /// Any node writes these, and the leader takes them.
+    pub const NOTE: &str = "note/";
+    pub(super) const HEAD: &str = "head";
+    /// One for each alert.
+    pub const ALERT: &str = "alert/";
+    pub(super) const GROUP: &str = "group/";
+    pub(super) const INCIDENT: &str = "incident/";
+
+    /// The key under which an incident is filed.
+    #[must_use]
+    pub fn filed(incident: u64) -> String {
+        format!("{incident:020}")
+    }
+}
+
+/// The state of alerting.
+#[derive(Debug, Default)]
+pub struct Desk {
+    head: Head,
+    alerts: BTreeMap<Fingerprint, Alert>,
+    groups: BTreeMap<String, Group>,
+    incidents: BTreeMap<u64, Incident>,
+    silences: BTreeMap<String, (Arc<[u8]>, Silence, Matchers)>,
+    // What follows from those.
+    by_origin: BTreeMap<String, BTreeSet<Fingerprint>>,
+    by_cause: BTreeMap<String, u64>,
+    hushed: BTreeMap<Fingerprint, Hush>,
+    /// Alerts that fire and are in no group yet.
+    unplaced: BTreeSet<Fingerprint>,
+    /// Groups with something to send.
+    owing: BTreeSet<String>,
+    lines: BTreeMap<String, Line>,
+    dirty: Dirty,
+    tidied: ShardTime,
+    /// How many alerts found no room.
+    turned_away: u64,
+}
+
+#[derive(Debug, Default, Serialize, Deserialize)]
+struct Head {
+    /// The number of the last incident.
+    incidents: u64,
+    /// The links that acknowledge are made with it.
+    secret: String,
+}
+
+#[derive(Debug, Default)]
+struct Dirty {
+    head: bool,
+    alerts: BTreeSet<Fingerprint>,
+    /// Alerts of which only texts have changed.
+    texts: BTreeSet<Fingerprint>,
+    groups: BTreeSet<String>,
+    incidents: BTreeSet<u64>,
+    filed: Vec<Incident>,
+    deleted: Vec<String>,
+}
+
+/// What is to be stored, in this order.
+#[derive(Debug, Default)]
+pub struct Changes {
+    /// Incidents that are over.
+    pub filed: Vec<(String, Arc<[u8]>)>,
+    /// Open pages; one without a value is deleted.
+    pub open: Vec<(String, Option<Arc<[u8]>>)>,
+    /// Filed pages before this key are deleted.
+    pub forget_before: Option<String>,
+}
+
+impl Desk {
+    /// The desk of these pages, and the keys of those that cannot be read.
+    #[must_use]
+    pub fn open(pages: &[(String, Arc<[u8]>)], plan: &Plan, now: Now) -> (Self, Vec<String>) {
+        let (mut desk, mut unread) = (Self::default(), Vec::new());
+        for (key, bytes) in pages {
+            if desk.take_page(key, bytes).is_none() {
+                unread.push(key.clone());
+            }
+        }
+        desk.read_silences(pages);
+        for (fingerprint, alert) in &desk.alerts {
+            desk.by_origin.entry(alert.origin.clone()).or_default().insert(*fingerprint);
+            if let Some(incident) = desk.incidents.get_mut(&alert.incident) {
+                incident.firing += usize::from(alert.is_firing());
+            }
+        }
+        desk.by_cause =
+            desk.incidents.values().map(|incident| (incident.cause.clone(), incident.id)).collect();
+        desk.owing = desk.groups.keys().cloned().collect();
+        desk.replan(plan, now);
+        (desk, unread)
+    }
+
+    fn take_page(&mut self, key: &str, bytes: &[u8]) -> Option<()> {
+        if key == pages::HEAD {
+            self.head = read(bytes)?;
+        } else if let Some(fingerprint) = key.strip_prefix(pages::ALERT) {
+            self.alerts.insert(fingerprint.parse().ok()?, read(bytes)?);
+        } else if let Some(slot) = key.strip_prefix(pages::GROUP) {
+            self.groups.insert(slot.to_owned(), read(bytes)?);
+        } else if key.starts_with(pages::INCIDENT) {
+            // It is counted anew, since its alerts may not have been written.
+            let incident = Incident { firing: 0, ..read(bytes)? };
+            self.incidents.insert(incident.id, incident);
+        }
+        Some(())
+    }
+
+    /// Takes in the silences among these pages, which are all that there are. Says whether any is new.
+    pub fn read_silences(&mut self, pages: &[(String, Arc<[u8]>)]) -> bool {
+        let (mut former, mut is_new) = (std::mem::take(&mut self.silences), false);
+        let all = pages.iter().filter_map(|(key, bytes)| {
+            let id = key.strip_prefix(pages::SILENCE)?;
+            let fresh = || {
+                read::<Silence>(bytes).and_then(|silence| {
+                    Some((Arc::clone(bytes), silence.clone(), silence.compile().ok()?))
+                })
+            };
+            let known = former.remove(id).filter(|known| Arc::ptr_eq(&known.0, bytes));
+            is_new |= known.is_none();
+            Some((id.to_owned(), known.or_else(fresh)?))
+        });
+        self.silences = all.collect();
+        is_new
+    }
+
+    /// Gives it the secret for its links, unless it has one.
+    pub fn offer_secret(&mut self, secret: String) {
+        if self.head.secret.is_empty() {
+            // It is stored with the first group.
+            self.head.secret = secret;
+            self.dirty.head = true;
+        }
+    }
+
+    /// Lets time pass: ends what has expired, and decides who is owed a message.
+    pub fn advance(&mut self, plan: &Plan, now: Now) {
+        self.expire(now);
+        self.place(plan, now);
+        self.hush(plan, now);
+        self.look_at_groups(plan, now);
+        if now.time.since(self.tidied) >= TIDY {
+            self.tidy(now);
+        }
+    }
+
+    fn tidy(&mut self, now: Now) {
+        self.tidied = now.time;
+        self.dirty.alerts.append(&mut self.dirty.texts);
+        let needed: BTreeSet<Fingerprint> = self.groups.values().flat_map(Group::known).collect();
+        let aftermath = if self.alerts.len() > MOST_ALERTS / 2 { Millis(0) } else { AFTERMATH };
+        let is_over = |alert: &Alert| {
+            alert.active.is_none()
+                && alert.ended.is_none_or(|ended| now.time.since(ended.time) >= aftermath)
+        };
+        let over = self
+            .alerts
+            .iter()
+            .filter(|(fingerprint, alert)| is_over(alert) && !needed.contains(fingerprint));
+        for fingerprint in over.map(|(fingerprint, _)| *fingerprint).collect::<Vec<_>>() {
+            self.forget(fingerprint);
+        }
+        let needed: BTreeSet<u64> = self.alerts.values().map(|alert| alert.incident).collect();
+        for (id, mut incident) in self.incidents.extract_if(.., |id, _| !needed.contains(id)) {
+            incident.ended.get_or_insert(now);
+            if self.by_cause.get(&incident.cause) == Some(&id) {
+                self.by_cause.remove(&incident.cause);
+            }
+            self.dirty.incidents.insert(id);
+            self.dirty.filed.push(incident);
+        }
+        let old = self
+            .silences
+            .extract_if(.., |_, (_, silence, _)| now.wall.since(silence.ends_at) > SILENCES_KEPT);
+        self.dirty.deleted.extend(old.map(|(id, _)| format!("{}{id}", pages::SILENCE)));
+    }
+
+    /// What has changed since this was last asked.
+    pub fn changes(&mut self) -> Changes {
+        let Dirty { head, alerts, texts, groups, incidents, filed, deleted } =
+            std::mem::take(&mut self.dirty);
+        let is_idle = alerts.is_empty() && groups.is_empty() && incidents.is_empty();
+        self.dirty = Dirty { texts, head: head && is_idle, ..Dirty::default() };
+        let head = (head && !is_idle).then(|| (pages::HEAD.to_owned(), Some(page(&self.head))));
+        let incidents = incidents
+            .iter()
+            .map(|id| (format!("{}{id}", pages::INCIDENT), self.incidents.get(id).map(page)));
+        let alerts = alerts
+            .iter()
+            .map(|id| (format!("{}{id}", pages::ALERT), self.alerts.get(id).map(page)));
+        let groups = groups
+            .iter()
+            .map(|slot| (format!("{}{slot}", pages::GROUP), self.groups.get(slot).map(page)));
+        let open = head.into_iter().chain(incidents).chain(alerts).chain(groups);
+        // What others name is written before them, and deleted after them.
+        let (mut kept, gone): (Vec<_>, Vec<_>) = open.partition(|(_, value)| value.is_some());
+        kept.extend(gone.into_iter().rev().chain(deleted.into_iter().map(|key| (key, None))));
+        let oldest = self
+            .head
+            .incidents
+            .checked_sub(INCIDENTS_KEPT)
+            .filter(|_| filed.iter().any(|one| one.id.is_multiple_of(100)));
+        Changes {
+            filed: filed.iter().map(|one| (pages::filed(one.id), page(one))).collect(),
+            open: kept,
+            forget_before: oldest.map(pages::filed),
+        }
+    }
+
+    /// All alerts, those that have just ended included.
+    pub fn alerts(&self) -> impl Iterator<Item = (Fingerprint, &Alert)> {
+        self.alerts.iter().map(|(fingerprint, alert)| (*fingerprint, alert))
+    }
+
+    /// Those of one origin.
+    pub fn alerts_of(&self, origin: &str) -> impl Iterator<Item = &Alert> {
+        self.by_origin
+            .get(origin)
+            .into_iter()
+            .flatten()
+            .filter_map(|fingerprint| self.alerts.get(fingerprint))
+    }
+
+    /// One of them.
+    #[must_use]
+    pub fn alert(&self, fingerprint: Fingerprint) -> Option<&Alert> {
+        self.alerts.get(&fingerprint)
+    }
+
+    /// All groups.
+    pub fn groups(&self) -> impl Iterator<Item = &Group> {
+        self.groups.values()
+    }
+
+    /// The incidents that are not filed yet, by number.
+    #[must_use]
+    pub fn incidents(&self) -> &BTreeMap<u64, Incident> {
+        &self.incidents
+    }
+
+    /// The number of the last incident.
+    #[must_use]
+    pub fn last_incident(&self) -> u64 {
+        self.head.incidents
+    }
+
+    /// All silences.
+    pub fn silences(&self) -> impl Iterator<Item = &Silence> {
+        self.silences.values().map(|(_, silence, _)| silence)
+    }
+
+    /// How many alerts have found no room since it was opened.
+    #[must_use]
+    pub fn turned_away(&self) -> u64 {
+        self.turned_away
+    }
+
+    /// Adds a line to the timelines of the incidents of these alerts.
+    fn record(
+        &mut self,
+        alerts: impl IntoIterator<Item = Fingerprint>,
+        now: Now,
+        text: &str,
+    ) -> BTreeSet<u64> {
+        let ids: BTreeSet<u64> =
+            alerts.into_iter().filter_map(|id| Some(self.alerts.get(&id)?.incident)).collect();
+        for id in &ids {
+            if let Some(incident) = self.incident_mut(*id) {
+                incident.note(now.wall, text);
+            }
+        }
+        ids
+    }
+
+    fn incident_mut(&mut self, id: u64) -> Option<&mut Incident> {
+        self.incidents.get_mut(&id).inspect(|_| {
+            self.dirty.incidents.insert(id);
+        })
+    }
+}
+
+fn read<T: DeserializeOwned>(bytes: &[u8]) -> Option<T> {
+    serde_json::from_slice(bytes).ok()
+}
+
+fn page(value: &impl Serialize) -> Arc<[u8]> {
+    serde_json::to_vec(value).expect("pages are plain data").into()
+}

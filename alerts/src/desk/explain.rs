@@ -1,0 +1,131 @@
+//! Why somebody was told of an alert, or was not.
+
+use model::{Millis, WallTime};
+
+use super::{Desk, Group, Hush};
+use crate::{Alert, Fingerprint, Labels, NAME, Plan, shown};
+
+/// The most alerts that are explained at once.
+const MOST: usize = 20;
+
+/// What stands between an alert and those who would be told.
+#[derive(Debug, Clone)]
+pub struct Explanation {
+    /// The alert.
+    pub fingerprint: Fingerprint,
+    /// Its labels.
+    pub labels: Labels,
+    /// See [`Alert::state`].
+    pub state: &'static str,
+    /// In sentences.
+    pub reasons: Vec<String>,
+}
+
+impl Desk {
+    /// Explains the alerts that have `id` as their fingerprint, name, resource or incident.
+    #[must_use]
+    pub fn explain(&self, id: &str, plan: &Plan, now: WallTime) -> Vec<Explanation> {
+        let hushes = self.hushes(plan, now);
+        let is_meant = |(fingerprint, alert): &(Fingerprint, &Alert)| {
+            [alert.label(NAME), alert.label("resource_id"), &fingerprint.to_string()].contains(&id)
+                || id.parse() == Ok(alert.incident) && alert.incident > 0
+        };
+        let one = |(fingerprint, alert): (Fingerprint, &Alert)| {
+            let mut reasons = self.of_alert(alert, hushes.get(&fingerprint), now);
+            let is_in = |group: &&Group| {
+                group.members.contains(&fingerprint)
+                    || group.known().any(|known| known == fingerprint)
+            };
+            reasons.extend(
+                self.groups()
+                    .filter(is_in)
+                    .flat_map(|group| of_group(group, fingerprint, alert, plan, now)),
+            );
+            if plan.routing.routes.is_empty() {
+                reasons.push("there are no routes: set alerts.alertmanager_config_file".to_owned());
+            } else if alert.state() == "pending" {
+                reasons.extend(
+                    plan.routing
+                        .matching(&alert.labels)
+                        .map(|route| format!("it would go to {}", route.receiver)),
+                );
+            }
+            Explanation { fingerprint, labels: alert.labels.clone(), state: alert.state(), reasons }
+        };
+        self.alerts().filter(is_meant).take(MOST).map(one).collect()
+    }
+
+    fn of_alert(&self, alert: &Alert, hush: Option<&Hush>, now: WallTime) -> Vec<String> {
+        let first = match (alert.state(), alert.active, &alert.excuse) {
+            ("pending", _, Some(excuse)) => Some(format!("nobody is told: {excuse}")),
+            ("pending", Some(since), None) => Some(format!(
+                "it has lasted {} of the {} that it must last",
+                Millis(now.since(since.wall).0 / 1_000 * 1_000),
+                alert.hold
+            )),
+            ("resolved", ..) => alert.times().1.map(|at| format!("it ended at {at}")),
+            _ => hush.map(|hush| format!("nobody is told: {}", self.hush_text(hush))),
+        };
+        let taken = alert
+            .taken_by
+            .as_ref()
+            .map(|by| format!("{by} has acknowledged it, so it is neither repeated nor escalated"));
+        first.into_iter().chain(taken).collect()
+    }
+}
+
+fn of_group(
+    group: &Group,
+    fingerprint: Fingerprint,
+    alert: &Alert,
+    plan: &Plan,
+    now: WallTime,
+) -> Vec<String> {
+    let route = group.route.map(|place| &plan.routing.routes[place]);
+    let path = route.map_or("that is gone", |route| &route.path);
+    let mut lines = vec![format!(
+        "the route {path} sends it to {}, in the group {} of {}",
+        group.receiver,
+        shown(&group.labels),
+        group.members.len().max(1)
+    )];
+    let muted_by = route.map(|route| plan.routing.muted_by(route, now)).unwrap_or_default();
+    let steps = plan.people.escalations.get(&group.receiver);
+    if !muted_by.is_empty() {
+        lines.push(format!("that route is muted by the time interval {}", muted_by.join(", ")));
+    } else if let Some(route) = route.filter(|_| !group.has_waited) {
+        lines.push(format!(
+            "the group is new, and waits {} for more (group_wait)",
+            route.group_wait
+        ));
+    } else if plan.channels(&group.receiver).is_empty() && steps.is_none() {
+        lines.push(format!("the receiver {} notifies nobody", group.receiver));
+    }
+    for (name, outlet) in &group.outlets {
+        let interval =
+            route.map(|route| format!(", every {}", route.group_interval)).unwrap_or_default();
+        lines.extend(match (&outlet.error, outlet.told_at) {
+            (Some(error), _) if outlet.owed.is_some() => Some(format!(
+                "{name} has failed {} times, and is tried again: {error}",
+                outlet.failures
+            )),
+            (_, Some(at)) if outlet.told.contains(&fingerprint) && alert.is_firing() => {
+                Some(format!("{name} was told at {}", at.wall))
+            }
+            _ if outlet.owed.is_some() => Some(format!("{name} is being told")),
+            _ if outlet.is_current && alert.hushed.is_none() => Some(format!(
+                "{name} is told when the group is next sent{interval} (group_interval)"
+            )),
+            _ => None,
+        });
+    }
+    let next = steps.and_then(|steps| steps.get(group.steps)).filter(|_| group.paged.is_some());
+    lines.extend(next.map(|step| {
+        format!(
+            "{} is told if nobody acknowledges within {}",
+            plan.people.receiver(step, now),
+            step.after
+        )
+    }));
+    lines
+}

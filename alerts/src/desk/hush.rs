@@ -1,0 +1,112 @@
+//! Why nobody is told of an alert that fires.
+
+use std::collections::BTreeMap;
+
+use model::WallTime;
+
+use super::Desk;
+use crate::{Alert, Fingerprint, NAME, Now, Plan};
+
+/// What mutes an alert on all of its routes.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Hush {
+    /// The ids of silences.
+    pub silenced_by: Vec<String>,
+    /// An alert that inhibits it.
+    pub inhibited_by: Option<Fingerprint>,
+    /// See [`crate::Wanted::excuse`].
+    pub excuse: Option<String>,
+}
+
+impl Desk {
+    /// The alerts that are muted at a moment.
+    #[must_use]
+    pub fn hushes(&self, plan: &Plan, now: WallTime) -> BTreeMap<Fingerprint, Hush> {
+        let firing: Vec<_> = self.alerts().filter(|(_, alert)| alert.is_firing()).collect();
+        let mut all: BTreeMap<_, Hush> = BTreeMap::new();
+        for (id, alert) in firing.iter().filter(|(_, alert)| alert.excuse.is_some()) {
+            all.entry(*id).or_default().excuse.clone_from(&alert.excuse);
+        }
+        for (_, silence, matchers) in
+            self.silences.values().filter(|(_, silence, _)| silence.state(now) == "active")
+        {
+            for (id, _) in firing.iter().filter(|(_, alert)| matchers.admit(&alert.labels)) {
+                all.entry(*id).or_default().silenced_by.push(silence.id.clone());
+            }
+        }
+        for rule in &plan.routing.inhibitions {
+            let equal = |alert: &'_ Alert| {
+                rule.equal.iter().map(|name| alert.label(name).to_owned()).collect::<Vec<_>>()
+            };
+            // An alert that is both source and target is inhibited only by one that is not.
+            let mut sources = BTreeMap::new();
+            for (id, alert) in firing.iter().filter(|(_, alert)| rule.source.admit(&alert.labels)) {
+                let (any, pure) = sources.entry(equal(alert)).or_insert((*id, None));
+                if pure.is_none() && !rule.target.admit(&alert.labels) {
+                    (*any, *pure) = (*id, Some(*id));
+                }
+            }
+            for (id, alert) in firing
+                .iter()
+                .filter(|(_, alert)| !sources.is_empty() && rule.target.admit(&alert.labels))
+            {
+                let by = sources.get(&equal(alert)).and_then(|(any, pure)| {
+                    if rule.source.admit(&alert.labels) { *pure } else { Some(*any) }
+                });
+                if by.is_some() {
+                    all.entry(*id).or_default().inhibited_by = by;
+                }
+            }
+        }
+        all
+    }
+
+    /// The same for people.
+    #[must_use]
+    pub fn hush_text(&self, hush: &Hush) -> String {
+        let silences = hush.silenced_by.iter().filter_map(|id| self.silences.get(id));
+        let silences = silences.map(|(_, one, _)| {
+            format!(
+                "silenced by {} until {} ({:.100}; silence {})",
+                one.created_by, one.ends_at, one.comment, one.id
+            )
+        });
+        let source = hush.inhibited_by.and_then(|id| {
+            Some(format!("inhibited by {} (alert {id})", self.alerts.get(&id)?.label(NAME)))
+        });
+        hush.excuse
+            .iter()
+            .cloned()
+            .chain(source)
+            .chain(silences.take(3))
+            .collect::<Vec<_>>()
+            .join("; ")
+    }
+
+    /// Works them out, and tells the incidents what is new.
+    pub(super) fn hush(&mut self, plan: &Plan, now: Now) {
+        let hushed = self.hushes(plan, now.wall);
+        let is_news = |id: &Fingerprint, alert: &Alert| {
+            alert.hushed.is_some() != hushed.contains_key(id)
+                || self.hushed.get(id) != hushed.get(id)
+        };
+        let news = self.alerts.iter().filter(|(id, alert)| alert.is_firing() && is_news(id, alert));
+        let news: Vec<_> =
+            news.map(|(id, _)| (*id, hushed.get(id).map(|hush| self.hush_text(hush)))).collect();
+        for (id, text) in news {
+            if let Some(alert) = self.alerts.get_mut(&id).filter(|alert| alert.hushed != text) {
+                alert.hushed.clone_from(&text);
+                self.dirty.alerts.insert(id);
+                self.record(
+                    [id],
+                    now,
+                    &text.map_or_else(
+                        || "no longer muted".to_owned(),
+                        |why| format!("muted: {why}"),
+                    ),
+                );
+            }
+        }
+        self.hushed = hushed;
+    }
+}

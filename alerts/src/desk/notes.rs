@@ -1,0 +1,111 @@
+//! What other nodes leave for the leader.
+
+use std::collections::BTreeSet;
+
+use model::{Millis, ShardTime};
+use serde::{Deserialize, Serialize};
+
+use super::{Desk, Receipt, read};
+use crate::{Fingerprint, Now, Posted};
+
+/// Something that only the leader may do.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub enum Note {
+    /// Alerts that a client has sent.
+    Post(Vec<Posted>),
+    /// Somebody takes the alerts of an incident.
+    TakeIncident(u64, Acknowledgement),
+    /// Somebody takes the alerts of a group, by its id.
+    TakeGroup(String, Acknowledgement),
+    /// Somebody gives an incident back.
+    Release(u64, String),
+    /// What became of messages that a former leader has sent.
+    Receipts(Vec<Receipt>),
+}
+
+/// Somebody works on it: it is neither repeated nor escalated.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Acknowledgement {
+    /// Who.
+    pub by: String,
+    /// What they say.
+    pub comment: String,
+    /// For how long; until it is resolved if absent.
+    pub lasts: Option<Millis>,
+}
+
+impl Desk {
+    /// Does what a note asks, and deletes it.
+    pub fn take_note(&mut self, key: String, bytes: &[u8], now: Now) {
+        match read(bytes) {
+            Some(Note::Post(all)) => all.into_iter().for_each(|posted| self.post(posted, now)),
+            Some(Note::TakeIncident(id, how)) => self.acknowledge(&self.firing_in(id), &how, now),
+            Some(Note::TakeGroup(id, how)) => {
+                let groups = self.groups.values().filter(|group| group.id == id);
+                self.acknowledge(
+                    &groups
+                        .flat_map(|group| group.members.iter().copied().chain(group.known()))
+                        .collect(),
+                    &how,
+                    now,
+                );
+            }
+            Some(Note::Release(id, by)) => {
+                self.hand(&self.firing_in(id), None, &format!("given back by {by}"), now);
+            }
+            Some(Note::Receipts(all)) => all.iter().for_each(|receipt| self.settle(receipt, now)),
+            None => {}
+        }
+        self.dirty.deleted.push(key);
+    }
+
+    fn firing_in(&self, incident: u64) -> BTreeSet<Fingerprint> {
+        self.alerts()
+            .filter(|(_, alert)| alert.incident == incident && alert.is_firing())
+            .map(|(id, _)| id)
+            .collect()
+    }
+
+    fn acknowledge(&mut self, alerts: &BTreeSet<Fingerprint>, how: &Acknowledgement, now: Now) {
+        let lasts = how.lasts.map(|lasts| format!(" for {lasts}")).unwrap_or_default();
+        let text = format!(
+            "acknowledged by {}{lasts}{}{}",
+            how.by,
+            if how.comment.is_empty() { "" } else { ": " },
+            how.comment
+        );
+        self.hand(alerts, Some((&how.by, how.lasts.map(|lasts| now.time.plus(lasts)))), &text, now);
+    }
+
+    /// Gives alerts to somebody, or to nobody.
+    pub(super) fn hand(
+        &mut self,
+        alerts: &BTreeSet<Fingerprint>,
+        to: Option<(&str, Option<ShardTime>)>,
+        text: &str,
+        now: Now,
+    ) {
+        let (by, until) = to.map_or((None, None), |(by, until)| (Some(by.to_owned()), until));
+        let mut changed = BTreeSet::new();
+        for fingerprint in alerts {
+            if let Some(alert) = self
+                .alerts
+                .get_mut(fingerprint)
+                .filter(|alert| alert.is_firing() && (by.is_some() || alert.taken_by.is_some()))
+            {
+                (alert.taken_by, alert.taken_until) = (by.clone(), until);
+                changed.insert(*fingerprint);
+            }
+        }
+        self.dirty.alerts.extend(&changed);
+        if by.is_none() && !changed.is_empty() {
+            self.remind(&changed);
+        }
+        for id in self.record(changed, now, text) {
+            if let Some(incident) = self.incident_mut(id) {
+                incident.taken_by.clone_from(&by);
+                incident.taken_at = incident.taken_at.or(by.as_ref().map(|_| now.wall));
+            }
+        }
+    }
+}

@@ -1,0 +1,229 @@
+//! The alerts of one cause, and what was done about them.
+
+use std::{collections::BTreeSet, fmt::Write};
+
+use model::{Millis, ShardTime, WallTime};
+use serde::{Deserialize, Serialize};
+
+use crate::{Alert, Fingerprint, Labels, NAME, Now, shown};
+
+/// The most moments of a timeline. Beyond it those after the first twenty go.
+const MOMENTS: usize = 100;
+/// The most alerts that are named.
+const MEMBERS: usize = 20;
+/// The same within so long is counted, not repeated.
+const TOGETHER: Millis = Millis::from_secs(60);
+const SEVERITIES: [&str; 4] = ["info", "unknown", "warning", "critical"];
+
+/// One cause, from its first alert until the last has ended.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Incident {
+    /// They are numbered from 1.
+    pub id: u64,
+    /// A resource, or the name of an alert with where it fires.
+    pub cause: String,
+    /// The summary of its most severe alert.
+    pub title: String,
+    /// The severity of that one.
+    pub severity: String,
+    /// When the first alert fired.
+    pub started: WallTime,
+    /// When the last one ended.
+    pub ended: Option<Now>,
+    /// How many fire now.
+    pub firing: usize,
+    /// The first of its alerts.
+    pub alerts: Vec<Member>,
+    /// The most resources that followed from it at once.
+    pub impact: usize,
+    /// The first of them.
+    pub affected: Vec<String>,
+    /// Who took it last.
+    pub taken_by: Option<String>,
+    /// When it was first taken.
+    pub taken_at: Option<WallTime>,
+    /// From the annotation `runbook_url` or `runbook`.
+    pub runbook: Option<String>,
+    /// The receivers that a notification has reached.
+    pub notified: BTreeSet<String>,
+    /// What happened.
+    pub timeline: Vec<Moment>,
+}
+
+/// An alert of an incident.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Member {
+    /// Its id.
+    pub fingerprint: Fingerprint,
+    /// Its labels.
+    pub labels: Labels,
+    /// When it first fired.
+    pub fired: WallTime,
+}
+
+/// A line of a timeline.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Moment {
+    /// When.
+    pub at: WallTime,
+    /// What.
+    pub text: String,
+    /// How often within a minute.
+    pub times: u64,
+}
+
+/// What alerts have in common that belong to one incident.
+pub(crate) fn cause_of(alert: &Alert) -> String {
+    if alert.label("health_status") == "UNKNOWN" {
+        return "resources that cannot be checked".to_owned();
+    }
+    let places = ["cluster", "namespace", "service", "job"]
+        .into_iter()
+        .filter_map(|name| alert.labels.get(name));
+    let named = || places.fold(alert.label(NAME).to_owned(), |all, place| format!("{all} {place}"));
+    alert.labels.get("resource_id").cloned().unwrap_or_else(named)
+}
+
+impl Incident {
+    /// Whether an alert that fires now belongs to it: a relapse does.
+    pub(crate) fn takes_more(&self, now: ShardTime) -> bool {
+        self.ended.is_none_or(|ended| now.since(ended.time) < Millis::from_secs(300))
+    }
+
+    pub(crate) fn join(&mut self, fingerprint: Fingerprint, alert: &Alert, now: Now) {
+        let rank = |severity: &str| SEVERITIES.iter().position(|known| *known == severity);
+        if self.title.is_empty() || rank(alert.label("severity")) > rank(&self.severity) {
+            (self.title, self.severity) =
+                (format!("{:.300}", alert.summary()), alert.label("severity").to_owned());
+        }
+        if self.ended.take().is_some() {
+            self.taken_by = None;
+        }
+        self.firing += 1;
+        let runbook =
+            ["runbook_url", "runbook"].into_iter().find_map(|name| alert.annotations.get(name));
+        self.runbook = self.runbook.take().or_else(|| runbook.cloned());
+        let is_named = self.alerts.len() < MEMBERS;
+        if is_named && self.alerts.iter().all(|member| member.fingerprint != fingerprint) {
+            self.alerts.push(Member { fingerprint, labels: alert.labels.clone(), fired: now.wall });
+        }
+        self.note(
+            now.wall,
+            &format!("fired: {}", if is_named { alert.summary() } else { alert.label(NAME) }),
+        );
+    }
+
+    pub(crate) fn leave(&mut self, alert: &Alert, now: Now) {
+        self.firing = self.firing.saturating_sub(1);
+        self.ended = Some(now).filter(|_| self.firing == 0);
+        self.note(now.wall, &format!("resolved: {}", alert.label(NAME)));
+    }
+
+    pub(crate) fn note(&mut self, at: WallTime, text: &str) {
+        let text = format!("{text:.500}");
+        let mut recent =
+            self.timeline.iter_mut().rev().take(2).filter(|moment| at.since(moment.at) < TOGETHER);
+        // What is told of a new alert is not counted with what came before it.
+        let is_turn = |moment: &Moment| {
+            moment.text.starts_with("fired") || moment.text.starts_with("resolved")
+        };
+        match recent.find(|moment| moment.text == text || is_turn(moment)) {
+            Some(same) if same.text == text => same.times += 1,
+            _ => self.timeline.push(Moment { at, text, times: 1 }),
+        }
+        if self.timeline.len() > MOMENTS {
+            self.timeline.remove(MOMENTS / 5);
+        }
+    }
+
+    /// `open`, `acknowledged` or `resolved`.
+    #[must_use]
+    pub fn state(&self) -> &'static str {
+        match (&self.ended, &self.taken_by) {
+            (Some(_), _) => "resolved",
+            (None, Some(_)) => "acknowledged",
+            (None, None) => "open",
+        }
+    }
+
+    /// A report in Markdown. `similar` are earlier incidents of the same cause.
+    #[must_use]
+    pub fn report(&self, similar: &[Self], now: WallTime) -> String {
+        let lasted = |one: &Self| {
+            Millis(one.ended.map_or(now, |ended| ended.wall).since(one.started).0 / 1_000 * 1_000)
+        };
+        let taken = self
+            .taken_by
+            .as_ref()
+            .zip(self.taken_at)
+            .map(|(by, at)| format!("{by}, first at {at}"));
+        let facts = [
+            ("State", Some(self.state().to_owned())),
+            ("Cause", Some(self.cause.clone())),
+            ("Severity", Some(self.severity.clone())),
+            ("Began", Some(self.started.to_string())),
+            ("Ended", self.ended.map(|ended| ended.wall.to_string())),
+            ("Duration", Some(lasted(self).to_string())),
+            ("Notified", Some(Vec::from_iter(self.notified.iter().cloned()).join(", "))),
+            ("Taken by", taken),
+            ("Runbook", self.runbook.clone()),
+        ];
+        let mut out = format!("# Incident {}: {}\n\n", self.id, plain(&self.title));
+        for (name, value) in facts
+            .into_iter()
+            .filter_map(|(name, value)| Some((name, value.filter(|value| !value.is_empty())?)))
+        {
+            let _ = writeln!(out, "- **{name}:** {}", plain(&value));
+        }
+        let moment = |one: &Moment| {
+            format!(
+                "{} {}{}",
+                one.at,
+                one.text,
+                if one.times > 1 { format!(" ({} times)", one.times) } else { String::new() }
+            )
+        };
+        let more = self
+            .impact
+            .checked_sub(self.affected.len())
+            .filter(|more| *more > 0)
+            .map(|more| format!("and {more} more"));
+        for (heading, lines) in [
+            ("Timeline", self.timeline.iter().map(moment).collect::<Vec<_>>()),
+            ("Alerts", self.alerts.iter().map(|member| shown(&member.labels)).collect()),
+            ("Affected", self.affected.iter().cloned().chain(more).collect()),
+            (
+                "Earlier incidents of this cause",
+                similar
+                    .iter()
+                    .map(|one| {
+                        format!("{} at {}, for {}: {}", one.id, one.started, lasted(one), one.title)
+                    })
+                    .collect(),
+            ),
+        ] {
+            if !lines.is_empty() {
+                let _ = write!(out, "\n## {heading}\n\n");
+                out.extend(lines.iter().map(|line| format!("- {}\n", plain(line))));
+            }
+        }
+        out
+    }
+}
+
+/// Text that stays text in Markdown. An underscore within a word means nothing there.
+fn plain(text: &str) -> String {
+    let (mut out, mut is_in_word) = (String::new(), false);
+    for found in text.chars() {
+        if "\\`*<&#~".contains(found)
+            || found == '_' && !is_in_word
+            || found == '(' && out.ends_with(']')
+        {
+            out.push('\\');
+        }
+        out.push(if found.is_control() { ' ' } else { found });
+        is_in_word = found.is_alphanumeric();
+    }
+    out
+}

@@ -1,0 +1,174 @@
+//! Who else is told: if nobody takes an alert, if it is their shift, or if a receiver fails.
+
+use std::collections::BTreeMap;
+
+use jiff::{Span, ZonedDateTime, civil::DateTime, tz::TimeZone};
+use model::{
+    Millis, WallTime,
+    decode::{Fields, texts, word},
+};
+use serde_json::Value;
+
+use crate::{
+    calendar::{zone, zoned},
+    routing::one_of,
+    span::{positive, span},
+};
+
+const MOST: usize = 1_000;
+const DAY: u64 = 86_400_000;
+
+/// What Alertmanager's configuration has no words for. All names are those of its receivers.
+#[derive(Debug, Clone, Default)]
+pub struct People {
+    /// Who is on call when.
+    pub schedules: BTreeMap<String, Schedule>,
+    pub(crate) escalations: BTreeMap<String, Vec<Step>>,
+    pub(crate) fallbacks: BTreeMap<String, String>,
+}
+
+/// Who is told, too, if nobody has acknowledged so long after the first notification.
+#[derive(Debug, Clone)]
+pub(crate) struct Step {
+    pub(crate) after: Millis,
+    /// A receiver, or a schedule.
+    pub(crate) notify: String,
+}
+
+/// Receivers that take turns.
+#[derive(Debug, Clone)]
+pub struct Schedule {
+    starts: ZonedDateTime,
+    shift: Millis,
+    rotation: Vec<String>,
+    overrides: Vec<(WallTime, WallTime, String)>,
+}
+
+impl People {
+    /// Reads `schedules`, `escalations` and `fallbacks`.
+    pub fn decode(fields: &mut Fields<'_>, receivers: &[&str]) -> Self {
+        let receiver = |name: &Value| one_of(word(name)?, receivers, "receiver");
+        let schedules = fields.each("schedules", MOST, |one| {
+            let name = one.required("name", |name| match word(name)? {
+                name if receivers.contains(&&*name) => Err("a receiver has this name".to_owned()),
+                name => Ok(name),
+            });
+            name.zip(Schedule::decode(one, receivers))
+        });
+        let targets: Vec<&str> =
+            receivers.iter().copied().chain(schedules.iter().map(|(name, _)| &**name)).collect();
+        let escalations = fields.each("escalations", MOST, |one| {
+            let mut steps = one.each("steps", 20, |step| {
+                let notify = step.required("notify", |name| {
+                    one_of(word(name)?, &targets, "receiver or schedule")
+                });
+                step.required("after", span)
+                    .zip(notify)
+                    .map(|(after, notify)| Step { after, notify })
+            });
+            steps.sort_by_key(|step| step.after);
+            Some((one.required("receiver", receiver)?, steps))
+        });
+        let fallbacks = fields.each("fallbacks", MOST, |one| {
+            one.required("receiver", receiver).zip(one.required("notify", receiver))
+        });
+        Self {
+            schedules: distinct(fields, "schedules", schedules),
+            escalations: distinct(fields, "escalations", escalations),
+            fallbacks: distinct(fields, "fallbacks", fallbacks),
+        }
+    }
+
+    /// The receiver that a step means at a moment.
+    pub(crate) fn receiver<'a>(&'a self, step: &'a Step, at: WallTime) -> &'a str {
+        self.schedules.get(&step.notify).map_or(&step.notify, |schedule| schedule.on_call(at).0)
+    }
+}
+
+fn distinct<T>(fields: &Fields<'_>, key: &str, all: Vec<(String, T)>) -> BTreeMap<String, T> {
+    let mut found = BTreeMap::new();
+    for (name, one) in all {
+        if found.contains_key(&name) {
+            fields.problem(key, format!("{name:?} is there twice"));
+        }
+        found.insert(name, one);
+    }
+    found
+}
+
+impl Schedule {
+    fn decode(fields: &mut Fields<'_>, receivers: &[&str]) -> Option<Self> {
+        let zone = fields.optional("time_zone", zone).unwrap_or(TimeZone::UTC);
+        let moment = |value: &Value| {
+            let local = word(value)?
+                .parse::<DateTime>()
+                .and_then(|local| local.to_zoned_datetime(zone.clone()));
+            local.map_err(|_| {
+                "expected a date and time in time_zone, such as 2027-01-04 09:00".to_owned()
+            })
+        };
+        let overrides = fields.each("overrides", MOST, |one| {
+            let [from, to] = ["from", "to"].map(|key| one.required(key, moment).as_ref().map(wall));
+            let receiver =
+                one.required("receiver", |name| one_of(word(name)?, receivers, "receiver"));
+            if from? >= to? {
+                one.problem("to", "it must be after `from`");
+            }
+            Some((from?, to?, receiver?))
+        });
+        let rotation = fields.required("rotation", |all| match texts(all)? {
+            all if all.is_empty() => Err("expected at least one receiver".to_owned()),
+            all => all.into_iter().map(|name| one_of(name, receivers, "receiver")).collect(),
+        });
+        let shift = fields.optional("shift", positive).unwrap_or(Millis(7 * DAY));
+        Some(Self {
+            starts: fields.required("starts", moment)?,
+            shift,
+            rotation: rotation?,
+            overrides,
+        })
+    }
+
+    /// Who is on call at a moment, and until when at least.
+    #[must_use]
+    pub fn on_call(&self, at: WallTime) -> (&str, WallTime) {
+        let guess = (at.0 - wall(&self.starts).0).div_euclid(self.shift.0.cast_signed());
+        let shift =
+            (guess - 1..=guess + 1).rfind(|shift| self.beginning(*shift) <= at).unwrap_or(guess);
+        let regular = (
+            &*self.rotation[shift.rem_euclid(self.rotation.len() as i64) as usize],
+            self.beginning(shift + 1),
+        );
+        let covering = self.overrides.iter().rfind(|(from, to, _)| (*from..*to).contains(&at));
+        let (receiver, until) = covering.map_or(regular, |(_, to, receiver)| (receiver, *to));
+        (
+            receiver,
+            self.overrides
+                .iter()
+                .map(|one| one.0)
+                .filter(|from| *from > at)
+                .fold(until, WallTime::min),
+        )
+    }
+
+    /// Shifts of whole days begin at the same local time in summer and winter.
+    fn beginning(&self, shift: i64) -> WallTime {
+        let millis = shift * self.shift.0.cast_signed();
+        let days = Span::new()
+            .try_days(millis / DAY.cast_signed())
+            .ok()
+            .filter(|_| self.shift.0.is_multiple_of(DAY));
+        days.and_then(|days| self.starts.checked_add(days).ok())
+            .map_or(WallTime(wall(&self.starts).0 + millis), |local| wall(&local))
+    }
+
+    /// A moment as the people on this schedule say it.
+    #[must_use]
+    pub fn local(&self, at: WallTime) -> String {
+        zoned(at, self.starts.time_zone()).strftime("%a %Y-%m-%d %H:%M %Z").to_string()
+    }
+}
+
+fn wall(local: &ZonedDateTime) -> WallTime {
+    WallTime(local.timestamp().as_millisecond())
+}

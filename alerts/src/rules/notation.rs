@@ -1,0 +1,59 @@
+//! How promtool's unit tests write series and their values.
+
+use series::{Labels, Operator, STALE};
+
+/// The most values of one series.
+const MOST: usize = 1_000_000;
+
+/// Reads `name{a="b"}`, or `{}`.
+pub(super) fn series(text: &str) -> Result<Labels, String> {
+    if matches!(text.trim(), "" | "{}") {
+        return Ok(Labels::default());
+    }
+    let all = super::with_stack(|| promql::selector(text)).map_err(|why| why.to_string())?;
+    if all.iter().any(|one| one.operator != Operator::Is) {
+        return Err("a series has labels with `=` only".to_owned());
+    }
+    Ok(Labels::of(all.iter().map(|one| (&*one.name, &*one.value))))
+}
+
+/// Reads such as `1 2+2x3 _ _x2 stale`. A value that is left out is none.
+pub(super) fn values(text: &str) -> Result<Vec<Option<f64>>, String> {
+    if text.contains("{{") {
+        return Err(
+            "native histograms cannot be written in tests; use series of buckets".to_owned()
+        );
+    }
+    let mut all = Vec::new();
+    for word in text.split_whitespace() {
+        let more = expand(word, MOST - all.len());
+        all.extend(more.ok_or_else(|| format!("{word:.40?} is not such as 1, 1+2x10, _, _x3 or stale, or makes more than {MOST} values"))?);
+    }
+    Ok(all)
+}
+
+fn expand(word: &str, room: usize) -> Option<Vec<Option<f64>>> {
+    let (value, times) = word
+        .split_once('x')
+        .map_or((word, Some(0)), |(value, times)| (value, times.parse::<usize>().ok()));
+    let times = times.filter(|times| *times < room)?;
+    match value {
+        "_" => return Some(vec![None; if word == "_" { 1 } else { times }]),
+        "stale" => return Some(vec![Some(STALE)]),
+        _ => {}
+    }
+    let split = |(at, _): (usize, &str)| {
+        value[..at].parse::<f64>().ok().zip(value[at..].parse::<f64>().ok())
+    };
+    let (first, step) = value
+        .parse()
+        .ok()
+        .map(|first| (first, 0.0))
+        .or_else(|| value.match_indices(['+', '-']).find_map(split))?;
+    Some(
+        std::iter::successors(Some(first), |value| Some(value + step))
+            .take(times + 1)
+            .map(Some)
+            .collect(),
+    )
+}

@@ -1,0 +1,268 @@
+//! Unit tests of rules, in the form of `promtool test rules`. They run the evaluation and the desk that a node runs.
+
+use std::{
+    collections::BTreeSet,
+    sync::Arc,
+    time::{Duration, Instant},
+};
+
+use model::{
+    Millis, ShardTime, WallTime,
+    decode::{Fields, boolean, texts, word},
+};
+use promql::{Bounds, Query};
+use serde_json::Value;
+use series::{Batch, Store};
+
+use super::{Asking, Evaluation, Group, MOST, Written, evaluate::value, notation};
+use crate::{
+    Desk, Labels, NAME, Now, decode_labels, labels, shown,
+    span::{positive, span},
+};
+
+const MINUTE: Millis = Millis::from_secs(60);
+const PATIENCE: Duration = Duration::from_secs(120);
+
+/// A file of tests.
+#[derive(Debug)]
+pub struct Suite {
+    /// The files of rules, as written.
+    pub rule_files: Vec<String>,
+    /// The tests.
+    pub cases: Vec<Case>,
+    interval: Millis,
+    order: Vec<String>,
+    is_fuzzy: bool,
+}
+
+/// Series, and what is expected of the rules with them.
+#[derive(Debug)]
+pub struct Case {
+    /// Its name, which may be empty.
+    pub name: String,
+    start: WallTime,
+    interval: Millis,
+    input: Vec<(series::Labels, Vec<Option<f64>>)>,
+    alerts: Vec<(Millis, String, BTreeSet<String>)>,
+    queries: Vec<Question>,
+    external_labels: Labels,
+    external_url: String,
+}
+
+#[derive(Debug)]
+struct Question {
+    at: Millis,
+    query: (String, Query),
+    expected: Vec<(series::Labels, f64)>,
+}
+
+fn alert_text(labels: &Labels, annotations: &Labels) -> String {
+    format!("{} with the annotations {}", shown(labels), shown(&crate::labels(annotations.clone())))
+}
+
+fn sample_value(value: &Value) -> Result<f64, String> {
+    word(value)?
+        .replace(".inf", "inf")
+        .replace(".nan", "nan")
+        .parse()
+        .map_err(|_| "expected a number".to_owned())
+}
+
+impl Case {
+    fn decode(fields: &mut Fields<'_>, interval: Millis) -> Self {
+        let series = |text: &Value| notation::series(&word(text)?);
+        let start = |value: &Value| {
+            let written = value
+                .as_i64()
+                .map(|seconds| WallTime(seconds.saturating_mul(1_000)))
+                .or_else(|| WallTime::parse_rfc3339(value.as_str()?));
+            written
+                .filter(|at| (WallTime(0)..WallTime::MAX).contains(at))
+                .ok_or_else(|| "expected a time in RFC 3339, or seconds since 1970".to_owned())
+        };
+        let alerts = fields.each("alert_rule_test", MOST, |test| {
+            let name = test.required("alertname", word).unwrap_or_default();
+            let expected = test.each("exp_alerts", MOST, |alert| {
+                let [own, annotations] = ["exp_labels", "exp_annotations"]
+                    .map(|key| alert.optional(key, decode_labels).unwrap_or_default());
+                Some(alert_text(
+                    &labels(own.into_iter().chain([(NAME.to_owned(), name.clone())])),
+                    &annotations,
+                ))
+            });
+            Some((
+                test.optional("eval_time", span).unwrap_or_default(),
+                name,
+                expected.into_iter().collect(),
+            ))
+        });
+        let queries = fields.each("promql_expr_test", MOST, |test| {
+            let expected = test.each("exp_samples", MOST, |sample| {
+                Some((
+                    sample.optional("labels", series).unwrap_or_default(),
+                    sample.optional("value", sample_value).unwrap_or_default(),
+                ))
+            });
+            Some(Question {
+                at: test.optional("eval_time", span).unwrap_or_default(),
+                query: test.required("expr", super::query)?,
+                expected,
+            })
+        });
+        Self {
+            name: fields.optional("name", word).unwrap_or_default(),
+            start: fields.optional("start_timestamp", start).unwrap_or_default(),
+            interval: fields.optional("interval", positive).unwrap_or(interval),
+            input: fields.each("input_series", MOST, |one| {
+                one.required("series", series)
+                    .zip(one.required("values", |text| notation::values(&word(text)?)))
+            }),
+            external_labels: fields.optional("external_labels", decode_labels).unwrap_or_default(),
+            external_url: fields.optional("external_url", word).unwrap_or_default(),
+            alerts,
+            queries,
+        }
+    }
+}
+
+impl Suite {
+    /// Reads one.
+    pub fn decode(root: &mut Fields<'_>) -> Self {
+        let interval = root.optional("evaluation_interval", positive).unwrap_or(MINUTE);
+        Self {
+            rule_files: root.optional("rule_files", texts).unwrap_or_default(),
+            cases: root.each("tests", MOST, |case| Some(Case::decode(case, interval))),
+            order: root.optional("group_eval_order", texts).unwrap_or_default(),
+            is_fuzzy: root.optional("fuzzy_compare", boolean).unwrap_or(false),
+            interval,
+        }
+    }
+
+    /// Runs a test with an empty store, and says what was not as expected. It needs a stack of [`promql::STACK`].
+    #[must_use]
+    pub fn run(&self, case: &Case, groups: &[Group], store: &Store) -> Vec<String> {
+        let bounds = Bounds {
+            bytes: 1 << 30,
+            deadline: Instant::now() + PATIENCE,
+            cancelled: Arc::default(),
+            lookback: 300_000,
+        };
+        let asking = Asking {
+            store,
+            bounds: &bounds,
+            at: case.start,
+            external_labels: &case.external_labels,
+            external_url: &case.external_url,
+        };
+        let mut batch = Batch::default();
+        for (labels, values) in &case.input {
+            let present = (0..).zip(values).filter_map(|(step, value)| {
+                Some((case.start.plus(case.interval.times(step)), (*value)?))
+            });
+            present.for_each(|(at, value)| batch.push_float(labels, at.0, value));
+        }
+        store.append(&batch);
+        let mut failures = self.play(case, groups, asking).unwrap_or_else(|why| vec![why]);
+        failures.extend(case.queries.iter().filter_map(|question| {
+            self.ask(question, &Asking { at: case.start.plus(question.at), ..asking }).err()
+        }));
+        failures
+    }
+
+    /// Evaluates the rules from the start to the last moment that is asked about.
+    fn play(
+        &self,
+        case: &Case,
+        groups: &[Group],
+        asking: Asking<'_>,
+    ) -> Result<Vec<String>, String> {
+        let mut groups: Vec<_> = groups.iter().collect();
+        groups.sort_by_key(|group| self.order.iter().position(|name| *name == group.name));
+        let mut rules: Vec<_> = groups
+            .iter()
+            .flat_map(|group| {
+                group.rules.iter().map(|rule| (rule, group.query_offset, Written::default()))
+            })
+            .collect();
+        let last = case
+            .alerts
+            .iter()
+            .map(|test| test.0)
+            .chain(case.queries.iter().map(|test| test.at))
+            .max()
+            .unwrap_or_default();
+        let (mut desk, mut failures) = (Desk::default(), Vec::new());
+        for elapsed in (0..=last.0).step_by(self.interval.0 as usize).map(Millis) {
+            if Instant::now() > asking.bounds.deadline {
+                return Err(format!("it takes more than {PATIENCE:?}; raise evaluation_interval"));
+            }
+            let now = Now { time: ShardTime(elapsed.0), wall: case.start.plus(elapsed) };
+            for (rule, offset, written) in &mut rules {
+                let (at, mut batch) = (now.wall.minus(*offset), Batch::default());
+                let series = match rule
+                    .evaluate(&Asking { at, ..asking })
+                    .map_err(|why| format!("{} at {elapsed}: {why}", rule.name))?
+                {
+                    Evaluation::Recorded(series) => series,
+                    Evaluation::Wanted(wanted) => {
+                        desk.raise(&rule.origin, wanted, rule.keep, now);
+                        Written::states(desk.alerts_of(&rule.origin))
+                    }
+                };
+                written.record(series, at, &mut batch);
+                asking.store.append(&batch);
+            }
+            for (at, name, expected) in case
+                .alerts
+                .iter()
+                .filter(|test| (elapsed.0..elapsed.0 + self.interval.0).contains(&test.0.0))
+            {
+                let firing = desk
+                    .alerts()
+                    .map(|(_, alert)| alert)
+                    .filter(|alert| alert.is_firing() && alert.label(NAME) == name);
+                let found: BTreeSet<_> =
+                    firing.map(|alert| alert_text(&alert.labels, &alert.annotations)).collect();
+                failures.extend(
+                    expected
+                        .difference(&found)
+                        .map(|alert| format!("at {at}, expected and not firing: {alert}")),
+                );
+                failures.extend(
+                    found
+                        .difference(expected)
+                        .map(|alert| format!("at {at}, firing and not expected: {alert}")),
+                );
+            }
+        }
+        Ok(failures)
+    }
+
+    fn ask(
+        &self,
+        Question { at, query: (expr, query), expected }: &Question,
+        asking: &Asking<'_>,
+    ) -> Result<(), String> {
+        let found = asking.vector(query).map_err(|why| format!("{expr} at {at}: {why}"))?;
+        let found: Vec<_> = found.iter().map(|one| (one.labels.clone(), value(one))).collect();
+        let is_near = |a: f64, b: f64| {
+            a == b
+                || a.is_nan() && b.is_nan()
+                || self.is_fuzzy && a.to_bits().abs_diff(b.to_bits()) <= 1
+        };
+        if found.len() == expected.len()
+            && expected
+                .iter()
+                .all(|wanted| found.iter().any(|one| one.0 == wanted.0 && is_near(one.1, wanted.1)))
+        {
+            return Ok(());
+        }
+        let [expected, found] = [expected, &found].map(|all| {
+            all.iter()
+                .map(|(labels, value)| format!("{labels} {value}"))
+                .collect::<Vec<_>>()
+                .join(", ")
+        });
+        Err(format!("{expr} at {at}: expected [{expected}], found [{found}]"))
+    }
+}

@@ -1,0 +1,54 @@
+//! Numbers for people, digit for digit as Prometheus prints them.
+
+/// Go's `%.4g`.
+pub(super) fn four_digits(value: f64) -> String {
+    if !value.is_finite() {
+        return promql::text(value);
+    }
+    let scientific = format!("{value:.3e}");
+    let (digits, exponent) = scientific.split_once('e').unwrap_or_default();
+    let shortest = |text: &str| text.parse::<f64>().unwrap_or_default();
+    match exponent.parse::<i32>().unwrap_or_default() {
+        -4..4 => shortest(&scientific).to_string(),
+        exponent => format!("{}e{exponent:+03}", shortest(digits)),
+    }
+}
+
+/// Divides by `step` for each of the prefixes that it takes; a step below 1 makes a small number larger.
+fn scaled(mut value: f64, step: f64, prefixes: &[&str]) -> String {
+    let mut prefix = "";
+    for next in prefixes {
+        let goes_on = if step < 1.0 {
+            value != 0.0 && value.abs() < 1.0
+        } else {
+            value.is_finite() && value.abs() >= step
+        };
+        if goes_on {
+            (value, prefix) = (if step < 1.0 { value * 1e3 } else { value / step }, next);
+        }
+    }
+    format!("{}{prefix}", four_digits(value))
+}
+
+pub(super) fn decimal(value: f64) -> String {
+    if value.abs() >= 1.0 {
+        scaled(value, 1e3, &["k", "M", "G", "T", "P", "E", "Z", "Y"])
+    } else {
+        scaled(value, 1e-3, &["m", "u", "n", "p", "f", "a", "z", "y"])
+    }
+}
+
+pub(super) fn binary(value: f64) -> String {
+    scaled(value, 1_024.0, &["ki", "Mi", "Gi", "Ti", "Pi", "Ei", "Zi", "Yi"])
+}
+
+pub(super) fn duration(seconds: f64) -> String {
+    let (sign, whole) = (if seconds < 0.0 { "-" } else { "" }, seconds.abs() as u64);
+    match [whole / 86_400, whole / 3_600 % 24, whole / 60 % 60, whole % 60] {
+        _ if !seconds.is_finite() => four_digits(seconds),
+        [0, 0, 0, _] => format!("{}s", decimal(seconds)),
+        [0, 0, minutes, rest] => format!("{sign}{minutes}m {rest}s"),
+        [0, hours, minutes, rest] => format!("{sign}{hours}h {minutes}m {rest}s"),
+        [days, hours, minutes, rest] => format!("{sign}{days}d {hours}h {minutes}m {rest}s"),
+    }
+}

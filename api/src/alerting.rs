@@ -1,0 +1,148 @@
+//! Alerts, silences and incidents. What is under `/api/v2` has the form of Alertmanager's API, and so the description
+//! of this node's API leaves it out.
+
+mod alertmanager;
+mod incidents;
+mod link;
+mod silences;
+mod view;
+
+use axum::{
+    Extension, Json,
+    extract::Request,
+    http::StatusCode,
+    response::{IntoResponse, Response},
+    routing::{MethodRouter, delete, get, post},
+};
+pub(crate) use incidents::*;
+use model::WallTime;
+use pager::{Pager, Trouble};
+use serde::de::DeserializeOwned;
+
+use crate::{
+    access::Call,
+    body,
+    error::{ApiError, Kind, OwnBody},
+    state::ApiState,
+};
+
+/// Each route that others describe, with the call that it is.
+pub(crate) fn routes() -> Vec<(Call, &'static str, MethodRouter<ApiState>)> {
+    vec![
+        (Call::ListAlerts, "/api/v2/status", get(alertmanager::status)),
+        (Call::ListAlerts, "/api/v2/receivers", get(alertmanager::receivers)),
+        (Call::ListAlerts, "/api/v2/alerts", get(alertmanager::alerts)),
+        (Call::ListAlerts, "/api/v2/alerts/groups", get(alertmanager::groups)),
+        (Call::PostAlerts, "/api/v2/alerts", post(alertmanager::post)),
+        (Call::ListAlerts, "/api/v2/silences", get(silences::list)),
+        (Call::ListAlerts, "/api/v2/silence/{id}", get(silences::one)),
+        (Call::PutSilence, "/api/v2/silences", post(silences::put)),
+        (Call::ExpireSilence, "/api/v2/silence/{id}", delete(silences::expire)),
+        (Call::FollowLink, "/acknowledge/{id}", get(link::page).post(link::acknowledge)),
+    ]
+}
+
+/// The alerting of the node.
+pub(crate) fn pager(api: &ApiState) -> Result<&Pager, ApiError> {
+    api.hooks()
+        .pager
+        .as_ref()
+        .ok_or_else(|| ApiError::new(Kind::NotFound, "this node has no alerting"))
+}
+
+impl From<Trouble> for ApiError {
+    fn from(trouble: Trouble) -> Self {
+        match trouble {
+            Trouble::Unavailable(why) => Self::new(Kind::Unavailable, why),
+            Trouble::Full(why) => Self::new(Kind::TooMany, why),
+        }
+    }
+}
+
+/// An error as Alertmanager tells it: a text in JSON.
+struct Refusal(StatusCode, String);
+
+impl Refusal {
+    fn bad(why: impl Into<String>) -> Self {
+        Self(StatusCode::BAD_REQUEST, why.into())
+    }
+}
+
+impl From<ApiError> for Refusal {
+    fn from(error: ApiError) -> Self {
+        Self(error.status(), error.detail().to_owned())
+    }
+}
+
+impl From<Trouble> for Refusal {
+    fn from(trouble: Trouble) -> Self {
+        ApiError::from(trouble).into()
+    }
+}
+
+impl IntoResponse for Refusal {
+    fn into_response(self) -> Response {
+        (self.0, Extension(OwnBody), Json(self.1)).into_response()
+    }
+}
+
+/// A body of at most so many bytes. Keys that are not known are passed over, as Alertmanager does.
+async fn lenient<T: DeserializeOwned>(
+    api: &ApiState,
+    request: Request,
+    most: usize,
+) -> Result<T, Refusal> {
+    let bytes = body::whole(request, most, api.limits().request_timeout / 2).await?;
+    serde_json::from_slice(&bytes)
+        .map_err(|why| Refusal::bad(format!("the body cannot be read: {why}")))
+}
+
+/// The values of a parameter.
+fn values(query: Option<&str>, name: &str) -> Vec<String> {
+    let pairs = url::form_urlencoded::parse(query.unwrap_or_default().as_bytes());
+    pairs.filter(|(key, _)| key == name).map(|(_, value)| value.into_owned()).collect()
+}
+
+/// The matchers of the parameter `filter`.
+fn filter(query: Option<&str>) -> Result<alerts::Matchers, Refusal> {
+    let all = values(query, "filter");
+    if all.concat().len() > 8_192 || all.concat().matches('~').count() > 20 {
+        return Err(Refusal::bad("a filter has at most 8,192 bytes and 20 patterns"));
+    }
+    let all = all.iter().map(|one| one.parse::<alerts::Matchers>()).collect::<Result<Vec<_>, _>>();
+    Ok(alerts::Matchers(all.map_err(Refusal::bad)?.into_iter().flat_map(|one| one.0).collect()))
+}
+
+/// A time that a client has sent. Go's zero time is none.
+fn time(text: Option<&str>) -> Result<Option<WallTime>, String> {
+    let given = text.filter(|text| !text.is_empty() && !text.starts_with("0001-"));
+    given
+        .map(|text| {
+            WallTime::parse_rfc3339(text)
+                .ok_or_else(|| format!("{text:.40?} is no time in RFC 3339"))
+        })
+        .transpose()
+}
+
+/// Text that stays text in a page.
+pub(crate) fn escaped(text: &str) -> String {
+    text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;").replace('"', "&quot;")
+}
+
+/// A page that loads nothing and runs nothing.
+pub(crate) fn html(title: &str, body: &str) -> Response {
+    let headers = [
+        ("content-type", "text/html; charset=utf-8"),
+        (
+            "content-security-policy",
+            "default-src 'none'; style-src 'unsafe-inline'; form-action 'self'; base-uri 'none'; frame-ancestors 'none'",
+        ),
+        ("referrer-policy", "same-origin"),
+        ("cache-control", "no-store"),
+    ];
+    let page = include_str!("alerting/page.html")
+        .split("{title}")
+        .collect::<Vec<_>>()
+        .join(&escaped(title));
+    (headers, format!("{page}{body}</main></body></html>\n")).into_response()
+}

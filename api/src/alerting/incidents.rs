@@ -1,0 +1,271 @@
+//! Incidents, who takes them, who is on call, and why somebody was not told.
+
+use alerts::{Acknowledgement, Incident, NAME, Note};
+use axum::{
+    Json,
+    http::header::CONTENT_TYPE,
+    response::{IntoResponse, Response},
+};
+use model::{
+    HealthStatus, Millis, ResourceId,
+    decode::{Fields, Problems, integer, text},
+};
+use serde_json::json;
+
+use super::{
+    pager,
+    view::{AcknowledgementView, IncidentView, ShiftView, WhyView},
+};
+use crate::{
+    access::{Asked, Object},
+    body::JsonBody,
+    error::{ApiError, Kind, ProblemView},
+    path::NamePath,
+    query::{Query, number, truth},
+    state::ApiState,
+};
+
+async fn find(
+    api: &ApiState,
+    id: &str,
+    query: Query,
+) -> Result<(Incident, Vec<Incident>), ApiError> {
+    query.finish()?;
+    let id =
+        number(1, i64::MAX.cast_unsigned())(id).map_err(|why| ApiError::invalid_at("{id}", why))?;
+    let missing = || {
+        ApiError::new(
+            Kind::NotFound,
+            format!("there is no incident {id}; the last {} are kept", alerts::INCIDENTS_KEPT),
+        )
+    };
+    pager(api)?.incident(id).await?.ok_or_else(missing)
+}
+
+/// Lists incidents, the latest first.
+#[utoipa::path(
+    get, path = "/api/v1/incidents", tag = "alerts", operation_id = "listIncidents",
+    params(
+        ("open" = Option<bool>, Query, description = "`true`: only those that are not resolved"),
+        ("limit" = Option<u64>, Query, description = "The most incidents; 100 if absent", minimum = 1, maximum = 1_000),
+    ),
+    responses((status = 200, description = "The incidents", body = Vec<IncidentView>))
+)]
+pub(crate) async fn list_incidents(
+    Asked(api): Asked,
+    mut query: Query,
+) -> Result<Json<Vec<IncidentView>>, ApiError> {
+    let (is_open, limit) = (
+        query.take("open", truth).unwrap_or(false),
+        query.take("limit", number(1, 1_000)).unwrap_or(100) as usize,
+    );
+    query.finish()?;
+    let found = if is_open {
+        pager(&api)?
+            .desk()
+            .await?
+            .0
+            .incidents()
+            .values()
+            .rev()
+            .filter(|one| one.ended.is_none())
+            .take(limit)
+            .cloned()
+            .collect()
+    } else {
+        pager(&api)?.incidents(limit, |_| true).await?
+    };
+    Ok(Json(found.into_iter().map(IncidentView::listed).collect()))
+}
+
+/// One incident, with its timeline.
+#[utoipa::path(
+    get, path = "/api/v1/incidents/{id}", tag = "alerts", operation_id = "getIncident",
+    params(("id" = i64, Path, description = "Its number", minimum = 1)),
+    responses((status = 200, description = "The incident", body = IncidentView))
+)]
+pub(crate) async fn get_incident(
+    Asked(api): Asked,
+    NamePath(id): NamePath,
+    query: Query,
+) -> Result<Json<IncidentView>, ApiError> {
+    let (incident, similar) = find(&api, &id, query).await?;
+    Ok(Json(IncidentView::whole(incident, &similar)))
+}
+
+/// A report of an incident, in Markdown.
+#[utoipa::path(
+    get, path = "/api/v1/incidents/{id}/report", tag = "alerts", operation_id = "getIncidentReport",
+    params(("id" = i64, Path, description = "Its number", minimum = 1)),
+    responses((status = 200, description = "The report", body = String, content_type = "text/markdown"))
+)]
+pub(crate) async fn get_incident_report(
+    Asked(api): Asked,
+    NamePath(id): NamePath,
+    query: Query,
+) -> Result<Response, ApiError> {
+    let (incident, similar) = find(&api, &id, query).await?;
+    Ok((
+        [(CONTENT_TYPE, "text/markdown; charset=utf-8")],
+        incident.report(&similar, api.shards().now()),
+    )
+        .into_response())
+}
+
+/// Takes the alerts that an incident has now: they are neither repeated nor escalated.
+#[utoipa::path(
+    put, path = "/api/v1/incidents/{id}/acknowledgement", tag = "alerts", operation_id = "acknowledgeIncident",
+    params(("id" = i64, Path, description = "Its number", minimum = 1)),
+    request_body = AcknowledgementView,
+    responses(
+        (status = 200, description = "The incident", body = IncidentView),
+        (status = 409, description = "It is resolved", body = ProblemView, content_type = "application/problem+json"),
+    )
+)]
+pub(crate) async fn acknowledge_incident(
+    Asked(api): Asked,
+    NamePath(id): NamePath,
+    query: Query,
+    JsonBody(body): JsonBody,
+) -> Result<Json<IncidentView>, ApiError> {
+    let problems = Problems::default();
+    let read = |fields: &mut Fields<'_>| {
+        let [by, comment] =
+            [("by", 400), ("comment", 1_200)].map(|(key, most)| fields.optional(key, text(most)));
+        let lasts = fields.optional("for_seconds", integer(1, 31_536_000)).map(Millis::from_secs);
+        Acknowledgement { by: name(&api, by), comment: comment.unwrap_or_default(), lasts }
+    };
+    let how = Fields::new(&body, "", &problems).map(|fields| fields.whole(read));
+    let Some(how) = how.filter(|_| problems.is_empty()) else {
+        return Err(ApiError::from_problems(problems));
+    };
+    change(&api, &id, query, |number| Note::TakeIncident(number, how)).await
+}
+
+/// Gives an incident back: all who were told of it are told again.
+#[utoipa::path(
+    delete, path = "/api/v1/incidents/{id}/acknowledgement", tag = "alerts", operation_id = "releaseIncident",
+    params(("id" = i64, Path, description = "Its number", minimum = 1)),
+    responses(
+        (status = 200, description = "The incident", body = IncidentView),
+        (status = 409, description = "It is resolved", body = ProblemView, content_type = "application/problem+json"),
+    )
+)]
+pub(crate) async fn release_incident(
+    Asked(api): Asked,
+    NamePath(id): NamePath,
+    query: Query,
+) -> Result<Json<IncidentView>, ApiError> {
+    change(&api, &id, query, |number| Note::Release(number, name(&api, None))).await
+}
+
+fn name(api: &ApiState, given: Option<String>) -> String {
+    Some(api.caller().name())
+        .filter(|known| !known.is_empty())
+        .or(given)
+        .unwrap_or_else(|| "somebody".to_owned())
+}
+
+async fn change(
+    api: &ApiState,
+    id: &str,
+    query: Query,
+    note: impl FnOnce(u64) -> Note,
+) -> Result<Json<IncidentView>, ApiError> {
+    let (incident, _) = find(api, id, query).await?;
+    if let Some(ended) = incident.ended {
+        return Err(ApiError::new(
+            Kind::Conflict,
+            format!("the incident {id} was resolved at {}", ended.wall),
+        ));
+    }
+    let note = note(incident.id);
+    api.remember(Object { name: id, after: json!(note), ..Object::default() }).await?;
+    pager(api)?.leave(&note).await?;
+    let (incident, similar) = find(api, id, Query::default()).await?;
+    Ok(Json(IncidentView::whole(incident, &similar)))
+}
+
+/// Says what has muted, inhibited, grouped or routed an alert, now and in earlier incidents.
+#[utoipa::path(
+    get, path = "/api/v1/why-not/{id}", tag = "alerts", operation_id = "whyNot",
+    params(("id" = String, Path, description = "A resource, the name or fingerprint of an alert, or an incident", pattern = r"^[^\x00-\x1f\x7f-\x9f]{1,200}$")),
+    responses((status = 200, description = "What is known", body = WhyView))
+)]
+pub(crate) async fn why_not(
+    Asked(api): Asked,
+    NamePath(id): NamePath,
+    query: Query,
+) -> Result<Json<WhyView>, ApiError> {
+    query.finish()?;
+    let (pager, now) = (pager(&api)?, api.shards().now());
+    let ((desk, is_led), settings, evaluations) =
+        (pager.desk().await?, pager.settings(), pager.evaluations());
+    let alerts = desk.explain(&id, &settings.plan, now);
+    let row = ResourceId::new(&id).ok().and_then(|id| api.shards().here(&id));
+    let mut remarks = Vec::from_iter(row.map(|row| {
+        let more = match row.status() {
+            HealthStatus::Maintenance => "; nobody is told of what is in maintenance",
+            HealthStatus::Unknown if alerts.is_empty() => {
+                "; that alerts after a minute or two checks"
+            }
+            _ => "",
+        };
+        format!("{id} is {} since {}{more}", row.status(), row.state.health_since)
+    }));
+    for rule in settings.rules.iter().flat_map(|group| &group.rules).filter(|rule| rule.name == id)
+    {
+        let failing =
+            evaluations.errors.get(&rule.origin).map(|why| format!("the rule fails: {why}"));
+        remarks.extend(failing.or_else(|| {
+            desk.alerts_of(&rule.origin)
+                .all(|alert| alert.active.is_none())
+                .then(|| format!("its query finds nothing: {}", rule.expr))
+        }));
+    }
+    remarks.extend((!is_led).then(|| {
+        "this node has no word of a leader; without one nobody is told of anything".to_owned()
+    }));
+    let is_meant = move |incident: &Incident| {
+        let is_it = |one: &alerts::Member| {
+            one.fingerprint.to_string() == id
+                || one.labels.get(NAME) == Some(&id)
+                || one.labels.get("resource_id") == Some(&id)
+        };
+        id.parse() == Ok(incident.id)
+            || incident.affected.contains(&id)
+            || incident.alerts.iter().any(is_it)
+    };
+    let incidents = pager
+        .incidents(5, is_meant)
+        .await?
+        .into_iter()
+        .map(|one| IncidentView::whole(one, &[]))
+        .collect();
+    Ok(Json(WhyView { remarks, alerts: alerts.into_iter().map(Into::into).collect(), incidents }))
+}
+
+/// Lists who is on call by each schedule.
+#[utoipa::path(
+    get, path = "/api/v1/on-call", tag = "alerts", operation_id = "listOnCall",
+    responses((status = 200, description = "The current shifts", body = Vec<ShiftView>))
+)]
+pub(crate) async fn list_on_call(
+    Asked(api): Asked,
+    query: Query,
+) -> Result<Json<Vec<ShiftView>>, ApiError> {
+    query.finish()?;
+    let (settings, now) = (pager(&api)?.settings(), api.shards().now());
+    let shifts = settings.plan.people.schedules.iter().map(|(name, schedule)| {
+        let (receiver, until) = schedule.on_call(now);
+        let next = schedule.on_call(until).0.to_owned();
+        ShiftView {
+            schedule: name.clone(),
+            receiver: receiver.to_owned(),
+            until: until.to_string(),
+            until_local: schedule.local(until),
+            next,
+        }
+    });
+    Ok(Json(shifts.collect()))
+}

@@ -1,0 +1,240 @@
+//! How long resources were up: summed, one by one, and as a report.
+
+mod report;
+mod view;
+
+use std::{collections::BTreeMap, ops::Range};
+
+use axum::{
+    Json,
+    response::{IntoResponse, Response},
+};
+use jiff::{ToSpan, civil::Date, tz::TimeZone};
+use model::{Millis, WallTime, selector::Selector, uptime::LONGEST};
+use pager::Summary;
+use raft::Consistency;
+use utoipa::IntoParams;
+
+use self::view::{OverviewView, SummaryView, TimelineView};
+use crate::{
+    access::Asked,
+    alerting::pager,
+    error::{ApiError, Kind, ProblemView},
+    path::ResourcePath,
+    query::{Query, number, text},
+    resources::find,
+    state::ApiState,
+};
+
+/// Which time is asked about, and how it counts.
+#[derive(IntoParams)]
+#[into_params(parameter_in = Query)]
+pub(crate) struct Terms {
+    /// How far back from now, at most 93d; 30d if absent
+    #[param(value_type = Option<String>, pattern = "^([0-9]+(ms|s|m|h|d))+$", max_length = 10)]
+    since: Option<Millis>,
+    /// A month of the calendar instead, such as 2027-01
+    #[param(pattern = "^[0-9]{4}-[0-9]{2}$")]
+    month: Option<String>,
+    /// The time zone of that month; UTC if absent
+    #[param(min_length = 1, max_length = 64)]
+    time_zone: Option<String>,
+    /// How much of the time in WARNING counts as down; 0 if absent
+    #[param(maximum = 100)]
+    warning_percent: Option<u64>,
+}
+
+impl Terms {
+    fn read(query: &mut Query) -> Self {
+        let since = |text: &str| {
+            text.parse::<Millis>()
+                .ok()
+                .filter(|_| text.len() <= 10)
+                .ok_or("expected a duration such as 24h or 30d")
+        };
+        let month = |text: &str| {
+            let is_one = text.len() == 7
+                && text.bytes().enumerate().all(|(place, byte)| {
+                    if place == 4 { byte == b'-' } else { byte.is_ascii_digit() }
+                });
+            is_one.then(|| text.to_owned()).ok_or("expected a month such as 2027-01")
+        };
+        Self {
+            since: query.take("since", since),
+            month: query.take("month", month),
+            time_zone: query.take("time_zone", text(64)),
+            warning_percent: query.take("warning_percent", number(0, 100)),
+        }
+    }
+
+    fn degraded(&self) -> f64 {
+        self.warning_percent.unwrap_or(0) as f64 / 100.0
+    }
+
+    fn zone(&self) -> Result<TimeZone, ApiError> {
+        let unknown = |_| {
+            ApiError::new(
+                Kind::Unprocessable,
+                "`time_zone` is not known; expected such as Europe/Berlin",
+            )
+        };
+        self.time_zone.as_deref().map_or(Ok(TimeZone::UTC), TimeZone::get).map_err(unknown)
+    }
+
+    fn period(&self, now: WallTime) -> Result<Range<WallTime>, ApiError> {
+        let zone = self.zone()?;
+        let beginning = |day: Date| {
+            day.to_zoned_datetime(zone.clone())
+                .ok()
+                .map(|local| WallTime(local.timestamp().as_millisecond()))
+        };
+        let period = match (&self.month, self.since) {
+            (Some(_), Some(_)) => {
+                return Err(ApiError::new(
+                    Kind::Unprocessable,
+                    "ask with `since` or with `month`, not with both",
+                ));
+            }
+            (Some(month), None) => format!("{month}-01").parse::<Date>().ok().and_then(|first| {
+                Some(beginning(first)?..beginning(first.checked_add(1.month()).ok()?)?.min(now))
+            }),
+            (None, since) => Some(now.minus(since.unwrap_or(Millis::from_secs(30 * 86_400)))..now),
+        };
+        let beyond = || {
+            ApiError::new(
+                Kind::Unprocessable,
+                format!("the time that is asked about must begin within the last {LONGEST}"),
+            )
+        };
+        period
+            .filter(|period| period.start <= now && now.since(period.start) <= LONGEST)
+            .ok_or_else(beyond)
+    }
+}
+
+/// The selector of `labels`, within the caller's reach.
+fn selected(api: &ApiState, labels: Option<String>) -> Result<Selector, ApiError> {
+    let selector = labels.map_or(Ok(Selector::ALL), |labels| labels.parse());
+    Ok(selector
+        .map_err(|why| ApiError::new(Kind::Unprocessable, format!("labels: {why}")))?
+        .and(api.caller().reach().selector()))
+}
+
+/// Reads the other parameters, and sums.
+async fn summed(
+    api: &ApiState,
+    mut query: Query,
+) -> Result<(Terms, Range<WallTime>, Summary), ApiError> {
+    let (terms, labels) = (Terms::read(&mut query), query.take("labels", text(8_192)));
+    query.finish()?;
+    let period = terms.period(api.shards().now())?;
+    let summary = pager(api)?.uptime(period.clone(), selected(api, labels)?).await?;
+    Ok((terms, period, summary))
+}
+
+/// Uptime and coverage by type of resource, the longest outages, and the budgets of objectives.
+#[utoipa::path(
+    get, path = "/api/v1/uptime/summary", tag = "uptime", operation_id = "getUptimeSummary",
+    params(
+        Terms,
+        ("labels" = Option<String>, Query, description = "Only resources that this selector selects", min_length = 1, max_length = 8_192),
+        ("target_percent" = Option<f64>, Query, description = "The uptime that complies; 99.9 if absent", minimum = 0, maximum = 100),
+    ),
+    responses(
+        (status = 200, description = "The sums", body = SummaryView),
+        (status = 422, description = "The time is not kept, or a zone or selector is none", body = ProblemView, content_type = "application/problem+json"),
+    )
+)]
+pub(crate) async fn get_uptime_summary(
+    Asked(api): Asked,
+    mut query: Query,
+) -> Result<Json<SummaryView>, ApiError> {
+    let percent = |text: &str| {
+        text.parse::<f64>()
+            .ok()
+            .filter(|found| (0.0..=100.0).contains(found))
+            .ok_or("expected a number from 0 to 100")
+    };
+    let target = query.take("target_percent", percent).unwrap_or(99.9);
+    let (terms, period, summary) = summed(&api, query).await?;
+    Ok(Json(SummaryView::of(&summary, &period, terms.degraded(), target)))
+}
+
+/// A report of each resource's uptime, for people or for spreadsheets.
+#[utoipa::path(
+    get, path = "/api/v1/uptime/report", tag = "uptime", operation_id = "getUptimeReport",
+    params(
+        Terms,
+        ("labels" = Option<String>, Query, description = "Only resources that this selector selects", min_length = 1, max_length = 8_192),
+        ("format" = Option<String>, Query, description = "`html` if absent", pattern = "^(html|csv)$"),
+    ),
+    responses(
+        (status = 200, description = "The report", content((String = "text/html"), (String = "text/csv"))),
+        (status = 422, description = "The time is not kept, or a zone or selector is none", body = ProblemView, content_type = "application/problem+json"),
+    )
+)]
+pub(crate) async fn get_uptime_report(
+    Asked(api): Asked,
+    mut query: Query,
+) -> Result<Response, ApiError> {
+    let is_csv = query.take("format", |format| {
+        ["html", "csv"].contains(&format).then_some(format == "csv").ok_or("expected html or csv")
+    });
+    let (terms, period, summary) = summed(&api, query).await?;
+    Ok(if is_csv == Some(true) {
+        report::csv(&summary, terms.degraded())
+    } else {
+        report::page(&summary, &period, &terms.zone()?, terms.degraded())
+    })
+}
+
+/// What one resource went through.
+#[utoipa::path(
+    get, path = "/api/v1/uptime/{id}/timeline", tag = "uptime", operation_id = "getUptimeTimeline",
+    params(("id" = String, Path, description = "The resource's id", max_length = 200, pattern = "^[A-Za-z0-9._:@-]{1,200}$"), Terms),
+    responses(
+        (status = 200, description = "Its timeline", body = TimelineView),
+        (status = 422, description = "The time is not kept, or the zone is none", body = ProblemView, content_type = "application/problem+json"),
+    )
+)]
+pub(crate) async fn get_uptime_timeline(
+    Asked(api): Asked,
+    ResourcePath(id): ResourcePath,
+    mut query: Query,
+) -> Result<Response, ApiError> {
+    let terms = Terms::read(&mut query);
+    query.finish()?;
+    let (stamp, _) = find(&api, &id, Consistency::Linearizable).await?;
+    let period = terms.period(api.shards().now())?;
+    let spans = pager(&api)?.timeline(id.clone(), period.clone()).await?;
+    Ok((stamp, Json(TimelineView::of(&id, &spans, &period, terms.degraded()))).into_response())
+}
+
+/// How many resources there are, their uptime of the last 30 days, and how many alerts fire.
+#[utoipa::path(
+    get, path = "/api/v1/dashboard/overview", tag = "uptime", operation_id = "getOverview",
+    responses((status = 200, description = "The figures", body = OverviewView))
+)]
+pub(crate) async fn get_overview(
+    Asked(api): Asked,
+    query: Query,
+) -> Result<Json<OverviewView>, ApiError> {
+    query.finish()?;
+    let ((_, _, summary), (desk, _)) =
+        (summed(&api, Query::default()).await?, pager(&api)?.desk().await?);
+    let mut by_type = BTreeMap::new();
+    summary
+        .resources
+        .iter()
+        .for_each(|(_, kind, _)| *by_type.entry(kind.as_str().to_owned()).or_default() += 1);
+    let reach = api.caller().reach();
+    let is_seen = |alert: &alerts::Alert| {
+        reach.is_all()
+            || alert.label("resource_id").parse().is_ok_and(|id| reach.is_there(api.shards(), &id))
+    };
+    let active = desk
+        .alerts()
+        .filter(|(_, alert)| alert.is_firing() && alert.excuse.is_none() && is_seen(alert))
+        .count();
+    Ok(Json(OverviewView::of(by_type, &summary.total(), active)))
+}

@@ -1,0 +1,150 @@
+//! A report of uptime: a page that says how it counts, or a row for each resource.
+
+use std::ops::Range;
+
+use axum::{
+    http::header::CONTENT_TYPE,
+    response::{IntoResponse, Response},
+};
+use jiff::{Timestamp, tz::TimeZone};
+use model::{Millis, WallTime, uptime::Tally};
+use pager::Summary;
+
+use crate::alerting::{escaped, html};
+
+/// The most resources that a page names: those with the least uptime.
+const ROWS: usize = 200;
+const SUMS: [&str; 5] = ["Uptime", "Coverage", "Down", "Unknown", "Maintenance"];
+
+/// Rounded down, so that what was down once never reads 100.
+fn percent(ratio: Option<f64>) -> String {
+    ratio.map(|ratio| format!("{:.4}", (ratio * 1e6 + 1e-6).floor() / 1e4)).unwrap_or_default()
+}
+
+pub(super) fn csv(summary: &Summary, degraded: f64) -> Response {
+    let head = "resource_id,resource_type,uptime_percent,coverage_percent,healthy_seconds,warning_seconds,critical_seconds,unknown_seconds,maintenance_seconds\r\n";
+    let rows = summary.resources.iter().map(|(id, kind, tally)| {
+        // An id has no comma and no quote, but a spreadsheet may take its first sign for a formula.
+        let guard = if id.as_str().starts_with(['-', '@']) { "'" } else { "" };
+        let seconds = [tally.up, tally.degraded, tally.down, tally.unknown, tally.maintenance]
+            .map(|millis| (millis as f64 / 1e3).to_string());
+        format!(
+            "{guard}{id},{kind},{},{},{}\r\n",
+            percent(tally.availability(degraded)),
+            percent(tally.coverage()),
+            seconds.join(",")
+        )
+    });
+    (
+        [(CONTENT_TYPE, "text/csv; charset=utf-8")],
+        [head.to_owned()].into_iter().chain(rows).collect::<String>(),
+    )
+        .into_response()
+}
+
+fn span(millis: f64) -> String {
+    Millis::from_secs((millis / 1e3).round() as u64).to_string()
+}
+
+fn sums(name: &str, tally: &Tally, degraded: f64) -> Vec<String> {
+    let shares = [tally.availability(degraded), tally.coverage()]
+        .map(|ratio| ratio.map_or_else(|| "–".to_owned(), |_| percent(ratio) + "\u{a0}%"));
+    [name.to_owned()]
+        .into_iter()
+        .chain(shares)
+        .chain([tally.lost(degraded), tally.unknown as f64, tally.maintenance as f64].map(span))
+        .collect()
+}
+
+/// Nothing if there are no rows.
+fn table(title: &str, headings: &[&[&str]], rows: impl Iterator<Item = Vec<String>>) -> String {
+    let cells = |tag: &str, cells: &[String]| {
+        cells
+            .iter()
+            .map(|cell| format!("<{tag}>{}</{tag}>", escaped(cell)))
+            .collect::<Vec<_>>()
+            .concat()
+    };
+    let rows =
+        rows.map(|row| format!("<tr>{}</tr>\n", cells("td", &row))).collect::<Vec<_>>().concat();
+    let head = cells("th", &headings.concat().into_iter().map(str::to_owned).collect::<Vec<_>>());
+    if rows.is_empty() {
+        rows
+    } else {
+        format!("<h2>{title}</h2><table><tr>{head}</tr>\n{rows}</table>")
+    }
+}
+
+pub(super) fn page(
+    summary: &Summary,
+    period: &Range<WallTime>,
+    zone: &TimeZone,
+    degraded: f64,
+) -> Response {
+    let local = |at: WallTime| {
+        Timestamp::from_millisecond(at.0)
+            .unwrap_or_default()
+            .to_zoned_datetime(zone.clone())
+            .strftime("%F %R %Z")
+            .to_string()
+    };
+    let objectives =
+        summary.objectives.iter().map(|pager::Standing { objective, tally, .. }| {
+            let left = tally.budget(objective.target) - tally.lost(objective.degraded);
+            let verdict = if left < 0.0 {
+                format!("missed by {}", span(-left))
+            } else {
+                format!("met, {} left", span(left))
+            };
+            [
+                sums(&objective.name, tally, objective.degraded),
+                vec![percent(Some(objective.target)) + "\u{a0}%", verdict],
+            ]
+            .concat()
+        });
+    let types =
+        summary.by_type().into_iter().map(|(kind, tally)| sums(kind.as_str(), &tally, degraded));
+    let mut worst: Vec<_> = summary.resources.iter().collect();
+    worst.sort_by(|a, b| {
+        a.2.availability(degraded)
+            .unwrap_or(2.0)
+            .total_cmp(&b.2.availability(degraded).unwrap_or(2.0))
+    });
+    let outages = summary.outages.iter().map(|pager::Outage { resource, span: one }| {
+        vec![
+            resource.to_string(),
+            local(one.time.start),
+            span(one.time.end.since(one.time.start).0 as f64),
+            one.reason.clone(),
+        ]
+    });
+    let title = |what: &str, shown: usize, all: usize, which: &str| {
+        if shown < all { format!("{what}: the {shown} {which} of {all}") } else { what.to_owned() }
+    };
+    let body = [
+        format!("<p>From {} to {}.</p>", local(period.start), local(period.end)),
+        table("Objectives", &[&["Objective"], &SUMS, &["Target", "Budget"]], objectives),
+        table(
+            "By type",
+            &[&["Type"], &SUMS],
+            types.chain([sums("All", &summary.total(), degraded)]),
+        ),
+        table(
+            &title("Outages", summary.outages.len(), summary.outage_count, "longest"),
+            &[&["Resource", "Began", "Lasted", "Reason"]],
+            outages,
+        ),
+        table(
+            &title("Resources", ROWS, worst.len(), "worst"),
+            &[&["Resource"], &SUMS],
+            worst.iter().take(ROWS).map(|(id, _, tally)| sums(id.as_str(), tally, degraded)),
+        ),
+        format!(
+            "<h2>How this is counted</h2><p>A resource is down while it is CRITICAL, and for {} % of the time in WARNING. Checks that failed before it \
+             became CRITICAL do not count. Time in maintenance is left out. Time in which it was UNKNOWN or checks were missed is left out of uptime, \
+             and lowers coverage. Sums add the time of each resource. Resources that were removed are left out.</p>",
+            degraded * 100.0
+        ),
+    ];
+    html("Uptime", &body.concat())
+}

@@ -1,0 +1,172 @@
+//! How long resources were up, and for how much of the time anybody knows.
+//!
+//! Each moment counts once. Maintenance comes first, then time in which nothing was checked, then the health.
+
+use std::ops::{AddAssign, Range};
+
+use serde::{Deserialize, Serialize};
+
+use crate::{HealthStatus, Millis, WallTime};
+
+/// The longest time that can be asked about.
+pub const LONGEST: Millis = Millis::from_secs(93 * 86_400);
+
+/// A health that holds until the next mark.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Mark {
+    /// From when.
+    pub at: WallTime,
+    /// The health.
+    pub status: HealthStatus,
+    /// Why, at that moment.
+    pub reason: String,
+}
+
+/// A stretch of time with one health.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Span {
+    /// Its beginning, and the first moment after it.
+    pub time: Range<WallTime>,
+    /// The health; UNKNOWN if nothing was checked.
+    pub status: HealthStatus,
+    /// Why.
+    pub reason: String,
+}
+
+/// The reason of a span in which checks were missed.
+pub const NOT_CHECKED: &str = "not checked";
+
+/// What a resource went through within a period. `marks` are in order; `blind` is when it was not checked, in any order.
+/// The time before the first mark is left out.
+#[must_use]
+pub fn timeline(marks: &[Mark], blind: &[Range<WallTime>], period: &Range<WallTime>) -> Vec<Span> {
+    let mut blind = blind.to_vec();
+    blind.sort_by_key(|gap| gap.start);
+    let (mut spans, mut gaps) = (Vec::new(), blind.iter().peekable());
+    let ends = marks.iter().skip(1).map(|mark| mark.at).chain([period.end]);
+    for (mark, end) in marks.iter().zip(ends) {
+        let (mut from, end) = (mark.at.max(period.start), end.min(period.end));
+        let counts = !matches!(mark.status, HealthStatus::Maintenance | HealthStatus::Unknown);
+        while from < end {
+            while gaps.next_if(|gap| gap.end <= from).is_some() {}
+            let (to, status, reason) = match gaps.peek().filter(|_| counts) {
+                Some(gap) if gap.start <= from => (gap.end, HealthStatus::Unknown, NOT_CHECKED),
+                Some(gap) => (gap.start, mark.status, &*mark.reason),
+                None => (end, mark.status, &*mark.reason),
+            };
+            extend(&mut spans, from..to.min(end), status, reason);
+            from = to;
+        }
+    }
+    spans
+}
+
+fn extend(spans: &mut Vec<Span>, time: Range<WallTime>, status: HealthStatus, reason: &str) {
+    match spans.last_mut() {
+        Some(last) if last.status == status => last.time.end = time.end,
+        _ => spans.push(Span { time, status, reason: reason.to_owned() }),
+    }
+}
+
+/// Milliseconds by health, of one resource or of many. Sums are added; ratios never are.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct Tally {
+    /// HEALTHY.
+    pub up: u64,
+    /// WARNING.
+    pub degraded: u64,
+    /// CRITICAL.
+    pub down: u64,
+    /// UNKNOWN, or not checked.
+    pub unknown: u64,
+    /// MAINTENANCE.
+    pub maintenance: u64,
+}
+
+impl Tally {
+    /// That of the spans from a moment on.
+    #[must_use]
+    pub fn of(spans: &[Span], from: WallTime) -> Self {
+        let mut tally = Self::default();
+        for span in spans {
+            *match span.status {
+                HealthStatus::Healthy => &mut tally.up,
+                HealthStatus::Warning => &mut tally.degraded,
+                HealthStatus::Critical => &mut tally.down,
+                HealthStatus::Unknown => &mut tally.unknown,
+                HealthStatus::Maintenance => &mut tally.maintenance,
+            } += span.time.end.since(span.time.start.max(from)).0;
+        }
+        tally
+    }
+
+    /// The time of which the health is known, without maintenance.
+    #[must_use]
+    pub fn known(&self) -> u64 {
+        self.up + self.degraded + self.down
+    }
+
+    /// The time down, of which WARNING gives the share `degraded`, from 0 to 1.
+    #[must_use]
+    pub fn lost(&self, degraded: f64) -> f64 {
+        self.down as f64 + self.degraded as f64 * degraded
+    }
+
+    /// 1 − D / (T − M − U); none if nothing is known.
+    #[must_use]
+    pub fn availability(&self, degraded: f64) -> Option<f64> {
+        (self.known() > 0).then(|| 1.0 - self.lost(degraded) / self.known() as f64)
+    }
+
+    /// 1 − U / (T − M); none if all was maintenance.
+    #[must_use]
+    pub fn coverage(&self) -> Option<f64> {
+        let owed = self.known() + self.unknown;
+        (owed > 0).then(|| self.known() as f64 / owed as f64)
+    }
+
+    /// (1 − target) × (T − M): how long it may be down.
+    #[must_use]
+    pub fn budget(&self, target: f64) -> f64 {
+        (1.0 - target) * (self.known() + self.unknown) as f64
+    }
+}
+
+impl AddAssign for Tally {
+    fn add_assign(&mut self, other: Self) {
+        self.up += other.up;
+        self.degraded += other.degraded;
+        self.down += other.down;
+        self.unknown += other.unknown;
+        self.maintenance += other.maintenance;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+
+    proptest! {
+        #![proptest_config(ProptestConfig { rng_seed: proptest::test_runner::RngSeed::Fixed(32), ..ProptestConfig::default() })]
+        #[test]
+        fn a_timeline_equals_a_count_of_each_moment(
+            marks in prop::collection::vec((0..60_i64, 0..5_usize), 0..8),
+            blind in prop::collection::vec((0..60_i64, 0..15_i64), 0..5),
+        ) {
+            let mark = |(at, n): (i64, usize)| Mark { at: WallTime(at), status: HealthStatus::ALL[n], reason: String::new() };
+            let mut marks: Vec<Mark> = marks.into_iter().map(mark).collect();
+            marks.sort_by_key(|mark| mark.at);
+            let blind: Vec<_> = blind.into_iter().map(|(at, long)| WallTime(at)..WallTime(at + long)).collect();
+            let spans = timeline(&marks, &blind, &(WallTime(10)..WallTime(50)));
+            for moment in (0..60).map(WallTime) {
+                let shown = marks.iter().rfind(|mark| mark.at <= moment).map(|mark| mark.status);
+                let is_blind = blind.iter().any(|gap| gap.contains(&moment)) && shown != Some(HealthStatus::Maintenance);
+                let expected = shown.filter(|_| (10..50).contains(&moment.0)).map(|shown| if is_blind { HealthStatus::Unknown } else { shown });
+                let found: Vec<_> = spans.iter().filter(|span| span.time.contains(&moment)).map(|span| span.status).collect();
+                prop_assert_eq!(found, Vec::from_iter(expected));
+            }
+        }
+    }
+}

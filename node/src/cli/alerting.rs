@@ -1,0 +1,208 @@
+//! The commands about alerts, incidents, routes and rules.
+
+mod incidents;
+mod route;
+mod rules;
+mod uptime;
+
+use clap::{Args, Subcommand};
+pub(crate) use incidents::IncidentsCommand;
+pub(crate) use route::RouteCommand;
+pub(crate) use rules::{CheckFiles, TestCommand};
+use serde_json::Value;
+
+use super::{
+    client::Client,
+    error::{CliError, Verdict},
+    output::{Output, note},
+    rows::{items, text},
+    table::TableView,
+    text::{age_of, now, printable},
+};
+
+/// They stand among the other commands.
+#[derive(Debug, Clone, Subcommand)]
+pub(crate) enum AlertingCommand {
+    /// List the alerts that fire, and who is told of them
+    Alerts(AlertsArgs),
+    /// List, show and acknowledge incidents: the alerts of one cause
+    #[command(after_help = "Examples:\n  \
+        bellwether incidents                   the latest\n  \
+        bellwether incidents show 12           its timeline, impact and runbook\n  \
+        bellwether incidents ack 12 --for 2h   stop repeats and escalation")]
+    Incidents {
+        /// Only those that are not resolved
+        #[arg(long)]
+        open: bool,
+        /// The most incidents
+        #[arg(long, default_value_t = 30, value_parser = clap::value_parser!(u16).range(1..=1_000))]
+        limit: u16,
+        #[command(subcommand)]
+        command: Option<IncidentsCommand>,
+    },
+    /// Say why somebody was not paged: what has muted, inhibited, grouped or routed an alert
+    #[command(
+        after_help = "Examples:\n  bellwether why-not database:orders\n  bellwether why-not HighErrorRate"
+    )]
+    WhyNot {
+        /// A resource, the name or fingerprint of an alert, or the number of an incident
+        #[arg(value_name = "ID")]
+        id: String,
+    },
+    /// Show who is on call
+    #[command(after_help = "Example:\n  bellwether on-call")]
+    OnCall,
+    /// Show how long resources were up, and for how much of the time that is known
+    Uptime(uptime::UptimeArgs),
+    /// Try routes before they are in force
+    #[command(subcommand)]
+    Route(RouteCommand),
+    /// Run unit tests
+    #[command(subcommand)]
+    Test(TestCommand),
+}
+
+/// `bellwether alerts`.
+#[derive(Debug, Clone, Args)]
+#[command(
+    after_help = "Examples:\n  bellwether alerts\n  bellwether alerts severity=critical 'team=~shop|web'"
+)]
+pub(crate) struct AlertsArgs {
+    /// Only alerts whose labels match, such as team=shop
+    #[arg(value_name = "MATCHER")]
+    matchers: Vec<String>,
+}
+
+pub(super) async fn run(
+    command: &AlertingCommand,
+    client: &Client,
+    output: &Output,
+) -> Result<Verdict, CliError> {
+    match command {
+        AlertingCommand::Alerts(args) => alerts(args, client, output).await,
+        AlertingCommand::Incidents { command: Some(command), .. } => {
+            incidents::run(command, client, output).await
+        }
+        AlertingCommand::Incidents { open, limit, .. } => {
+            incidents::list(*open, *limit, client, output).await
+        }
+        AlertingCommand::WhyNot { id } => why_not(id, client, output).await,
+        AlertingCommand::OnCall => on_call(client, output).await,
+        AlertingCommand::Uptime(args) => uptime::run(args, client, output).await,
+        AlertingCommand::Route(command) => route::run(command, client, output).await,
+        AlertingCommand::Test(command) => rules::test(command, output),
+    }
+}
+
+/// The values of a key in a list, or its texts if the key is empty.
+fn texts(list: &Value, key: &str) -> Vec<String> {
+    items(list)
+        .iter()
+        .map(|one| one.as_str().unwrap_or_else(|| text(one, key)).to_owned())
+        .collect()
+}
+
+/// Shows a list as a table, or says that it is empty.
+fn listed(
+    all: &Value,
+    name: &str,
+    (table, if_empty): (&TableView, &str),
+    output: &Output,
+) -> Result<Verdict, CliError> {
+    let names = |all: &Value| items(all).iter().map(|one| super::rows::shown(&one[name])).collect();
+    output.show(all, names, |output| {
+        if items(all).is_empty() {
+            note(if_empty);
+            return String::new();
+        }
+        output.table(table)
+    })?;
+    Ok(Verdict::Good)
+}
+
+async fn alerts(args: &AlertsArgs, client: &Client, output: &Output) -> Result<Verdict, CliError> {
+    for matcher in &args.matchers {
+        matcher.parse::<alerts::Matchers>().map_err(CliError::Failed)?;
+    }
+    let all = client
+        .get(
+            &["api", "v2", "alerts"],
+            &[],
+            &args.matchers.iter().map(|one| ("filter", one.clone())).collect(),
+        )
+        .await?
+        .body;
+    let mut rows: Vec<_> = items(&all).iter().collect();
+    rows.sort_by_key(|row| (text(&row["labels"], "severity") != "critical", text(row, "startsAt")));
+    let mut table =
+        TableView::new(&["ALERT", "SEVERITY", "AGE", "STATE", "INCIDENT", "RECEIVERS", "SUMMARY"]);
+    for row in rows {
+        let muted = ["silenced", "inhibited"]
+            .into_iter()
+            .find(|how| !items(&row["status"][format!("{how}By")]).is_empty());
+        let state = muted
+            .map(str::to_owned)
+            .or_else(|| row["acknowledgedBy"].as_str().map(|by| format!("taken by {by}")));
+        let labels = serde_json::from_value(row["labels"].clone()).unwrap_or_default();
+        table.row([
+            text(&row["labels"], "alertname"),
+            text(&row["labels"], "severity"),
+            &age_of(text(row, "startsAt"), now()),
+            state.as_deref().unwrap_or("firing"),
+            &row["incident"].to_string(),
+            &texts(&row["receivers"], "name").join(","),
+            row["annotations"]["summary"].as_str().unwrap_or(&alerts::shown(&labels)),
+        ]);
+    }
+    listed(&all, "fingerprint", (&table, "No alert fires."), output)
+}
+
+async fn why_not(id: &str, client: &Client, output: &Output) -> Result<Verdict, CliError> {
+    let answer = client.get(&["api", "v1", "why-not"], &[id], &Vec::new()).await?.body;
+    let mut parts =
+        Vec::from_iter(Some(texts(&answer["remarks"], "")).filter(|lines| !lines.is_empty()));
+    for alert in items(&answer["alerts"]) {
+        let labels = serde_json::from_value(alert["labels"].clone()).unwrap_or_default();
+        let reasons =
+            texts(&alert["reasons"], "").into_iter().map(|reason| format!("  - {reason}"));
+        parts.push(
+            [format!("{} is {}:", alerts::shown(&labels), text(alert, "state"))]
+                .into_iter()
+                .chain(reasons)
+                .collect(),
+        );
+    }
+    for incident in items(&answer["incidents"]) {
+        let head = format!(
+            "Incident {}, {}: {}",
+            incident["id"],
+            text(incident, "state"),
+            text(incident, "title")
+        );
+        parts.push([head].into_iter().chain(incidents::timeline(incident)).collect());
+    }
+    if parts.is_empty() {
+        return Err(CliError::Failed(format!(
+            "no resource, rule, alert or incident is called {id:?}; see `bellwether alerts`"
+        )));
+    }
+    output.show(
+        &answer,
+        |answer| texts(&answer["alerts"], "fingerprint"),
+        |_| parts.iter().map(|part| lines(part)).collect::<Vec<_>>().join("\n"),
+    )?;
+    Ok(Verdict::Good)
+}
+
+fn lines(all: &[String]) -> String {
+    all.iter().map(|line| printable(line) + "\n").collect()
+}
+
+async fn on_call(client: &Client, output: &Output) -> Result<Verdict, CliError> {
+    let all = client.get(&["api", "v1", "on-call"], &[], &Vec::new()).await?.body;
+    let mut table = TableView::new(&["SCHEDULE", "ON CALL", "UNTIL", "NEXT"]);
+    for row in items(&all) {
+        table.row(["schedule", "receiver", "until_local", "next"].map(|key| text(row, key)));
+    }
+    listed(&all, "receiver", (&table, "There is no schedule; add one to alerts.schedules."), output)
+}

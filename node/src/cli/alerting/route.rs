@@ -1,0 +1,133 @@
+//! `bellwether route test`: where a file of routes would send alerts.
+
+use std::path::PathBuf;
+
+use alerts::{Labels, Routing};
+use clap::Subcommand;
+use model::{Millis, WallTime};
+use serde_json::{Value, json};
+
+use super::{listed, rules::routes, texts};
+use crate::cli::{
+    client::Client,
+    error::{CliError, Verdict},
+    output::{Output, note},
+    rows::{items, text},
+    table::TableView,
+    text::{now, printable},
+};
+
+/// `bellwether route`.
+#[derive(Debug, Clone, Subcommand)]
+pub(crate) enum RouteCommand {
+    /// Show the receivers that a file of routes sends an alert to, or would have sent past alerts to
+    #[command(after_help = "Examples:\n  \
+        bellwether route test -f alertmanager.yml team=shop severity=critical\n  \
+        bellwether route test -f alertmanager.yml team=shop --at 2027-01-02T03:00:00Z\n  \
+        bellwether route test -f alertmanager.yml --past 7d    the alerts of a week, each at its time")]
+    Test {
+        /// A file in the form of Alertmanager's configuration
+        #[arg(short, long, value_name = "FILE")]
+        file: PathBuf,
+        /// The labels of the alert
+        #[arg(value_name = "NAME=VALUE", required_unless_present = "past", value_parser = label)]
+        labels: Vec<(String, String)>,
+        /// The moment, for time intervals; now if absent
+        #[arg(long, value_name = "TIME", value_parser = |text: &str| WallTime::parse_rfc3339(text).ok_or("expected such as 2027-01-02T03:00:00Z"))]
+        at: Option<WallTime>,
+        /// Ask the node for the alerts of the incidents within this span instead
+        #[arg(long, value_name = "SPAN", conflicts_with_all = ["labels", "at"])]
+        past: Option<Millis>,
+    },
+}
+
+fn label(text: &str) -> Result<(String, String), &'static str> {
+    let (name, value) = text.split_once('=').ok_or("expected such as team=shop")?;
+    Ok((
+        name.to_owned(),
+        value
+            .strip_prefix('"')
+            .and_then(|inner| inner.strip_suffix('"'))
+            .unwrap_or(value)
+            .to_owned(),
+    ))
+}
+
+fn routed(routing: &Routing, labels: &Labels, at: WallTime) -> Value {
+    let one = |route: &alerts::Route| json!({"receiver": route.receiver, "route": route.path, "group": route.group_of(labels), "muted_by": routing.muted_by(route, at)});
+    routing.matching(labels).map(one).collect()
+}
+
+pub(super) async fn run(
+    command: &RouteCommand,
+    client: &Client,
+    output: &Output,
+) -> Result<Verdict, CliError> {
+    let RouteCommand::Test { file, labels, at, past } = command;
+    let routing = match routes(file) {
+        Ok(read) => read.routing,
+        Err(invalid) => return crate::cli::check::refuse(file, &invalid, output),
+    };
+    if let Some(span) = past {
+        return replay(&routing, now().minus(*span), client, output).await;
+    }
+    let found = routed(&routing, &alerts::labels(labels.iter().cloned()), at.unwrap_or_else(now));
+    output.show(
+        &found,
+        |found| texts(found, "receiver"),
+        |_| printable(&texts(&found, "receiver").join(",")) + "\n",
+    )?;
+    for route in items(&found).iter().filter(|route| !items(&route["muted_by"]).is_empty()) {
+        note(&format!(
+            "note: {} is not told at that time, because of {}",
+            text(route, "receiver"),
+            texts(&route["muted_by"], "").join(", ")
+        ));
+    }
+    Ok(Verdict::Good)
+}
+
+async fn replay(
+    routing: &Routing,
+    since: WallTime,
+    client: &Client,
+    output: &Output,
+) -> Result<Verdict, CliError> {
+    let incidents = client
+        .get(&["api", "v1", "incidents"], &[], &vec![("limit", "1000".to_owned())])
+        .await?
+        .body;
+    let (mut table, mut all) =
+        (TableView::new(&["INCIDENT", "FIRED", "WAS SENT TO", "WOULD GO TO", "ALERT"]), Vec::new());
+    for (incident, alert) in items(&incidents)
+        .iter()
+        .flat_map(|incident| items(&incident["alerts"]).iter().map(move |alert| (incident, alert)))
+    {
+        let Some(at) = WallTime::parse_rfc3339(text(alert, "fired_at")).filter(|at| *at >= since)
+        else {
+            continue;
+        };
+        let labels: Labels = serde_json::from_value(alert["labels"].clone()).unwrap_or_default();
+        let routes = routed(routing, &labels, at);
+        let shown = |route: &Value| {
+            format!(
+                "{}{}",
+                text(route, "receiver"),
+                if items(&route["muted_by"]).is_empty() { "" } else { " (muted)" }
+            )
+        };
+        let would = items(&routes).iter().map(shown).collect::<Vec<_>>().join(",");
+        table.row([
+            &incident["id"].to_string(),
+            &format!("{:.19}Z", at.to_string()),
+            &texts(&incident["notified"], "").join(","),
+            &would,
+            &alerts::shown(&labels),
+        ]);
+        all.push(json!({"incident": incident["id"], "fired_at": at, "labels": labels, "notified": incident["notified"], "routes": routes}));
+    }
+    if items(&incidents).len() == 1_000 {
+        note("note: only the last 1,000 incidents are looked at");
+    }
+    listed(&all.into(), "incident", (&table, "No alert has fired within that time."), output)
+}

@@ -1,0 +1,151 @@
+//! `bellwether uptime`.
+
+use clap::Args;
+use model::{Millis, ResourceId};
+use serde_json::Value;
+
+use crate::cli::{
+    client::Client,
+    error::{CliError, Verdict},
+    output::Output,
+    rows::{items, text},
+    table::TableView,
+    text::printable_lines,
+};
+
+/// `bellwether uptime`.
+#[derive(Debug, Clone, Args)]
+#[command(after_help = "Examples:\n  \
+    bellwether uptime                              30 days by type, and the budgets of objectives\n  \
+    bellwether uptime database:orders --since 7d   what one resource went through\n  \
+    bellwether uptime --month 2027-01 --time-zone Europe/Berlin --report html > january.html")]
+pub(crate) struct UptimeArgs {
+    /// One resource
+    #[arg(value_name = "ID", conflicts_with_all = ["selector", "report"])]
+    id: Option<ResourceId>,
+    /// How far back, at most 93d; 30d if absent
+    #[arg(long, value_name = "SPAN", conflicts_with = "month")]
+    since: Option<Millis>,
+    /// A month of the calendar instead
+    #[arg(long, value_name = "YYYY-MM")]
+    month: Option<String>,
+    /// The time zone of that month; UTC if absent
+    #[arg(long, value_name = "ZONE")]
+    time_zone: Option<String>,
+    /// Only resources with these labels
+    #[arg(short = 'l', long, value_name = "SELECTOR")]
+    selector: Option<String>,
+    /// How much of the time in WARNING counts as down; 0 if absent
+    #[arg(long, value_name = "PERCENT")]
+    warning_percent: Option<u8>,
+    /// Print a report of each resource
+    #[arg(long, value_name = "FORMAT", value_parser = ["html", "csv"])]
+    report: Option<String>,
+}
+
+pub(super) async fn run(
+    args: &UptimeArgs,
+    client: &Client,
+    output: &Output,
+) -> Result<Verdict, CliError> {
+    let query = [
+        ("since", args.since.map(|since| since.to_string())),
+        ("month", args.month.clone()),
+        ("time_zone", args.time_zone.clone()),
+        ("labels", args.selector.clone()),
+        ("warning_percent", args.warning_percent.map(|percent| percent.to_string())),
+        ("format", args.report.clone()),
+    ];
+    let query = query.into_iter().filter_map(|(name, value)| Some((name, value?))).collect();
+    if args.report.is_some() {
+        let report = client.text(&["api", "v1", "uptime", "report"], &query).await?;
+        return output.print(&printable_lines(&report.replace('\r', ""))).map(|()| Verdict::Good);
+    }
+    let rest = args.id.as_ref().map_or(vec!["summary"], |id| vec![id.as_str(), "timeline"]);
+    let answer = client.get(&["api", "v1", "uptime"], &rest, &query).await?.body;
+    let tables = if args.id.is_some() { of_one(&answer) } else { of_all(&answer) };
+    let shown = |output: &Output| {
+        tables.iter().map(|table| output.table(table)).collect::<Vec<_>>().join("\n")
+    };
+    output.show(&answer, |answer| super::texts(&answer["incidents"], "resource_id"), shown)?;
+    Ok(Verdict::Good)
+}
+
+fn span(seconds: &Value) -> String {
+    let seconds = seconds.as_f64().unwrap_or_default();
+    format!(
+        "{}{}",
+        if seconds < 0.0 { "-" } else { "" },
+        Millis::from_secs(seconds.abs().round() as u64)
+    )
+}
+
+/// Rounded down, so that what was down once never reads 100.
+fn percent(value: &Value) -> String {
+    value.as_f64().map_or_else(
+        || "-".to_owned(),
+        |percent| format!("{:.3} %", (percent * 1e3 + 1e-6).floor() / 1e3),
+    )
+}
+
+fn sums<'a>(first: &'static str, rows: impl Iterator<Item = (&'a str, &'a Value)>) -> TableView {
+    let mut table = TableView::new(&[
+        first,
+        "UPTIME",
+        "COVERAGE",
+        "CRITICAL",
+        "WARNING",
+        "UNKNOWN",
+        "MAINTENANCE",
+    ]);
+    for (name, row) in rows {
+        let [down, degraded, unknown, maintenance] =
+            ["CRITICAL", "WARNING", "UNKNOWN", "MAINTENANCE"]
+                .map(|status| span(&row["seconds"][status]));
+        table.row([
+            name,
+            &percent(&row["uptime_percent"]),
+            &percent(&row["coverage_percent"]),
+            &down,
+            &degraded,
+            &unknown,
+            &maintenance,
+        ]);
+    }
+    table
+}
+
+fn of_one(answer: &Value) -> Vec<TableView> {
+    let mut table = TableView::new(&["FROM", "LASTED", "STATUS", "REASON"]);
+    for row in items(&answer["timeline"]) {
+        table.row([
+            &format!("{:.19}Z", text(row, "from")),
+            &span(&row["duration_seconds"]),
+            text(row, "health_status"),
+            text(row, "reason"),
+        ]);
+    }
+    vec![table, sums("RESOURCE", [(text(answer, "resource_id"), answer)].into_iter())]
+}
+
+fn of_all(answer: &Value) -> Vec<TableView> {
+    let types =
+        answer["by_type"].as_object().into_iter().flatten().map(|(name, row)| (&**name, row));
+    let mut objectives = TableView::new(&["OBJECTIVE", "TARGET", "UPTIME", "BUDGET", "LEFT"]);
+    for row in items(&answer["objectives"]) {
+        let [target, uptime] =
+            [&row["target_percent"], &row["uptime"]["uptime_percent"]].map(percent);
+        objectives.row([
+            text(row, "name"),
+            &target,
+            &uptime,
+            &span(&row["budget_seconds"]),
+            &span(&row["budget_left_seconds"]),
+        ]);
+    }
+    let objectives = Some(objectives).filter(|_| !items(&answer["objectives"]).is_empty());
+    [sums("TYPE", types.chain([("all", &answer["overall"])]))]
+        .into_iter()
+        .chain(objectives)
+        .collect()
+}

@@ -1,0 +1,50 @@
+//! The section `alerts`, which its crate reads, and the files that it names.
+
+use std::path::{Path, PathBuf};
+
+use model::decode::{Fields, Problems};
+use pager::{Reading, Settings};
+
+use super::{ConfigProblem, Invalid, Listen, MAX_VALUES, files::Reader, place::Sources};
+
+pub(super) fn decode(
+    root: &mut Fields<'_>,
+    listen: &Listen,
+    place: &dyn Fn(&str, &str) -> PathBuf,
+    problems: &Problems,
+) -> Settings {
+    let document = |file: &Path, read: &mut dyn FnMut(&mut Fields<'_>)| {
+        document(file, read).iter().map(ToString::to_string).collect()
+    };
+    let host = if listen.http.ip().is_unspecified() {
+        format!("localhost:{}", listen.http.port())
+    } else {
+        listen.http.to_string()
+    };
+    let own_url = format!("{}://{host}", if listen.tls.is_some() { "https" } else { "http" });
+    Settings::decode(
+        root.object("alerts"),
+        &Reading { problems, place, document: &document, own_url },
+    )
+}
+
+/// Reads a file as the configuration is read, whatever it was saved with, and hands its keys to `read`. Returns all that is
+/// wrong, in the order of the lines.
+pub(crate) fn document(file: &Path, read: &mut dyn FnMut(&mut Fields<'_>)) -> Vec<ConfigProblem> {
+    let (mut sources, mut budget, mut found) = (Sources::default(), MAX_VALUES, Vec::new());
+    if let Some(tree) = Reader::new(&mut sources, &mut budget, &mut found).one(file) {
+        let (problems, empty) = (Problems::default(), serde_json::json!({}));
+        if let Some(fields) =
+            Fields::new(if tree.value.is_null() { &empty } else { &tree.value }, "", &problems)
+        {
+            fields.whole(read);
+        }
+        found.extend(
+            problems
+                .into_vec()
+                .into_iter()
+                .map(|problem| ConfigProblem::located(&sources, &tree.place, problem)),
+        );
+    }
+    Invalid::new(found).problems
+}

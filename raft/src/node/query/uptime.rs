@@ -1,0 +1,65 @@
+//! What the resources of a shard went through, from this node's replica.
+
+use std::{io, ops::Range};
+
+use model::{
+    Millis, Resource, ShardId, ShardTime, WallTime,
+    slots::Ended,
+    uptime::{Mark, Span, timeline},
+};
+
+use super::coverage::{between, ledger};
+use crate::{
+    node::Groups,
+    state::Unled,
+    store::{disk::Space, keys::Kind, record::decode},
+};
+
+impl Groups {
+    /// Tells `visit` the timeline of each resource of a shard that is `wanted`.
+    pub(crate) fn timelines(
+        &self,
+        shard: ShardId,
+        period: &Range<WallTime>,
+        wanted: &dyn Fn(&Resource) -> bool,
+        visit: &mut dyn FnMut(&Resource, Vec<Span>),
+    ) -> io::Result<()> {
+        let replica = &self.group(shard).replica;
+        let (view, keys) = (replica.disk.as_ref(), replica.keys);
+        let (rows, time, wall) = {
+            let state = replica.state.read();
+            let rows: Vec<_> =
+                state.resources.values().filter(|row| wanted(row)).cloned().collect();
+            (rows, state.head.time, state.head.stamp.map_or(state.head.wall, |stamp| stamp.wall))
+        };
+        let on_the_wall =
+            |at: ShardTime| wall.minus(time.since(at)).plus(Millis(at.0.saturating_sub(time.0)));
+        let (from, to) = keys.all(Kind::Unled);
+        let unled: Vec<Unled> = between(view, &from, &to)?;
+        for row in rows {
+            let (first, start) =
+                (keys.resource(Kind::Mark, row.id()), keys.mark(row.id(), period.start));
+            let in_force = view
+                .last(Space::State, &first, &start)?
+                .map(|(key, bytes)| decode::<Mark>(&key, &bytes));
+            let mut marks = Vec::from_iter(in_force.transpose()?);
+            marks.extend(between::<Mark>(view, &start, &keys.mark(row.id(), period.end))?);
+            let mut blind: Vec<_> = unled.iter().map(|Unled(from, to)| *from..*to).collect();
+            if row.spec.check.is_probed() {
+                // The ledger knows better when it was not checked.
+                let (epochs, runs) = ledger(view, keys, &row)?;
+                let missed = runs
+                    .iter()
+                    .filter(|run| matches!(run.ended, Ended::Missed(_)))
+                    .filter_map(|run| {
+                        let epoch =
+                            epochs.iter().find(|span| span.epoch.number == run.epoch)?.epoch;
+                        Some(on_the_wall(epoch.due(run.from))..on_the_wall(epoch.due(run.to)))
+                    });
+                blind = missed.collect();
+            }
+            visit(&row, timeline(&marks, &blind, period));
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,144 @@
+//! Receivers that are down, floods, and bad input.
+
+use std::{
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering::Relaxed},
+    },
+    time::{Duration, Instant},
+};
+
+use anyhow::{Result, ensure};
+use bellwether_tests::{Method, Node, control, receiver::Reply};
+use serde_json::json;
+
+use crate::support::*;
+
+#[tokio::test]
+async fn a_fallback_stands_in_and_the_receiver_gets_one_summary_after_a_restart() -> Result<()> {
+    let is_up = Arc::new(AtomicBool::new(false));
+    let seen = Arc::clone(&is_up);
+    let to = receiver(move |call| {
+        if call.path == "/spare" || seen.load(Relaxed) {
+            Reply::of(200, "")
+        } else {
+            Reply::of(410, "gone")
+        }
+    })?;
+    let files = Files::new(json!({"receivers": [webhook("team", &to), webhook("spare", &to)]}))?;
+    let mut node =
+        Node::start(&files.config(json!({"fallbacks": [{"receiver": "team", "notify": "spare"}]})))
+            .await?;
+    for (count, (name, fires)) in (1..).zip([("A", true), ("A", false), ("B", true), ("B", false)])
+    {
+        post(&node.client(), &[json!({"alertname": name})], fires).await?;
+        assert_eq!(
+            calls(&to, "/spare", count).await?[count - 1].body["status"],
+            if fires { "firing" } else { "resolved" }
+        );
+    }
+    says(&node, &["why-not", "A"], "HTTP 410 gone").await?;
+    ensure!(node.terminate(PATIENCE).await?.success());
+    let refused = to.calls("/team").len();
+    is_up.store(true, Relaxed);
+    node.launch().await?;
+    let summary = &calls(&to, "/team", refused + 1).await?[refused].body;
+    assert_eq!(
+        (&summary["late"], &summary["status"], summary["alerts"].as_array().map(Vec::len)),
+        (&json!(true), &json!("resolved"), Some(2))
+    );
+    assert_eq!(to.calls("/spare").len(), 4);
+    Ok(())
+}
+
+#[tokio::test]
+async fn a_flood_for_a_receiver_that_hangs_delays_no_other_and_is_told_whole() -> Result<()> {
+    let to = receiver(|call| Reply {
+        delay: Duration::from_secs(if call.path == "/hangs" { 60 } else { 0 }),
+        ..Reply::of(200, "")
+    })?;
+    let routes = json!([
+        {"matchers": ["alertname=Flood"], "receiver": "hangs", "group_by": ["..."], "continue": true},
+        {"matchers": ["alertname=Flood"], "receiver": "counts"},
+    ]);
+    let files = Files::new(
+        json!({"route": {"routes": routes}, "receivers": [webhook("other", &to), webhook("hangs", &to), webhook("counts", &to)]}),
+    )?;
+    let node = Node::start(&files.config(json!({}))).await?;
+    let (client, flood) = (
+        node.client(),
+        (0..10_000).map(|n| json!({"alertname": "Flood", "n": n.to_string()})).collect::<Vec<_>>(),
+    );
+    post(&client, &flood, true).await?;
+    calls(&to, "/hangs", 1).await?;
+    let began = Instant::now();
+    post(&client, &[json!({"alertname": "Other"})], true).await?;
+    let took = calls(&to, "/other", 1).await?[0].at - began;
+    control::note(&format!(
+        "beside 10,000 groups for a receiver that hangs, another was told after {took:.1?}"
+    ));
+    // Behind them it would have waited for hours.
+    ensure!(to.calls("/hangs").len() < 500);
+    bellwether_tests::eventually("all are told", PATIENCE, async || {
+        ensure!(
+            to.calls("/counts")
+                .iter()
+                .any(|call| call.body["alerts"].as_array().map(Vec::len) == Some(10_000))
+        );
+        Ok(())
+    })
+    .await
+}
+
+#[tokio::test]
+async fn bad_alerts_and_silences_are_refused_with_the_reason_and_a_bad_reload_keeps_the_routes()
+-> Result<()> {
+    let to = willing()?;
+    let files = Files::new(json!({"receivers": [webhook("team", &to)]}))?;
+    let node = Node::start(&files.config(json!({}))).await?;
+    let client = node.client();
+    let silence = |matcher, ends: &str| json!({"matchers": [matcher], "endsAt": ends, "createdBy": "a", "comment": "b"});
+    files.write("routes.yml", "route:\n  receiver: taem\nreceivers: [{name: team}]\n")?;
+    for (path, body, words) in [
+        ("/-/reload", json!({}), "routes.yml:2: route.receiver: there is no receiver"),
+        (
+            "/api/v2/alerts",
+            json!([{"labels": {"alertname": "Good"}}, {"labels": {}}]),
+            "alert 1: an alert needs labels",
+        ),
+        ("/api/v2/alerts", json!([{"labels": {"a": "b".repeat(20_000)}}]), "at most 16384 bytes"),
+        ("/api/v2/alerts", json!([{"labels": {"a": "b"}, "endsAt": "soon"}]), "RFC 3339"),
+        ("/api/v2/alerts", json!({"labels": 1}), "cannot be read"),
+        (
+            "/api/v2/silences",
+            silence(json!({"name": "a", "value": ".*", "isRegex": true}), "2100-01-01T00:00:00Z"),
+            "empty string",
+        ),
+        (
+            "/api/v2/silences",
+            silence(
+                json!({"name": "a", "value": "((a{99}){99}){99}", "isRegex": true}),
+                "2100-01-01T00:00:00Z",
+            ),
+            "size limit",
+        ),
+        (
+            "/api/v2/silences",
+            silence(json!({"name": "a", "value": "b", "isRegex": false}), "2000-01-01T00:00:00Z"),
+            "in the future",
+        ),
+    ] {
+        let answer = client.send(Method::POST, path, &[], Some(body.to_string())).await?;
+        ensure!(
+            !answer.status.is_success() && answer.text.contains(words),
+            "{path}: {} {}",
+            answer.status,
+            answer.text
+        );
+    }
+    assert_eq!(calls(&to, "/team", 1).await?[0].body["commonLabels"]["alertname"], "Good");
+    files.write("routes.yml", &json!({"route": {"receiver": "next", "group_wait": "0s"}, "receivers": [webhook("next", &to)]}).to_string())?;
+    client.send(Method::POST, "/-/reload", &[], None).await?.success()?;
+    assert_eq!(calls(&to, "/next", 1).await?[0].body["commonLabels"]["alertname"], "Good");
+    Ok(())
+}

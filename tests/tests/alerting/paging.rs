@@ -1,0 +1,212 @@
+//! From the health of resources to one page, and what people do with it.
+
+use anyhow::{Context, Result, ensure};
+use bellwether_tests::{Client, Method, Node, control, eventually};
+use futures_util::future::try_join_all;
+use rand::seq::SliceRandom;
+use serde_json::{Value, json};
+
+use crate::support::*;
+
+async fn declare(client: &Client, id: &str, parents: &[&str]) -> Result<()> {
+    let declaration = json!({"resource_type": "HOST", "labels": {"team": "shop"}, "depends_on": parents, "check": {"push": {"ttl": "1h"}}, "failures": 1, "successes": 1});
+    client.put_until_acknowledged(id, &declaration, id, PATIENCE).await?;
+    report(client, id, "ok").await
+}
+
+async fn report(client: &Client, id: &str, outcome: &str) -> Result<()> {
+    client.observe(id, &json!({"outcome": outcome})).await?.success().map(drop)
+}
+
+/// Three racks: one fails first and recovers first, one last, and one somewhere among its hosts.
+#[tokio::test]
+async fn a_rack_and_its_hosts_fail_in_any_order_and_that_is_one_page_and_one_resolve() -> Result<()>
+{
+    let to = willing()?;
+    let files =
+        Files::new(json!({"route": {"group_by": ["..."]}, "receivers": [webhook("team", &to)]}))?;
+    let (mut node, (_, mut random)) =
+        (Node::start(&files.config(json!({}))).await?, control::seeded("racks"));
+    let (client, mut orders) = (node.client(), Vec::new());
+    for number in 0..3 {
+        let rack = format!("host:rack{number}");
+        let mut order: Vec<_> = (0..100).map(|host| format!("{rack}-{host}")).collect();
+        declare(&client, &rack, &[]).await?;
+        let parents = [&*rack];
+        try_join_all(order.iter().map(|host| declare(&client, host, &parents))).await?;
+        order.insert(if number == 0 { 0 } else { 100 }, rack);
+        if number == 2 {
+            order.shuffle(&mut random);
+        }
+        orders.push(order);
+    }
+    for (outcome, count) in [("critical", 3), ("ok", 6)] {
+        for some in orders.iter().flat_map(|order| order.chunks(20)) {
+            try_join_all(some.iter().map(|id| report(&client, id, outcome))).await?;
+        }
+        calls(&to, "/team", count).await?;
+        if outcome == "critical" {
+            says(&node, &["why-not", "host:rack1-7"], "nobody is told: it follows from host:rack1")
+                .await?;
+            for incident in ["1", "2", "3"] {
+                says(&node, &["incidents", "show", incident], "and 90 more").await?;
+            }
+            // One that waits as long as a host does: once it is paged for, each of those would have been.
+            declare(&client, "host:well", &[]).await?;
+            declare(&client, "host:alone", &["host:well"]).await?;
+            report(&client, "host:alone", "critical").await?;
+            says(&node, &["why-not", "host:alone"], "team/webhook[0] was told").await?;
+            node.kill()?;
+            node.launch().await?;
+        }
+    }
+    let told = |call: &bellwether_tests::receiver::Call| {
+        format!("{} {}", call.body["commonLabels"]["resource_id"], call.body["status"])
+            .replace('"', "")
+    };
+    let mut all: Vec<_> = calls(&to, "/team", 7).await?.iter().map(told).collect();
+    all.sort();
+    let racks = (0..3).flat_map(|number| {
+        ["firing", "resolved"].map(|status| format!("host:rack{number} {status}"))
+    });
+    assert_eq!(all, ["host:alone firing".to_owned()].into_iter().chain(racks).collect::<Vec<_>>());
+    let labels = &to.calls("/team")[0].body["commonLabels"];
+    assert_eq!(
+        ["alertname", "severity", "health_status", "resource_type", "team"]
+            .map(|name| &labels[name]),
+        ["BellwetherHealth", "critical", "CRITICAL", "HOST", "shop"]
+    );
+    assert_eq!(client.get("/api/v1/dashboard/overview").await?.json()["active_alerts"], 1);
+    Ok(())
+}
+
+#[tokio::test]
+async fn what_nobody_takes_is_escalated_and_a_link_takes_it_only_by_its_button() -> Result<()> {
+    let to = willing()?;
+    let files = Files::new(json!({"receivers": [webhook("team", &to), webhook("ann", &to)]}))?;
+    let people = json!({
+        "schedules": [{"name": "duty", "starts": "2026-01-05 09:00", "rotation": ["ann"]}],
+        "escalations": [{"receiver": "team", "steps": [{"after": "1s", "notify": "duty"}]}],
+    });
+    let node = Node::start(&files.config(people)).await?;
+    let client = node.client();
+    post(&client, &[json!({"alertname": "Test"})], true).await?;
+    let link = calls(&to, "/ann", 1).await?[0].body["acknowledgeURL"]
+        .as_str()
+        .context("no link")?
+        .replace(&format!("http://{}", node.address()), "");
+    let page = client.get(&link).await?.success()?.text;
+    ensure!(
+        page.contains("<button>") && page.contains("Tür &lt;!channel&gt; &amp; &lt;b&gt;"),
+        "{page}"
+    );
+    let press = async |link: &str| {
+        client.send(Method::POST, link, &[], Some("by=Ann&comment=on+it".to_owned())).await
+    };
+    assert_eq!(press(&format!("{link}0")).await?.status, 404);
+    assert_eq!(client.get("/api/v1/incidents/1").await?.json()["state"], "open");
+    press(&link).await?.success()?;
+    says(&node, &["alerts"], "taken by Ann (by link)").await?;
+    says(&node, &["incidents", "release", "1"], "given back by").await?;
+    calls(&to, "/team", 2).await?;
+    says(
+        &node,
+        &["incidents", "ack", "1", "--by", "Bob", "--for", "1h"],
+        "acknowledged by Bob for 1h",
+    )
+    .await?;
+    says(&node, &["on-call"], "ann").await?;
+    post(&client, &[json!({"alertname": "Test"})], false).await?;
+    let report =
+        says(&node, &["incidents", "report", "1"], r"sent to ann/webhook[0]: resolved").await?;
+    ensure!(
+        report.contains("escalated to ann after 1s") && report.contains(r"\<!channel>"),
+        "{report}"
+    );
+    let routes = files.0.path().join("routes.yml");
+    says(&node, &["route", "test", "-f", &routes.to_string_lossy(), "--past", "1h"], "ann,team")
+        .await?;
+    Ok(())
+}
+
+#[tokio::test]
+async fn neither_maintenance_nor_a_lost_check_resolves_an_alert_and_unknown_is_for_the_monitoring()
+-> Result<()> {
+    let to = willing()?;
+    let routes = json!({"group_by": ["..."], "routes": [{"matchers": ["team=monitoring"], "receiver": "monitoring"}]});
+    let files = Files::new(
+        json!({"route": routes, "receivers": [webhook("team", &to), webhook("monitoring", &to)]}),
+    )?;
+    let node = Node::start(&files.config(json!({}))).await?;
+    let client = node.client();
+    for id in ["host:worked-on", "host:lost"] {
+        declare(&client, id, &[]).await?;
+        report(&client, id, "critical").await?;
+    }
+    calls(&to, "/team", 2).await?;
+    let brief = json!({"resource_type": "HOST", "labels": {"team": "shop"}, "check": {"push": {"ttl": "1s"}}, "failures": 1, "successes": 1});
+    client.put_until_acknowledged("host:lost", &brief, "brief", PATIENCE).await?;
+    printed(node.cli(&[
+        "maintenance",
+        "start",
+        "work",
+        "--id",
+        "host:worked-on",
+        "--for",
+        "1h",
+    ])?)?;
+    says(&node, &["why-not", "host:worked-on"], "the resource is in maintenance").await?;
+    assert_eq!(
+        calls(&to, "/monitoring", 1).await?[0].body["commonLabels"]["health_status"],
+        "UNKNOWN"
+    );
+    assert_eq!(to.calls("/team").len(), 2);
+    report(&client, "host:worked-on", "ok").await?;
+    assert_eq!(calls(&to, "/team", 3).await?[2].body["status"], "resolved");
+    Ok(())
+}
+
+#[tokio::test]
+async fn alertmanagers_are_sent_alerts_and_the_heartbeat_ends_with_the_majority() -> Result<()> {
+    let to = willing()?;
+    let files = Files::new(json!({"receivers": [{"name": "nobody"}]}))?;
+    let peers = ["one", "two"].map(|name| format!("{}/{name}", to.url));
+    let alerts = json!({"alertmanagers": peers, "external_labels": {"site": "a"}, "heartbeat": {"url": format!("{}/beat", to.url), "interval": "1s"}});
+    let mut cluster = bellwether_tests::Cluster::start(3, &files.config(alerts)).await?;
+    let client = cluster.nodes[0].client();
+    declare(&client, "host:a", &[]).await?;
+    report(&client, "host:a", "critical").await?;
+    let ends = |alert: &Value| {
+        alert["endsAt"].as_str().and_then(model::WallTime::parse_rfc3339).context("no end")
+    };
+    for peer in ["/one/api/v2/alerts", "/two/api/v2/alerts"] {
+        let alert = calls(&to, peer, 1).await?[0].body[0].clone();
+        ensure!(
+            alert["labels"]["site"] == "a" && ends(&alert)?.0 > bellwether_tests::history::now(),
+            "{alert}"
+        );
+    }
+    report(&client, "host:a", "ok").await?;
+    eventually("the end is sent", PATIENCE, async || {
+        ensure!(
+            ends(&to.calls("/two").pop().context("none")?.body[0])?.0
+                <= bellwether_tests::history::now()
+        );
+        Ok(())
+    })
+    .await?;
+    calls(&to, "/beat", 3).await?;
+    let leader = bellwether_tests::cluster::leader_of_meta(&client).await?;
+    for other in (0..3).filter(|node| *node != leader) {
+        cluster.nodes[other].kill()?;
+    }
+    eventually("five beats are missing", PATIENCE, async || {
+        ensure!(to.calls("/beat").pop().context("none")?.at.elapsed().as_secs() >= 5);
+        Ok(())
+    })
+    .await?;
+    cluster.nodes[(leader + 1) % 3].launch().await?;
+    calls(&to, "/beat", to.calls("/beat").len() + 1).await?;
+    says(&cluster.nodes[leader], &["why-not", "BellwetherNodeDown"], "team=\"monitoring\"").await?;
+    Ok(())
+}

@@ -1,0 +1,250 @@
+//! Each kind of receiver, against a mock that answers in the form of the service.
+
+use std::time::Duration;
+
+use anyhow::{Result, ensure};
+use bellwether_tests::{
+    Method, Node, eventually,
+    ports::free_port,
+    receiver::{Call, Reply},
+};
+use serde_json::{Value, json};
+
+use crate::support::*;
+
+const KINDS: [&str; 8] =
+    ["webhook", "slack", "msteamsv2", "pagerduty", "opsgenie", "telegram", "ntfy", "servicenow"];
+
+fn configured(name: &str, kind: &str, url: &str) -> Value {
+    let url = format!("{url}/{name}/");
+    let mut config = match kind {
+        "slack" => json!({"api_url": url, "channel": "#ops"}),
+        "msteamsv2" => json!({"webhook_url": url}),
+        "pagerduty" => {
+            json!({"url": url, "routing_key": "key", "details": {"count": "{{ len .Alerts }}"}})
+        }
+        "opsgenie" => json!({"api_url": url, "api_key": "key", "tags": "a, b"}),
+        "telegram" => json!({"api_url": url, "bot_token": "1:key", "chat_id": -5}),
+        "ntfy" => json!({"url": url, "topic": "ops"}),
+        "servicenow" => {
+            json!({"url": url, "http_config": {"basic_auth": {"username": "a", "password": "b"}}})
+        }
+        _ => json!({"url": url}),
+    };
+    config["send_resolved"] = json!(true);
+    config["timeout"] = json!(if name.contains("silent") { "1s" } else { "60s" });
+    json!({"name": name, format!("{kind}_configs"): [config]})
+}
+
+/// What each service says if all is well. ServiceNow finds an incident once it has one.
+fn usual(call: &Call, has_incident: bool) -> Reply {
+    match call.path.split('/').nth(1).unwrap_or_default() {
+        "slack" => Reply::of(200, "ok"),
+        "pagerduty" => Reply::of(202, r#"{"status":"success","message":"Event processed"}"#),
+        "opsgenie" if call.method == Method::GET => Reply::of(200, r#"{"data":{"success":true}}"#),
+        "opsgenie" => Reply::of(202, r#"{"result":"Request will be processed","requestId":"r-1"}"#),
+        "telegram" => Reply::of(200, r#"{"ok":true,"result":{"message_id":1}}"#),
+        "servicenow" if call.method == Method::GET => Reply::of(
+            200,
+            if has_incident { r#"{"result":[{"sys_id":"s1"}]}"# } else { r#"{"result":[]}"# },
+        ),
+        "servicenow" => Reply::of(201, r#"{"result":{"sys_id":"s1"}}"#),
+        _ => Reply::of(202, ""),
+    }
+}
+
+#[tokio::test]
+async fn each_kind_opens_and_closes_in_its_own_form_and_text_stays_text() -> Result<()> {
+    let has_incident = std::sync::atomic::AtomicBool::new(false);
+    let to = receiver(move |call| {
+        usual(
+            call,
+            has_incident.fetch_or(
+                call.path.starts_with("/servicenow") && call.method == Method::POST,
+                std::sync::atomic::Ordering::Relaxed,
+            ),
+        )
+    })?;
+    let mut looping = configured("looping", "ntfy", &to.url);
+    looping["ntfy_configs"][0]["title"] = json!("{{ range 100000000 }}{{ end }}");
+    let files = Files::new(to_all(
+        &[&KINDS.map(|kind| configured(kind, kind, &to.url))[..], &[looping]].concat(),
+    ))?;
+    let node = Node::start(&files.config(json!({}))).await?;
+    let alert = [json!({"alertname": "Test", "severity": "critical"})];
+    for (fires, status) in [(true, "firing"), (false, "resolved")] {
+        post(&node.client(), &alert, fires).await?;
+        for kind in KINDS {
+            says(&node, &["incidents", "show", "1"], &format!("{kind}/{kind}[0]: {status}"))
+                .await?;
+        }
+    }
+    let [webhook, slack, teams, pagerduty, opsgenie, telegram, ntfy, servicenow] =
+        KINDS.map(|kind| to.calls(&format!("/{kind}/")));
+    let (subject, key) = (
+        format!("[FIRING:1] {SUMMARY}"),
+        pagerduty[0].body["dedup_key"].as_str().unwrap_or_default(),
+    );
+    for (call, pointer, expected) in [
+        (&webhook[0], "/version", json!("4")),
+        (&webhook[0], "/groupKey", json!(r#"{}/{alertname="Test"}:{}"#)),
+        (&webhook[1], "/alerts/0/status", json!("resolved")),
+        (
+            &slack[0],
+            "/attachments/0/title",
+            json!("[FIRING:1] Tür &lt;!channel&gt; &amp; &lt;b&gt;"),
+        ),
+        (&slack[1], "/attachments/0/color", json!("good")),
+        (&slack[1], "/channel", json!("#ops")),
+        (&teams[0], "/attachments/0/content/body/0/inlines/0/text", json!(subject)),
+        (&pagerduty[0], "/payload/summary", json!(subject)),
+        (&pagerduty[0], "/payload/severity", json!("critical")),
+        (&pagerduty[0], "/payload/custom_details/count", json!("1")),
+        (&pagerduty[1], "/event_action", json!("resolve")),
+        (&pagerduty[1], "/dedup_key", json!(key)),
+        (&opsgenie[0], "/tags", json!(["a", "b"])),
+        (&telegram[0], "/chat_id", json!(-5)),
+        (&ntfy[0], "/priority", json!(5)),
+        (&ntfy[1], "/sequence_id", ntfy[0].body["sequence_id"].clone()),
+        (&servicenow[1], "/short_description", json!(subject)),
+        (&servicenow[3], "/state", json!("6")),
+        (&calls(&to, "/looping", 1).await?[0], "/title", json!(subject)),
+    ] {
+        assert_eq!(call.body.pointer(pointer), Some(&expected), "{}", call.body);
+    }
+    assert_ne!(webhook[0].headers["webhook-id"], webhook[1].headers["webhook-id"]);
+    assert_eq!(opsgenie[0].headers["authorization"], "GenieKey key");
+    assert_eq!(
+        opsgenie[2].path,
+        format!(
+            "/opsgenie/v2/alerts/{}/close?identifierType=alias",
+            opsgenie[0].body["alias"].as_str().unwrap_or_default()
+        )
+    );
+    assert_eq!(
+        (&*telegram[0].path, &*servicenow[3].path),
+        ("/telegram/bot1:key/sendMessage", "/servicenow/api/now/table/incident/s1")
+    );
+    ensure!(
+        telegram[0].body["text"].to_string().contains("&lt;b&gt;")
+            && servicenow[0].headers["authorization"] == "Basic YTpi"
+    );
+    Ok(())
+}
+
+/// A kind, an answer, what follows from it, and the least seconds until the next attempt.
+type Row = (&'static str, u16, &'static str, &'static str, u64);
+
+const PARTICULAR: [Row; 14] = [
+    ("webhook", 410, "", "refused", 0),
+    ("webhook", 302, "", "refused", 0),
+    ("slack", 200, r#"{"ok":false,"error":"channel_not_found"}"#, "refused", 0),
+    ("slack", 200, r#"{"ok":false,"error":"ratelimited"}"#, "not_sent", 1),
+    ("slack", 200, "invalid_payload", "refused", 0),
+    (
+        "msteamsv2",
+        200,
+        "Webhook message delivery failed with error: Microsoft Teams endpoint returned HTTP error 429",
+        "not_sent",
+        1,
+    ),
+    (
+        "pagerduty",
+        200,
+        r#"{"status":"invalid event","errors":["Length of 'routing_key' is incorrect"]}"#,
+        "refused",
+        0,
+    ),
+    (
+        "opsgenie",
+        202,
+        r#"{"requestId":"r-1","data":{"success":false,"status":"Team does not exist"}}"#,
+        "refused",
+        0,
+    ),
+    ("telegram", 429, r#"{"ok":false,"parameters":{"retry_after":4}}"#, "not_sent", 4),
+    ("telegram", 200, r#"{"ok":false}"#, "not_sent", 1),
+    (
+        "telegram",
+        400,
+        r#"{"ok":false,"description":"Bad Request: can't parse entities"}"#,
+        "refused",
+        0,
+    ),
+    ("ntfy", 429, r#"{"code":42901}"#, "not_sent", 5),
+    ("ntfy", 429, r#"{"code":42908}"#, "not_sent", 0),
+    ("servicenow", 200, "<html>Your instance is hibernating</html>", "not_sent", 1),
+];
+
+#[tokio::test]
+async fn each_answer_of_each_kind_has_its_outcome_and_its_pause() -> Result<()> {
+    let common = KINDS.into_iter().flat_map(|kind| {
+        [
+            (kind, 429, "", "not_sent", 3),
+            (kind, 500, "", "not_sent", 1),
+            (kind, 400, "", "refused", 0),
+        ]
+    });
+    let rows: Vec<Row> = common.chain(PARTICULAR).collect();
+    let answers = rows.clone();
+    let to = receiver(move |call| {
+        match call.path.split('/').nth(1).and_then(|name| name.parse::<usize>().ok()) {
+            Some(row) => Reply {
+                retry_after: (answers[row].1 == 429).then_some(3),
+                ..Reply::of(answers[row].1, answers[row].2)
+            },
+            None => Reply { delay: PATIENCE, ..Reply::default() },
+        }
+    })?;
+    let nowhere = format!("http://127.0.0.1:{}", free_port()?);
+    let mut all: Vec<_> = rows
+        .iter()
+        .enumerate()
+        .map(|(place, row)| (place.to_string(), row.0, &to.url, row.3))
+        .collect();
+    all.extend(KINDS.into_iter().flat_map(|kind| {
+        [
+            (format!("silent-{kind}"), kind, &to.url, "unknown"),
+            (format!("gone-{kind}"), kind, &nowhere, "not_sent"),
+        ]
+    }));
+    let files = Files::new(to_all(
+        &all.iter().map(|(name, kind, url, _)| configured(name, kind, url)).collect::<Vec<_>>(),
+    ))?;
+    let node = Node::start(&files.config(json!({}))).await?;
+    post(&node.client(), &[json!({"alertname": "Test"})], true).await?;
+    eventually("each has its outcome", PATIENCE, async || {
+        let found = outcomes(&node).await?;
+        let missing = all
+            .iter()
+            .map(|(name, kind, _, outcome)| format!("{name}/{kind}[0] {outcome}"))
+            .find(|line| !found.contains(line));
+        ensure!(missing.is_none(), "{missing:?} is not among {found:?}");
+        Ok(())
+    })
+    .await?;
+    for (place, row) in rows.iter().enumerate().filter(|(_, row)| row.4 > 0) {
+        let made = calls(&to, &format!("/{place}/"), 2).await?;
+        ensure!(made[1].at - made[0].at >= Duration::from_millis(row.4 * 1_000 - 20), "{row:?}");
+    }
+    for (place, row) in rows.iter().enumerate().filter(|(_, row)| row.4 == 0) {
+        // One asks what has become of its request, and one tries without markup.
+        assert_eq!(
+            to.calls(&format!("/{place}/")).len(),
+            if row.2.contains("requestId") || row.2.contains("entities") { 2 } else { 1 },
+            "{row:?}"
+        );
+    }
+    let unanswered = calls(&to, "/silent-webhook/", 2).await?;
+    assert_eq!(
+        (&unanswered[0].headers["webhook-id"], &json!(true)),
+        (&unanswered[1].headers["webhook-id"], &unanswered[1].body["mayBeRepeat"])
+    );
+    ensure!(
+        calls(&to, "/silent-slack/", 2).await?[1]
+            .body
+            .to_string()
+            .contains("This may be a repeat.")
+    );
+    Ok(())
+}

@@ -1,0 +1,135 @@
+//! What the tests of alerting share.
+
+use std::{
+    net::Ipv4Addr,
+    path::{Path, PathBuf},
+    process::{Command, Output},
+    time::Duration,
+};
+
+use anyhow::{Context, Result, ensure};
+use bellwether_tests::{
+    Client, Config, Method, Node, component, control, eventually,
+    receiver::{Call, Receiver, Reply},
+};
+use serde_json::{Value, json};
+use tempfile::TempDir;
+
+pub(crate) const PATIENCE: Duration = Duration::from_secs(120);
+
+/// A folder with `routes.yml`.
+pub(crate) struct Files(pub(crate) TempDir);
+
+impl Files {
+    /// Groups wait half a second, and are looked at each second.
+    pub(crate) fn new(mut routes: Value) -> Result<Self> {
+        for (key, value) in [
+            ("group_wait", json!("500ms")),
+            ("group_interval", json!("1s")),
+            ("receiver", routes["receivers"][0]["name"].clone()),
+        ] {
+            routes["route"][key] = value;
+        }
+        let files = Self(tempfile::tempdir()?);
+        files.write("routes.yml", &routes.to_string())?;
+        Ok(files)
+    }
+
+    pub(crate) fn write(&self, name: &str, text: &str) -> Result<PathBuf> {
+        let file = self.0.path().join(name);
+        std::fs::write(&file, text)?;
+        Ok(file)
+    }
+
+    pub(crate) fn config(&self, mut alerts: Value) -> Config {
+        alerts["alertmanager_config_file"] = json!(self.0.path().join("routes.yml"));
+        Config::new().shards(2).extra(&format!("alerts: {alerts}"))
+    }
+}
+
+pub(crate) fn receiver(
+    answer: impl Fn(&Call) -> Reply + Send + Sync + 'static,
+) -> Result<Receiver> {
+    Receiver::listen(Ipv4Addr::LOCALHOST.into(), answer)
+}
+
+pub(crate) fn willing() -> Result<Receiver> {
+    receiver(|_| Reply::of(200, ""))
+}
+
+/// A receiver whose webhook has its name as the path.
+pub(crate) fn webhook(name: &str, to: &Receiver) -> Value {
+    json!({"name": name, "webhook_configs": [{"url": format!("{}/{name}", to.url)}]})
+}
+
+/// Routes by which each of these receivers gets every alert of the name `Test`.
+pub(crate) fn to_all(receivers: &[Value]) -> Value {
+    let routes = receivers.iter().map(
+        |one| json!({"receiver": one["name"], "matchers": ["alertname=Test"], "continue": true}),
+    );
+    json!({"route": {"routes": routes.collect::<Value>()}, "receivers": ([&[json!({"name": "nobody"})], receivers].concat())})
+}
+
+/// Sends alerts with these labels, as firing or as resolved. Their summary has all sorts of markup.
+pub(crate) async fn post(client: &Client, all: &[Value], fires: bool) -> Result<()> {
+    let ends = if fires { "2100-01-01T00:00:00Z" } else { "2000-01-01T00:00:00Z" };
+    let body: Value = all
+        .iter()
+        .map(
+            |labels| json!({"labels": labels, "annotations": {"summary": SUMMARY}, "endsAt": ends}),
+        )
+        .collect();
+    client
+        .send(Method::POST, "/api/v2/alerts", &[], Some(body.to_string()))
+        .await?
+        .success()
+        .map(drop)
+}
+
+pub(crate) const SUMMARY: &str = "Tür <!channel> & <b>";
+
+/// Waits until so many requests have come.
+pub(crate) async fn calls(to: &Receiver, path: &str, count: usize) -> Result<Vec<Call>> {
+    eventually(&format!("{path} is called {count} times"), PATIENCE, async || {
+        let found = to.calls(path);
+        ensure!(found.len() >= count, "it was called {} times", found.len());
+        Ok(found)
+    })
+    .await
+}
+
+/// How each channel's attempts have ended so far, such as `a/slack[0] sent`.
+pub(crate) async fn outcomes(node: &Node) -> Result<Vec<String>> {
+    let metrics = node.client().get("/metrics").await?.text;
+    let lines = metrics.lines().filter(|line| line.starts_with("bellwether_notifications_total"));
+    Ok(lines.map(|line| line.split('"').skip(1).step_by(2).collect::<Vec<_>>().join(" ")).collect())
+}
+
+pub(crate) fn printed(output: Output) -> Result<String> {
+    let text = String::from_utf8(output.stdout)?;
+    ensure!(output.status.success(), "{text}{}", String::from_utf8_lossy(&output.stderr));
+    Ok(text)
+}
+
+/// Waits until a command prints this.
+pub(crate) async fn says(node: &Node, arguments: &[&str], words: &str) -> Result<String> {
+    eventually(&format!("{arguments:?} says {words:?}"), PATIENCE, async || {
+        let text = printed(node.cli(arguments)?)?;
+        ensure!(text.contains(words), "{text}");
+        Ok(text)
+    })
+    .await
+}
+
+pub(crate) fn run(program: &Path, arguments: &[&str], within: &Path) -> Result<Output> {
+    Command::new(program)
+        .args(arguments)
+        .current_dir(within)
+        .output()
+        .with_context(|| program.display().to_string())
+}
+
+/// None, and a skip, if this machine cannot have it.
+pub(crate) async fn program(name: &str) -> Option<PathBuf> {
+    component::find(name).await.map_err(|why| control::skip(name, &why.to_string())).ok()
+}

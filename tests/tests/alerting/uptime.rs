@@ -1,0 +1,217 @@
+//! A month, by a clock that the test moves. The node is put together here, since the binary has the machine's clock.
+
+use std::{
+    path::Path,
+    sync::{
+        Arc,
+        atomic::{AtomicI64, AtomicU64, Ordering::Relaxed},
+    },
+};
+
+use anyhow::{Context, Result, ensure};
+use bellwether_tests::Client;
+use model::{
+    WallTime,
+    decode::{Fields, Problems},
+};
+use raft::{Clock, Options, Shards, SystemClock};
+use serde_json::{Value, json};
+use tokio_util::sync::CancellationToken;
+
+/// A wall clock that stands still, and how long the node was down in all.
+struct Moved(AtomicI64, AtomicU64, SystemClock);
+
+impl Clock for Moved {
+    fn wall(&self) -> WallTime {
+        WallTime(self.0.load(Relaxed))
+    }
+
+    fn boot(&self) -> u64 {
+        1
+    }
+
+    fn boot_millis(&self) -> u64 {
+        self.2.boot_millis() + self.1.load(Relaxed)
+    }
+}
+
+struct Monitor {
+    client: Client,
+    parts: (CancellationToken, pager::Pager, history::History, Shards),
+}
+
+impl Monitor {
+    async fn start(directory: &Path, clock: &Arc<Moved>) -> Result<Self> {
+        let options =
+            Options::on_disk("test", 2, directory.join("data"), Arc::new(|why| panic!("{why}")));
+        let shards = Shards::open(Options { clock: clock.clone(), ..options }).await?;
+        let (problems, place) = (Problems::default(), |_: &str, path: &str| path.into());
+        let kept = history::Settings::decode(
+            None,
+            &history::Reading {
+                problems: &problems,
+                place: &place,
+                parse_yaml: |_| Ok(Value::Null),
+            },
+        );
+        let history =
+            history::History::start(shards.clone(), kept, directory.join("history"), 1 << 30)?;
+        let section = json!({"objectives": [{"name": "shop", "selector": "team=shop", "target_percent": 99.9}]});
+        let reading = pager::Reading {
+            problems: &problems,
+            place: &place,
+            document: &|_, _| Vec::new(),
+            own_url: String::new(),
+        };
+        let pager = pager::Pager::start(
+            shards.clone(),
+            history.clone(),
+            pager::Settings::decode(Fields::new(&section, "", &problems), &reading),
+        )?;
+        let (listener, stop) =
+            (tokio::net::TcpListener::bind("127.0.0.1:0").await?, CancellationToken::new());
+        let client = Client::new(&format!("http://{}", listener.local_addr()?));
+        let state = api::ApiState::new(
+            shards.clone(),
+            api::Hooks { pager: Some(pager.clone()), ..api::Hooks::default() },
+        );
+        tokio::spawn(api::serve(listener, state, stop.clone()));
+        Ok(Self { client, parts: (stop, pager, history, shards) })
+    }
+
+    async fn stop(self) {
+        let (stop, pager, history, shards) = self.parts;
+        stop.cancel();
+        pager.stop().await;
+        history.stop().await;
+        shards.close().await;
+    }
+}
+
+/// March 2027 in Berlin has 743 hours, since summer time begins. All times are UTC.
+const SCRIPT: [(&str, &str, &str); 17] = [
+    ("02-20T00:00", "host:a", "declare"),
+    ("02-28T22:00", "host:a", "critical"),
+    // Half an hour of this lies in March.
+    ("02-28T23:30", "host:a", "ok"),
+    ("03-05T10:00", "host:a", "warning"),
+    ("03-05T14:00", "host:a", "ok"),
+    ("03-10T01:00", "host:a", "start work"),
+    ("03-10T01:10", "host:a", "critical"),
+    ("03-10T03:00", "host:a", "ok"),
+    ("03-10T04:00", "host:a", "end work"),
+    // 16 days less two hours are left of March.
+    ("03-16T00:00", "host:b", "declare"),
+    ("03-20T08:00", "host:b", "critical"),
+    ("03-20T09:00", "", "down for two hours"),
+    ("03-20T12:00", "host:b", "ok"),
+    ("03-31T21:45", "host:a", "critical"),
+    ("04-01T06:00", "host:a", "ok"),
+    ("04-02T00:00", "host:b", "critical"),
+    ("04-02T00:10", "host:a", "ok"),
+];
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_uptime_of_a_scripted_month_equals_the_sum_by_hand() -> Result<()> {
+    let at = |time: &str| WallTime::parse_rfc3339(&format!("2027-{time}:00Z")).context("no time");
+    let (directory, clock) = (
+        tempfile::tempdir()?,
+        Arc::new(Moved(at(SCRIPT[0].0)?.0.into(), 0.into(), SystemClock::default())),
+    );
+    let mut monitor = Monitor::start(directory.path(), &clock).await?;
+    for (time, id, step) in SCRIPT {
+        clock.0.store(at(time)?.0, Relaxed);
+        let client = &monitor.client;
+        match step {
+            "declare" => {
+                let declaration = json!({"resource_type": "HOST", "labels": {"team": "shop"}, "check": {"push": {"ttl": "1d"}}, "failures": 1, "successes": 1});
+                client.put(id, &declaration, id).await?.success()?;
+                client.observe(id, &json!({"outcome": "ok"})).await?.success()?
+            }
+            "start work" => client
+                .put_maintenance(
+                    "work",
+                    &json!({"resource_ids": [id], "ends_at": at("03-11T00:00")?}),
+                )
+                .await?
+                .success()?,
+            "end work" => client.end_maintenance("work").await?.success()?,
+            "down for two hours" => {
+                monitor.stop().await;
+                clock.0.fetch_add(7_200_000, Relaxed);
+                clock.1.fetch_add(7_200_000, Relaxed);
+                monitor = Monitor::start(directory.path(), &clock).await?;
+                monitor.client.get("/api/v1/uptime/summary").await?
+            }
+            outcome => client.observe(id, &json!({"outcome": outcome})).await?.success()?,
+        };
+    }
+    let (client, march) = (&monitor.client, "month=2027-03&time_zone=Europe/Berlin");
+    // The time of the restart itself is by the real clock.
+    let near = |found: &Value, hours: f64| {
+        found.as_f64().is_some_and(|seconds| (seconds - hours * 3_600.0).abs() < 30.0)
+    };
+    for (id, hours) in [
+        ("host:a", [743.0 - 9.75, 4.0, 0.75, 2.0, 3.0]),
+        ("host:b", [382.0 - 4.0, 0.0, 2.0, 2.0, 0.0]),
+    ] {
+        let found =
+            client.get(&format!("/api/v1/uptime/{id}/timeline?{march}")).await?.success()?.json();
+        let statuses = ["HEALTHY", "WARNING", "CRITICAL", "UNKNOWN", "MAINTENANCE"];
+        ensure!(
+            statuses
+                .iter()
+                .zip(hours)
+                .all(|(status, hours)| near(&found["seconds"][status], hours)),
+            "{found:#}"
+        );
+    }
+    let summary = client
+        .get(&format!("/api/v1/uptime/summary?{march}&warning_percent=50&target_percent=99.6"))
+        .await?
+        .success()?
+        .json();
+    // Of 1,125 hours 3 were maintenance and 4 unknown; 2.75 were down, and half of 4 counts.
+    for (name, percent) in [
+        ("uptime_percent", 100.0 * (1.0 - 4.75 / 1_118.0)),
+        ("coverage_percent", 100.0 * (1.0 - 4.0 / 1_122.0)),
+    ] {
+        ensure!(
+            summary["by_type"]["HOST"][name]
+                .as_f64()
+                .is_some_and(|found| (found - percent).abs() < 0.002),
+            "{summary:#}"
+        );
+    }
+    let objective = &summary["objectives"][0];
+    ensure!(
+        summary["sla_compliance_percent"] == 50.0
+            && near(&objective["budget_seconds"], 1.122)
+            && near(&objective["budget_left_seconds"], 1.122 - 2.75),
+        "{summary:#}"
+    );
+    let [page, sheet] =
+        ["html", "csv"].map(|format| format!("/api/v1/uptime/report?{march}&format={format}"));
+    let (page, sheet) = (client.get(&page).await?.text, client.get(&sheet).await?.text);
+    ensure!(
+        page.contains("2027-04-01 00:00 CEST")
+            && page.contains("missed by 1h3")
+            && sheet.contains("\r\nhost:a,HOST,99.898"),
+        "{page}\n{sheet}"
+    );
+    // Ten minutes of an outage burn the budget. Other settings have it looked at now.
+    monitor.parts.1.configure((*monitor.parts.1.settings()).clone());
+    bellwether_tests::eventually("the budget burns", crate::support::PATIENCE, async || {
+        ensure!(
+            client
+                .get("/api/v2/alerts?filter=objective=shop&filter=severity=critical")
+                .await?
+                .text
+                .contains("BellwetherErrorBudgetBurn")
+        );
+        Ok(())
+    })
+    .await?;
+    monitor.stop().await;
+    Ok(())
+}
