@@ -3,7 +3,7 @@
 use model::{Millis, ShardTime, WallTime};
 use serde::{Deserialize, Serialize};
 
-use crate::{Labels, NAME, Now, labels::value};
+use crate::{Fingerprint, Labels, NAME, Now, labels::value};
 
 /// Evaluations are meant for multiples of their interval, and the two clocks do not tick together.
 const JITTER: Millis = Millis(50);
@@ -25,6 +25,8 @@ pub struct Wanted {
     pub excuse: Option<String>,
     /// For so long after an excuse it may still go away.
     pub grace: Millis,
+    /// The alert that it goes on from, such as a warning that has become critical: it need not wait again.
+    pub follows: Option<Fingerprint>,
     /// How many resources follow from it, and the first of them.
     pub impact: (usize, Vec<String>),
 }

@@ -32,6 +32,7 @@ type Ranges = Vec<(i16, i16)>;
 #[derive(Debug, Clone)]
 pub(crate) struct Interval {
     minutes: Ranges,
+    /// They may go round the end of the week.
     weekdays: Ranges,
     /// Negative ones count from the end of the month.
     days: Ranges,
@@ -55,7 +56,7 @@ impl Interval {
         });
         let mut ranges = |key, read: &dyn Fn(&str) -> Option<i16>, example: &str| {
             let one = |text: &String| {
-                range(text, read).ok_or_else(|| format!("expected such as {example}, the first not after the last; found {text:.40?}"))
+                range(text, read, key == "weekdays").ok_or_else(|| format!("expected such as {example}, the first not after the last; found {text:.40?}"))
             };
             fields
                 .optional(key, |all| texts(all)?.iter().map(one).collect::<Result<Ranges, _>>())
@@ -88,8 +89,14 @@ impl Interval {
                 || ranges.iter().any(|(first, last)| (*first..=*last).contains(&value))
         };
         let day = |day: i16| if day < 0 { i16::from(local.days_in_month()) + day + 1 } else { day };
+        let week = |&(first, last): &(i16, i16)| {
+            if first <= last { [(first, last); 2] } else { [(first, 6), (0, last)] }
+        };
         has(&self.minutes, i16::from(local.hour()) * 60 + i16::from(local.minute()))
-            && has(&self.weekdays, local.weekday().to_sunday_zero_offset().into())
+            && has(
+                &self.weekdays.iter().flat_map(week).collect(),
+                local.weekday().to_sunday_zero_offset().into(),
+            )
             && has(
                 &self.days.iter().map(|(first, last)| (day(*first), day(*last))).collect(),
                 local.day().into(),
@@ -99,7 +106,7 @@ impl Interval {
     }
 }
 
-fn range(text: &str, read: &dyn Fn(&str) -> Option<i16>) -> Option<(i16, i16)> {
+fn range(text: &str, read: &dyn Fn(&str) -> Option<i16>, wraps: bool) -> Option<(i16, i16)> {
     let (first, last) = text.split_once(':').unwrap_or((text, text));
     let (first, last) = (read(first.trim())?, read(last.trim())?);
     // A month may have as few as 28 days.
@@ -108,7 +115,7 @@ fn range(text: &str, read: &dyn Fn(&str) -> Option<i16>) -> Option<(i16, i16)> {
     } else {
         first <= last && (first < 0) == (last < 0)
     };
-    is_in_order.then_some((first, last))
+    (is_in_order || wraps).then_some((first, last))
 }
 
 fn minute(value: &Value) -> Result<i16, String> {

@@ -33,6 +33,8 @@ pub const MOST_ALERTS: usize = 50_000;
 pub const INCIDENTS_KEPT: u64 = 10_000;
 /// An alert that has ended stays for so long, in which Alertmanagers are told so.
 const AFTERMATH: Millis = Millis::from_secs(900);
+/// A channel that fails is not told of what ended so long ago; if room is short, of what ended before [`AFTERMATH`].
+const PATIENCE: Millis = Millis::from_secs(3 * 86_400);
 const SILENCES_KEPT: Millis = Millis::from_secs(5 * 86_400);
 /// How often texts and values that have changed are stored, and what is over is forgotten.
 const TIDY: Millis = Millis::from_secs(5);
@@ -75,6 +77,8 @@ pub struct Desk {
     lines: BTreeMap<String, Line>,
     dirty: Dirty,
     tidied: ShardTime,
+    /// The term of the leader that runs it.
+    term: u64,
     /// How many alerts found no room.
     turned_away: u64,
 }
@@ -167,8 +171,18 @@ impl Desk {
         is_new
     }
 
-    /// Gives it the secret for its links, unless it has one.
-    pub fn offer_secret(&mut self, secret: String) {
+    /// Makes it the desk of a leader. The secret is for its links, unless it has one.
+    pub fn take_over(&mut self, term: u64, secret: String, now: Now) {
+        self.term = term;
+        // While nobody led, no client could send an alert again.
+        let is_overdue = |alert: &&mut Alert| {
+            alert.origin == Self::POSTED
+                && alert.expires.is_some_and(|at| now.time.since(at.time) > Millis::from_secs(15))
+        };
+        self.alerts
+            .values_mut()
+            .filter(is_overdue)
+            .for_each(|alert| alert.expires = Some(now.after(Millis::from_secs(90))));
         if self.head.secret.is_empty() {
             // It is stored with the first group.
             self.head.secret = secret;
@@ -190,6 +204,11 @@ impl Desk {
     fn tidy(&mut self, now: Now) {
         self.tidied = now.time;
         self.dirty.alerts.append(&mut self.dirty.texts);
+        let patience = if self.alerts.len() > MOST_ALERTS / 5 * 4 { AFTERMATH } else { PATIENCE };
+        let stale = self.alerts().filter(|(_, alert)| {
+            alert.ended.is_some_and(|ended| now.time.since(ended.time) > patience)
+        });
+        self.give_up(&stale.map(|(id, _)| id).collect(), now);
         let needed: BTreeSet<Fingerprint> = self.groups.values().flat_map(Group::known).collect();
         let aftermath = if self.alerts.len() > MOST_ALERTS / 2 { Millis(0) } else { AFTERMATH };
         let is_over = |alert: &Alert| {

@@ -19,8 +19,8 @@ mod people;
 mod plan;
 mod routing;
 pub mod rules;
+mod scalars;
 mod silence;
-mod span;
 pub mod template;
 
 pub use alert::{Alert, Posted, Wanted};
@@ -35,5 +35,5 @@ pub use objective::{Burn, Objective};
 pub use people::{People, Schedule};
 pub use plan::{Channel, Now, Plan};
 pub use routing::{Route, Routing};
+pub use scalars::{span, truth};
 pub use silence::{Condition, Silence};
-pub use span::span;

@@ -12,7 +12,7 @@ use serde_json::Value;
 use crate::{
     calendar::{zone, zoned},
     routing::one_of,
-    span::{positive, span},
+    scalars::{positive, span},
 };
 
 const MOST: usize = 1_000;

@@ -43,6 +43,12 @@ pub struct Now {
 }
 
 impl Now {
+    /// So much later.
+    #[must_use]
+    pub fn after(self, span: Millis) -> Self {
+        Self { time: self.time.plus(span), wall: self.wall.plus(span) }
+    }
+
     /// Another moment of the wall clock, by both.
     #[must_use]
     pub fn at(self, wall: WallTime) -> Self {

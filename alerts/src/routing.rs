@@ -4,13 +4,13 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use model::{
     Millis, WallTime,
-    decode::{Fields, boolean, nearest, texts, word},
+    decode::{Fields, nearest, texts, word},
 };
 
 use crate::{
     Labels, Matchers,
     calendar::Interval,
-    span::{positive, span},
+    scalars::{positive, span},
 };
 
 /// The most entries of each list.
@@ -145,7 +145,7 @@ impl Routing {
             repeat_interval: fields
                 .optional("repeat_interval", positive)
                 .unwrap_or(parent.repeat_interval),
-            continues: fields.optional("continue", boolean).unwrap_or(false),
+            continues: fields.optional("continue", crate::truth).unwrap_or(false),
             children: Vec::new(),
             mute,
             active,

@@ -145,6 +145,8 @@ impl Library {
             let empty = gotmpl::html::Template::new("html")
                 .max_range_iters(STEPS)
                 .funcs(functions::all().clone());
+            // It escapes nothing without a text of its own.
+            let empty = empty.parse(r#"{{ template "" . }}"#).map_err(|why| why.to_string())?;
             Compiled::Html(
                 trees
                     .into_iter()
@@ -202,7 +204,7 @@ impl Template {
         let outcome = match &*self.compiled {
             Compiled::Plain(text) => out.write_str(text).map_err(|_| fault("it is too long")),
             Compiled::Text(all) => all.execute_template_fmt(&mut out, MAIN, data),
-            Compiled::Html(all) => all.execute_template_fmt(&mut out, MAIN, data),
+            Compiled::Html(all) => all.execute_fmt(&mut out, data),
         };
         RUN.with_borrow_mut(|run| std::mem::swap(run, around));
         match outcome {

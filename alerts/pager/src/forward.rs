@@ -56,9 +56,9 @@ pub(crate) async fn run((office, settings): (Arc<Office>, Arc<Settings>), number
             sent.retain(|id, (_, at)| {
                 desk.alert(*id).is_some() && at.elapsed() < AGAIN.as_duration()
             });
-            let own = desk
-                .alerts()
-                .filter(|(_, alert)| alert.fired.is_some() && alert.origin != Desk::POSTED);
+            let own = desk.alerts().filter(|(_, alert)| {
+                alert.fired.is_some() && alert.origin != Desk::POSTED && alert.excuse.is_none()
+            });
             let due = own.filter(|(id, alert)| {
                 sent.get(id).is_none_or(|(fired, _)| *fired != alert.is_firing())
             });

@@ -5,7 +5,7 @@ use std::{
     sync::Arc,
 };
 
-use alerts::{Alert, Desk, NAME, Now, Wanted, labels};
+use alerts::{Alert, Desk, Fingerprint, NAME, Now, Wanted, labels};
 use model::{HealthStatus, Millis, Resource, ResourceId, ShardId};
 use raft::Shards;
 
@@ -48,14 +48,28 @@ pub(crate) fn raise(
             row.status() == HealthStatus::Unknown && row.state.suppressed_by.is_none()
         });
         unknown.retain(has_lasted);
-        unknown.sort_by_key(|row| row.state.health_since);
+        unknown.sort_by_key(|row| (!alerted.contains(row.id().as_str()), row.state.health_since));
         unnamed += unknown.len().saturating_sub(UNKNOWNS);
         let alerting = known
             .into_iter()
             .filter(|row| row.status() != HealthStatus::Maintenance)
             .chain(unknown.into_iter().take(UNKNOWNS));
-        let mut wanted: Vec<_> =
-            alerting.map(|row| want(row, shards, &impacts, settings)).collect();
+        let is_known =
+            |alert: &&Alert| alert.active.is_some() && alert.label("health_status") != "UNKNOWN";
+        let former: BTreeMap<_, _> = desk
+            .alerts_of(&origin)
+            .filter(is_known)
+            .map(|alert| (alert.label("resource_id"), alert))
+            .collect();
+        let one = |row: &Arc<Resource>| {
+            let former =
+                former.get(row.id().as_str()).filter(|_| row.status() != HealthStatus::Unknown);
+            Wanted {
+                follows: former.map(|alert| Fingerprint::of(&alert.labels)),
+                ..want(row, shards, &impacts, settings)
+            }
+        };
+        let mut wanted: Vec<_> = alerting.map(one).collect();
         let unsure: BTreeMap<_, _> =
             rows.iter().filter(|row| is_unsure(row)).map(|row| (row.id().as_str(), row)).collect();
         wanted.extend(

@@ -80,7 +80,11 @@ async fn lead(shared: Arc<Shared>, term: Term) {
     if !unread.is_empty() {
         error!(pages = ?unread, "these records of alerting cannot be read, and are passed over");
     }
-    desk.offer_secret(uuid::Uuid::new_v4().simple().to_string());
+    desk.take_over(
+        term.0,
+        uuid::Uuid::new_v4().simple().to_string(),
+        Now { time, wall: shared.shards.now() },
+    );
     *shared.evaluations.lock() = Some(Evaluations::stored(&shared));
     let office = Arc::new(Office {
         shared,
@@ -91,10 +95,14 @@ async fn lead(shared: Arc<Shared>, term: Term) {
         began,
     });
     let (mut sends, mut receipts) = (JoinSet::new(), Vec::new());
-    loop {
+    for generation in 0.. {
         let current = Arc::clone(&settings.borrow_and_update());
-        let _helpers = office.begin(&current);
-        if office.work(&current, &settings, (&mut sends, &mut receipts)).await.is_none() {
+        let mut helpers = office.begin(&current, generation > 0);
+        let goes_on =
+            office.work(&current, &settings, &mut helpers, (&mut sends, &mut receipts)).await;
+        // None may raise an alert by settings that are no more.
+        helpers.shutdown().await;
+        if goes_on.is_none() {
             break;
         }
     }
@@ -127,8 +135,8 @@ impl Office {
         }
     }
 
-    /// Starts what works by these settings. It ends when the set is dropped.
-    fn begin(self: &Arc<Self>, settings: &Arc<Settings>) -> JoinSet<()> {
+    /// Starts what works by these settings.
+    fn begin(self: &Arc<Self>, settings: &Arc<Settings>, is_reload: bool) -> JoinSet<()> {
         let origins: BTreeSet<&str> = settings
             .rules
             .iter()
@@ -137,9 +145,14 @@ impl Office {
             .collect();
         let exists = |origin: &str| !origin.starts_with("rule/") || origins.contains(origin);
         let mut desk = self.desk.lock();
-        desk.keep_origins(exists, self.now());
+        let longest = settings
+            .rules
+            .iter()
+            .map(|group| group.interval.unwrap_or(settings.evaluation_interval))
+            .max();
+        desk.keep_origins(exists, longest.unwrap_or_default().times(2), self.now());
         desk.replan(&settings.plan, self.now());
-        desk.retry();
+        desk.retry(is_reload);
         self.shared.counts.failing.lock().clear();
         self.shared
             .evaluations
@@ -165,6 +178,7 @@ impl Office {
         &self,
         settings: &Arc<Settings>,
         newer: &tokio::sync::watch::Receiver<Arc<Settings>>,
+        helpers: &mut JoinSet<()>,
         (sends, receipts): (&mut JoinSet<Receipt>, &mut Vec<Receipt>),
     ) -> Option<()> {
         let (shards, mut next, mut version) = (&self.shared.shards, Instant::now(), None);
@@ -173,6 +187,11 @@ impl Office {
             tokio::select! {
                 () = self.shared.stop.cancelled() => return None,
                 () = sleep_until(next) => {}
+                Some(Err(fault)) = helpers.join_next() => {
+                    error!(%fault, "a part of alerting has failed, and all of it begins again");
+                    sleep(Duration::from_secs(1)).await;
+                    return None;
+                }
                 Some(sent) = sends.join_next() => receipts.extend(sent.ok()),
                 Ok(()) = applied.changed() => if version == Some(shards.book_version()) { continue },
             }
@@ -283,8 +302,8 @@ async fn send(
     receipt.outcome =
         match tokio::time::timeout_at(deadline, tokio::task::spawn_blocking(prepare)).await {
             Ok(Ok(Ok(post))) => {
-                post.faults.iter().for_each(|why| {
-                    warn!(channel, why, "a template has failed, and the usual text is sent");
+                post.faults.iter().for_each(|(key, why)| {
+                    warn!(channel, key, why, "a template has failed, and the usual text is sent");
                 });
                 // A task of its own, so that a fault of ours leaves a receipt.
                 let sending = tokio::spawn(async move { post.send(deadline).await });

@@ -12,7 +12,7 @@ use alerts::{
     Changes, Now,
     rules::{Asking, Evaluation, Rule, Written},
 };
-use model::{Millis, WallTime};
+use model::{Millis, ShardTime, WallTime};
 use serde::{Deserialize, Serialize};
 use series::Batch;
 use tokio::time::{Instant, sleep};
@@ -24,6 +24,11 @@ use crate::{Settings, Shared, lead::Office};
 const PAGE: &str = "rules";
 /// The most rules that are evaluated in one turn at the history, which others wait for.
 const AT_ONCE: usize = 100;
+
+/// After so long without an evaluation queries find no samples, which says nothing of the targets.
+const GAP: Millis = Millis::from_secs(240);
+/// For so long after that no alert ends: two scrapes, and one to spare.
+const REFILL: Millis = Millis::from_secs(180);
 
 /// How rules have fared last.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
@@ -82,18 +87,28 @@ pub(crate) async fn run((office, settings): (Arc<Office>, Arc<Settings>), number
     let (interval, stretches) =
         (group.interval.unwrap_or(settings.evaluation_interval), stretches(&group.rules));
     let mut written: Vec<Written> = group.rules.iter().map(|_| Written::default()).collect();
+    let mut refilled = ShardTime(0);
     loop {
         let now = office.now();
         let wait = Millis(interval.0 - now.wall.0.cast_unsigned() % interval.0);
         // The millisecond more keeps a slot from coming twice.
         sleep(wait.as_duration() + Duration::from_millis(1)).await;
         let (slot, began, mut errors) = (now.at(now.wall.plus(wait)), Instant::now(), Vec::new());
+        let last = office
+            .shared
+            .evaluations
+            .lock()
+            .as_ref()
+            .and_then(|all| all.groups.get(&number).copied());
+        if last.is_some_and(|(last, _)| last.0.abs_diff(slot.wall.0) > interval.0 + GAP.0) {
+            refilled = slot.time.plus(REFILL);
+        }
         for stretch in &stretches {
             errors.extend(
                 evaluate(
                     (&office, &settings),
                     (number, stretch.clone()),
-                    (slot, interval),
+                    (slot, interval, refilled.since(slot.time)),
                     &mut written[stretch.clone()],
                 )
                 .await,
@@ -129,7 +144,7 @@ pub(crate) async fn run((office, settings): (Arc<Office>, Arc<Settings>), number
 async fn evaluate(
     (office, settings): (&Office, &Arc<Settings>),
     (number, stretch): (usize, Range<usize>),
-    (slot, interval): (Now, Millis),
+    (slot, interval, keep): (Now, Millis, Millis),
     written: &mut [Written],
 ) -> Vec<Option<String>> {
     let (history, patience) =
@@ -164,9 +179,18 @@ async fn evaluate(
     for ((rule, result), written) in rules.iter().zip(results).zip(written) {
         let series = result.map(|evaluation| match evaluation {
             Evaluation::Recorded(series) => series,
-            Evaluation::Wanted(wanted) => {
+            Evaluation::Wanted(mut wanted) => {
+                // Routes that were written for an Alertmanager count on them.
+                for one in wanted.iter_mut().filter(|_| !settings.external_labels.is_empty()) {
+                    one.labels = settings
+                        .external_labels
+                        .clone()
+                        .into_iter()
+                        .chain(std::mem::take(&mut one.labels))
+                        .collect();
+                }
                 let mut desk = office.desk.lock();
-                desk.raise(&rule.origin, wanted, rule.keep, slot);
+                desk.raise(&rule.origin, wanted, rule.keep.max(keep), slot);
                 Written::states(desk.alerts_of(&rule.origin))
             }
         });

@@ -115,6 +115,8 @@ impl Alertmanager {
             reading.globals(global);
             global.optional("resolve_timeout", span)
         });
+        // It changes nothing about who is told.
+        root.raw("tracing");
         let mut receivers = BTreeMap::new();
         root.each("receivers", 10_000, |fields| {
             let name = fields.required("name", word).unwrap_or_default();

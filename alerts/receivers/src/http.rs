@@ -7,7 +7,7 @@ use std::{
     time::Duration,
 };
 
-use alerts::Outcome;
+use alerts::{Outcome, truth};
 use model::{
     Millis,
     decode::{Fields, texts, word},
@@ -19,7 +19,7 @@ use reqwest::{
 use serde_json::Value;
 use url::Url;
 
-use crate::{keys::truth, path, read};
+use crate::{path, read};
 
 /// The most of an answer that is read.
 const LONGEST: usize = 64 * 1_024;
@@ -27,6 +27,9 @@ const LONGEST: usize = 64 * 1_024;
 const CONNECTING: Duration = Duration::from_secs(5);
 /// The longest that a receiver can have us wait.
 const LONGEST_WAIT: u64 = 3_600;
+
+/// A part of an address that has so many bytes may be a secret.
+const SECRET: usize = 8;
 
 /// What the files of [`Tls`] hold.
 type Pems = [Option<String>; 3];
@@ -65,6 +68,7 @@ pub struct Answer {
     pub(crate) status: u16,
     pub(crate) body: String,
     pub(crate) retry_after: Option<Millis>,
+    secrets: Vec<String>,
 }
 
 /// Reads the address of a server.
@@ -322,7 +326,14 @@ pub async fn call(request: RequestBuilder) -> Result<Answer, Outcome> {
                 text.trim().parse().ok().or_else(until)
             },
         );
-    let mut body = Vec::new();
+    let (url, mut body) = (response.url().clone(), Vec::new());
+    // Servers like to repeat what they have not found.
+    let parts = url
+        .path()
+        .split('/')
+        .chain(url.query().unwrap_or_default().split(['&', '=']))
+        .filter(|part| part.len() >= SECRET);
+    let secrets = parts.map(str::to_owned).collect();
     while let Some(chunk) = response.chunk().await.map_err(failed)?.filter(|_| body.len() < LONGEST)
     {
         body.extend_from_slice(&chunk);
@@ -331,6 +342,7 @@ pub async fn call(request: RequestBuilder) -> Result<Answer, Outcome> {
         status: response.status().as_u16(),
         body: String::from_utf8_lossy(&body).into_owned(),
         retry_after: retry_after.map(wait),
+        secrets,
     })
 }
 
@@ -347,7 +359,9 @@ impl Answer {
 
     /// Its status, and how its body begins.
     pub(crate) fn told(&self) -> String {
-        format!("HTTP {} {:.200}", self.status, self.body.trim().replace(char::is_control, " "))
+        let body =
+            self.secrets.iter().fold(self.body.clone(), |body, secret| body.replace(secret, "…"));
+        format!("HTTP {} {:.200}", self.status, body.trim().replace(char::is_control, " "))
             .trim_end()
             .to_owned()
     }

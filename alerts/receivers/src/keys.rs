@@ -2,7 +2,10 @@
 
 use std::path::PathBuf;
 
-use alerts::template::{self, Surroundings, Template};
+use alerts::{
+    template::{self, Surroundings, Template},
+    truth,
+};
 use model::decode::{Fields, word};
 use serde_json::Value;
 
@@ -49,15 +52,6 @@ pub(crate) enum Setting {
     Tls(Tls),
 }
 
-/// Alertmanager reads YAML 1.1.
-pub(crate) fn truth(value: &Value) -> Result<bool, String> {
-    match &*word(value)?.to_ascii_lowercase() {
-        "true" | "yes" | "on" => Ok(true),
-        "false" | "no" | "off" => Ok(false),
-        _ => Err("expected true or false".to_owned()),
-    }
-}
-
 impl Key {
     pub(crate) const fn new(name: &'static str, takes: Takes) -> Self {
         Self { name, takes, file: None, default: "", global: None }
@@ -77,6 +71,10 @@ impl Key {
 
     pub(crate) const fn global(self, key: &'static str, file: Option<&'static str>) -> Self {
         Self { global: Some((key, file)), ..self }
+    }
+
+    pub(crate) fn is_written(&self, fields: &mut Fields<'_>) -> bool {
+        [self.name].into_iter().chain(self.file).any(|key| fields.raw(key).is_some())
     }
 
     /// What an integration says, or else `global`, or else the default.

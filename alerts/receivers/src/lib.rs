@@ -2,7 +2,7 @@
 //!
 //! Invariants:
 //! - an outcome is "not sent" only if the receiver cannot have the message;
-//! - a template that fails costs no notification: the usual text is sent, and says so;
+//! - if the template of a text fails, the usual text is sent, and says so;
 //! - no error holds an address or a secret.
 
 mod http;
@@ -41,6 +41,16 @@ const OTHERS: [&str; 11] = [
     "wechat_configs",
 ];
 
+/// What `global` may say of those, although no receiver uses it.
+const UNUSED: [&str; 6] = [
+    "jira_api_url",
+    "rocketchat_api_url",
+    "victorops_api_url",
+    "victorops_api_key",
+    "webex_api_url",
+    "wechat_api_url",
+];
+
 /// One entry of a receiver's `…_configs`.
 #[derive(Debug)]
 pub struct Integration {
@@ -48,6 +58,8 @@ pub struct Integration {
     pub channel: Channel,
     kind: &'static Kind,
     settings: BTreeMap<&'static str, Setting>,
+    /// The keys that it has itself.
+    own: Vec<&'static str>,
     http: Http,
 }
 
@@ -72,6 +84,9 @@ impl<'a> Reading<'a> {
     /// Takes in what `global` says of receivers.
     pub fn globals(&mut self, fields: &mut Fields<'_>) {
         self.http = Http::decode(fields, self.base).unwrap_or_default();
+        for unused in UNUSED {
+            fields.raw(unused);
+        }
         for key in KINDS.iter().flat_map(|kind| kind.keys) {
             if let Some(names) = key.global {
                 let found = key.read(fields, names, self, false);
@@ -123,13 +138,16 @@ impl<'a> Reading<'a> {
             .unwrap_or(TIMEOUT)
             .min(TIMEOUT.times(12));
         let send_resolved =
-            fields.optional("send_resolved", keys::truth).unwrap_or(kind.send_resolved);
+            fields.optional("send_resolved", alerts::truth).unwrap_or(kind.send_resolved);
         let http = Http::decode(fields, self.base).unwrap_or_else(|| self.http.clone());
+        let own =
+            kind.keys.iter().filter(|key| key.is_written(fields)).map(|key| key.name).collect();
         let at_once = if kind.pace.0 == 0 { 16 } else { 2 };
         Integration {
             channel: Channel { name, send_resolved, at_once, pace: kind.pace, timeout },
             kind,
             settings,
+            own,
             http,
         }
     }

@@ -27,8 +27,8 @@ pub struct Post {
     /// Where it is acknowledged; empty if nothing fires.
     pub(crate) link: String,
     pub(crate) now: WallTime,
-    /// Why templates have failed.
-    pub faults: Vec<String>,
+    /// Why templates have failed, by their keys.
+    pub faults: BTreeMap<&'static str, String>,
     values: BTreeMap<&'static str, Value>,
     requests: Requests,
 }
@@ -73,7 +73,7 @@ impl Post {
             external_url,
             link: String::new(),
             now,
-            faults: Vec::new(),
+            faults: BTreeMap::new(),
             values: BTreeMap::new(),
             requests,
         };
@@ -93,7 +93,9 @@ impl Post {
             Surroundings::new(now, &post.external_url),
         );
         for (key, setting) in &post.integration.settings {
-            post.values.insert(key, setting.value(&data, &mut around, &mut post.faults)?);
+            let mut faults = Vec::new();
+            post.values.insert(key, setting.value(&data, &mut around, &mut faults)?);
+            post.faults.extend(faults.pop().map(|why| (*key, why)));
         }
         Ok(post)
     }
@@ -161,10 +163,24 @@ impl Post {
         self.value(key).as_str().unwrap_or_default()
     }
 
+    /// Those of a list; none if it is not set.
+    pub(crate) fn items(&self, key: &str) -> impl Iterator<Item = &Value> {
+        self.value(key).as_array().into_iter().flatten()
+    }
+
     /// Whether a text comes from a template that has no markup, so that it must be kept from becoming some.
     pub(crate) fn is_plain(&self, key: &str) -> bool {
         matches!(self.integration.settings.get(key), Some(Setting::Template(_)))
-            || !self.faults.is_empty()
+            || self.has_failed(key)
+    }
+
+    /// Whether the receiver itself has a key, and not `global`.
+    pub(crate) fn is_own(&self, key: &str) -> bool {
+        self.integration.own.contains(&key)
+    }
+
+    pub(crate) fn has_failed(&self, key: &str) -> bool {
+        self.faults.contains_key(key)
     }
 
     /// What the reader should know first, as lines. A receiver that keeps our key shows no repeat.

@@ -15,8 +15,6 @@ const SECOND: Millis = Millis::from_secs(1);
 const LONGEST_PAUSE: Millis = Millis::from_secs(60);
 /// After a refusal, which the same message is likely to meet again.
 const AFTER_REFUSAL: Millis = Millis::from_secs(300);
-/// A message about what is over is given up after so long.
-const PATIENCE: Millis = Millis::from_secs(3 * 86_400);
 /// A channel that has failed for so long has its fallback told.
 const FALLBACK: Millis = Millis::from_secs(10);
 /// What a former leader has, after the time of its attempt, to say what became of it.
@@ -56,6 +54,7 @@ struct Attempt {
     firing: Ids,
     resolved: Ids,
     until: ShardTime,
+    term: u64,
 }
 
 /// What all groups share of a channel, as this leader has seen it.
@@ -104,7 +103,8 @@ pub struct Receipt {
     pub outcome: Outcome,
     slot: String,
     group_id: String,
-    attempt: u64,
+    /// Its number, and the term of its leader: a deposed one may have made one with the same number.
+    attempt: (u64, u64),
 }
 
 /// Whether a message has arrived.
@@ -225,10 +225,18 @@ impl Desk {
     /// Begins the attempts that are due. Store the changes, then send the letters, then hand in their receipts.
     pub fn letters(&mut self, plan: &Plan, now: Now) -> Vec<Letter> {
         let (mut letters, mut overdue) = (Vec::new(), Vec::new());
-        let (mut owing, mut groups) =
-            (std::mem::take(&mut self.owing), std::mem::take(&mut self.groups));
-        owing.retain(|slot| {
-            let Some(group) = groups.get_mut(slot) else { return false };
+        let mut groups = std::mem::take(&mut self.groups);
+        // Who has waited longest is first, or a slow channel might never come to some groups.
+        let since = |slot: &String| {
+            groups.get(slot)?.outlets.values().filter_map(|outlet| outlet.owed).min()
+        };
+        let mut owing: Vec<_> = std::mem::take(&mut self.owing)
+            .into_iter()
+            .filter_map(|slot| Some((since(&slot)?, slot)))
+            .collect();
+        owing.sort_by_key(|(since, _)| *since);
+        for (_, slot) in &owing {
+            let Some(group) = groups.get_mut(slot) else { continue };
             let mut outlets = std::mem::take(&mut group.outlets);
             for (name, outlet) in outlets.iter_mut().filter(|(_, outlet)| outlet.owed.is_some()) {
                 let line = self.lines.get(name);
@@ -243,7 +251,7 @@ impl Desk {
                 if let Some(attempt) = &outlet.attempt {
                     overdue.extend(
                         (now.time >= attempt.until.plus(RECEIPT))
-                            .then(|| receipt(slot, group, name, outlet)),
+                            .then(|| receipt(slot, group, name, (outlet.attempts, attempt.term))),
                     );
                 } else if outlet.retry_at <= now.time
                     && line.is_none_or(|line| {
@@ -255,9 +263,8 @@ impl Desk {
                 }
             }
             group.outlets = outlets;
-            group.outlets.values().any(|outlet| outlet.owed.is_some())
-        });
-        (self.owing, self.groups) = (owing, groups);
+        }
+        (self.owing, self.groups) = (owing.into_iter().map(|(_, slot)| slot).collect(), groups);
         for receipt in overdue {
             self.settle(&receipt, now);
         }
@@ -277,15 +284,6 @@ impl Desk {
             (outlet.owed, outlet.is_refused) = (None, false);
             return None;
         };
-        if firing.is_empty() && outlet.owed.is_some_and(|since| now.time.since(since) > PATIENCE) {
-            self.record(
-                resolved,
-                now,
-                &format!("given up: {} has failed for {PATIENCE}", channel.name),
-            );
-            *outlet = Outlet { attempts: outlet.attempts, ..Outlet::to(&outlet.receiver) };
-            return None;
-        }
         outlet.attempts += 1;
         let content = digest(&format!("{firing:?} {resolved:?}"));
         let former = outlet.message.take().filter(|(_, former)| *former == content);
@@ -297,7 +295,7 @@ impl Desk {
         line.busy.insert(slot.to_owned());
         line.free_at = now.time.plus(channel.pace);
         let letter = Letter {
-            receipt: receipt(slot, group, &channel.name, outlet),
+            receipt: receipt(slot, group, &channel.name, (outlet.attempts, self.term)),
             receiver: outlet.receiver.clone(),
             id: digest(&format!("{} {} {number}", group.id, channel.name)),
             group_id: group.id.clone(),
@@ -313,7 +311,7 @@ impl Desk {
             may_repeat,
             until: now.time.plus(channel.timeout),
         };
-        outlet.attempt = Some(Attempt { firing, resolved, until: letter.until });
+        outlet.attempt = Some(Attempt { firing, resolved, until: letter.until, term: self.term });
         Some(letter)
     }
 
@@ -321,12 +319,12 @@ impl Desk {
     pub fn settle(&mut self, receipt: &Receipt, now: Now) {
         let Receipt { channel, outcome, slot, .. } = receipt;
         let line = self.lines.entry(channel.clone()).or_default();
-        let was_mine = line.busy.remove(slot);
+        let was_mine = receipt.attempt.1 == self.term && line.busy.remove(slot);
         let group = self.groups.get_mut(slot).filter(|group| group.id == receipt.group_id);
         let Some(outlet) = group.and_then(|group| group.outlets.get_mut(channel)) else { return };
-        let Some(attempt) = outlet.attempt.take_if(|_| outlet.attempts == receipt.attempt) else {
-            // The receipt of an earlier attempt says nothing of the one under way.
-            line.busy.extend(was_mine.then(|| slot.clone()).filter(|_| outlet.attempt.is_some()));
+        let Some(attempt) =
+            outlet.attempt.take_if(|attempt| (outlet.attempts, attempt.term) == receipt.attempt)
+        else {
             return;
         };
         let (receiver, what) = (
@@ -364,10 +362,37 @@ impl Desk {
         }
     }
 
-    /// Tries again at once what has failed: the configuration may have been mended.
-    pub fn retry(&mut self) {
+    /// Tries again at once what was refused, and after a reload all that has failed: it may have been mended.
+    pub fn retry(&mut self, is_reload: bool) {
         let outlets = self.groups.values_mut().flat_map(|group| group.outlets.values_mut());
-        outlets.for_each(|outlet| outlet.retry_at = ShardTime(0));
+        outlets
+            .filter(|outlet| is_reload || outlet.is_refused)
+            .for_each(|outlet| outlet.retry_at = ShardTime(0));
+        self.lines.values_mut().for_each(|line| line.free_at = ShardTime(0));
+    }
+
+    /// Tells no channel that fails of these alerts any more.
+    pub(super) fn give_up(&mut self, alerts: &Ids, now: Now) {
+        let mut dropped = Vec::new();
+        for (slot, group) in &mut self.groups {
+            for (name, outlet) in group.outlets.iter_mut().filter(|(name, outlet)| {
+                outlet.attempt.is_none()
+                    && (outlet.error.is_some()
+                        || self.lines.get(*name).is_some_and(|line| line.failing.is_some()))
+            }) {
+                let gone: Vec<_> = [&mut outlet.told, &mut outlet.pending]
+                    .into_iter()
+                    .flat_map(|all| all.extract_if(.., |id| alerts.contains(id)))
+                    .collect();
+                if !gone.is_empty() {
+                    self.dirty.groups.insert(slot.clone());
+                    dropped.push((gone, format!("given up: {name} has failed for too long")));
+                }
+            }
+        }
+        for (gone, text) in dropped {
+            self.record(gone, now, &text);
+        }
     }
 
     /// Whether the fallback of an outlet's receiver is to be told.
@@ -409,8 +434,8 @@ impl Desk {
     }
 }
 
-/// That of an outlet's last attempt, if nobody says better.
-fn receipt(slot: &str, group: &Group, channel: &str, outlet: &Outlet) -> Receipt {
+/// That of an attempt, if nobody says better.
+fn receipt(slot: &str, group: &Group, channel: &str, attempt: (u64, u64)) -> Receipt {
     Receipt {
         channel: channel.to_owned(),
         outcome: Outcome::Unknown(
@@ -418,6 +443,6 @@ fn receipt(slot: &str, group: &Group, channel: &str, outlet: &Outlet) -> Receipt
         ),
         slot: slot.to_owned(),
         group_id: group.id.clone(),
-        attempt: outlet.attempts,
+        attempt,
     }
 }

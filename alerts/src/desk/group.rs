@@ -216,10 +216,12 @@ impl Desk {
     ) -> bool {
         let steps =
             plan.people.escalations.get(&group.receiver).into_iter().flatten().take(group.steps);
-        let mut receivers: Vec<&str> = [&*group.receiver]
-            .into_iter()
-            .chain(steps.map(|step| plan.people.receiver(step, now.wall)))
-            .collect();
+        // What somebody has taken wakes no next shift.
+        let is_needed = |receiver: &&str| {
+            repeat.is_some() || group.outlets.values().any(|outlet| outlet.receiver == *receiver)
+        };
+        let steps = steps.map(|step| plan.people.receiver(step, now.wall)).filter(is_needed);
+        let mut receivers: Vec<&str> = [&*group.receiver].into_iter().chain(steps).collect();
         let mut place = 0;
         while let Some(receiver) = receivers.get(place) {
             let fails = || {

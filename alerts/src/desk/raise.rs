@@ -7,6 +7,9 @@ use model::Millis;
 use super::{Desk, MOST_ALERTS};
 use crate::{Alert, Fingerprint, Incident, Now, Posted, Wanted, incident::cause_of};
 
+/// The origin of alerts whose own is no more.
+const ORPHAN: &str = "orphan";
+
 impl Desk {
     /// The origin of alerts that clients send.
     pub const POSTED: &str = "posted";
@@ -20,7 +23,15 @@ impl Desk {
             let Some(fingerprint) = self.admit(origin, &mut one) else { continue };
             unwanted.remove(&fingerprint);
             let impact = std::mem::take(&mut one.impact);
+            let former = one
+                .follows
+                .and_then(|id| self.alerts.get(&id))
+                .map(|former| (former.active, former.excuse.clone(), former.excused_until));
             let Some(alert) = self.alerts.get_mut(&fingerprint) else { continue };
+            if let Some(former) = former.filter(|_| alert.active.is_none()) {
+                (alert.active, alert.excuse, alert.excused_until) = former;
+                self.dirty.alerts.insert(fingerprint);
+            }
             if (&alert.annotations, &alert.value, alert.hold)
                 != (&one.annotations, &one.value, one.hold)
             {
@@ -41,7 +52,7 @@ impl Desk {
                 continue;
             };
             if alert.expires.is_none() {
-                alert.expires = Some(now.at(now.wall.plus(keep)));
+                alert.expires = Some(now.after(keep));
                 self.dirty.alerts.insert(fingerprint);
             }
             if !alert.is_firing() || alert.has_expired(now) {
@@ -50,12 +61,20 @@ impl Desk {
         }
     }
 
-    /// Ends the alerts of origins that are no more.
-    pub fn keep_origins(&mut self, exists: impl Fn(&str) -> bool, now: Now) {
-        let gone =
-            self.by_origin.iter().filter(|(origin, _)| *origin != Self::POSTED && !exists(origin));
-        for fingerprint in gone.flat_map(|(_, all)| all.clone()).collect::<Vec<_>>() {
-            self.end(fingerprint, now);
+    /// Ends the alerts of origins that are no more, unless another one wants them within `grace`: a rule that has moved.
+    pub fn keep_origins(&mut self, exists: impl Fn(&str) -> bool, grace: Millis, now: Now) {
+        let gone: Vec<_> = self
+            .by_origin
+            .extract_if(.., |origin, _| !exists(origin))
+            .flat_map(|(_, all)| all)
+            .collect();
+        for fingerprint in gone {
+            if let Some(alert) = self.alerts.get_mut(&fingerprint) {
+                (alert.origin, alert.expires) =
+                    (ORPHAN.to_owned(), alert.active.map(|_| now.after(grace)));
+                self.by_origin.entry(ORPHAN.to_owned()).or_default().insert(fingerprint);
+                self.dirty.alerts.insert(fingerprint);
+            }
         }
     }
 
@@ -68,7 +87,7 @@ impl Desk {
         let Some(fingerprint) = self.admit(Self::POSTED, &mut wanted) else { return };
         let Some(alert) = self.alerts.get_mut(&fingerprint) else { return };
         alert.want(wanted, now);
-        alert.expires = Some(now.at(now.wall.plus(lasts)));
+        alert.expires = Some(now.after(lasts));
         self.dirty.alerts.insert(fingerprint);
         if lasts.0 == 0 {
             self.end(fingerprint, now);
@@ -94,7 +113,7 @@ impl Desk {
             ..Alert::default()
         });
         if alert.origin != origin {
-            if alert.active.is_some() {
+            if alert.active.is_some() && alert.origin != ORPHAN {
                 return None;
             }
             let former = std::mem::replace(&mut alert.origin, origin.to_owned());
@@ -184,7 +203,7 @@ impl Desk {
     pub(super) fn expire(&mut self, now: Now) {
         let (mut ended, mut lapsed) = (Vec::new(), BTreeSet::new());
         for (fingerprint, alert) in &self.alerts {
-            if alert.has_expired(now) && alert.origin == Self::POSTED {
+            if alert.has_expired(now) && [Self::POSTED, ORPHAN].contains(&&*alert.origin) {
                 ended.push(*fingerprint);
             } else if alert.taken_until.is_some_and(|until| until <= now.time) {
                 lapsed.insert(*fingerprint);

@@ -78,10 +78,11 @@ impl Office {
         (self.desk, unread) =
             Desk::open(&self.book.clone().into_iter().collect::<Vec<_>>(), &self.plan, self.now);
         assert!(unread.is_empty());
+        self.desk.take_over(self.now.time.0, String::new(), self.now);
     }
 
     fn second(&mut self) -> Vec<Letter> {
-        self.now = self.now.at(self.now.wall.plus(Millis(1_000)));
+        self.now = self.now.after(Millis(1_000));
         self.desk.advance(&self.plan, self.now);
         let letters = self.desk.letters(&self.plan, self.now);
         self.store();
@@ -177,7 +178,7 @@ fn who_was_told_hears_of_the_end_though_it_is_silenced_and_the_end_of_a_silence_
 
 #[test]
 fn an_inhibited_alert_and_a_muted_route_wait() {
-    let night = json!([{"name": "early", "time_intervals": [{"times": [{"start_time": "00:00", "end_time": "09:05"}], "weekdays": ["monday:friday"], "location": "Europe/Berlin"}]}]);
+    let night = json!([{"name": "early", "time_intervals": [{"times": [{"start_time": "00:00", "end_time": "09:05"}], "weekdays": ["friday:monday"], "location": "Europe/Berlin"}]}]);
     let mut office = Office::new(json!({
         "route": {"routes": [{"matchers": ["alertname=late"], "receiver": "ann", "mute_time_intervals": ["early"]}]},
         "time_intervals": night,
@@ -326,4 +327,53 @@ fn beyond_the_limit_alerts_are_counted_and_not_kept() {
     );
     assert_eq!((office.desk.alerts().count(), office.desk.turned_away()), (MOST_ALERTS, 7));
     assert!(office.desk.incidents()[&1].timeline.len() < 3);
+}
+
+#[test]
+fn the_receipt_of_a_deposed_leader_says_nothing_of_its_successors_attempt() {
+    let mut office = Office::new(json!({}));
+    office.want(&["a"]);
+    office.pass(10);
+    office.now = office.now.after(Millis(1_000));
+    office.desk.advance(&office.plan, office.now);
+    let never_stored = office.desk.letters(&office.plan, office.now).remove(0).receipt;
+    office.fail_over();
+    let made = office.second().remove(0).receipt;
+    office.note(&Note::Receipts(vec![never_stored.with(Outcome::NotSent(String::new(), None))]));
+    office.desk.settle(&made.with(Outcome::Sent), office.now);
+    assert!(office.pass(100).is_empty());
+}
+
+#[test]
+fn an_alert_that_changes_its_severity_or_its_rule_does_not_wait_again() {
+    let mut office = Office::new(json!({}));
+    let wanted = |name: &str, former: &str| {
+        let follows = Some(Fingerprint::of(&labels([("alertname", former)])));
+        vec![Wanted {
+            labels: labels([("alertname", name)]),
+            hold: Millis(30_000),
+            follows,
+            ..Wanted::default()
+        }]
+    };
+    for (name, former) in [("warm", "hot"), ("hot", "warm"), ("warm", "hot"), ("hot", "warm")] {
+        assert!(office.pass(10).is_empty());
+        office.desk.raise("test", wanted(name, former), Millis(0), office.now);
+    }
+    office.desk.keep_origins(|origin| origin != "test", Millis(20_000), office.now);
+    assert_eq!(office.pass(15), ["11 team +hot"]);
+    office.desk.raise("moved", wanted("hot", ""), Millis(0), office.now);
+    assert!(office.pass(100).is_empty());
+}
+
+#[test]
+fn a_receiver_that_stays_down_does_not_keep_what_has_ended_for_ever() {
+    let mut office = Office::new(json!({}));
+    office.broken.insert("team", Outcome::Refused(String::new()));
+    office.want(&["a", "b"]);
+    office.pass(20);
+    office.want(&["a"]);
+    office.now = office.now.after(PATIENCE);
+    office.pass(20);
+    assert_eq!(office.desk.alerts().count(), 1);
 }

@@ -111,8 +111,11 @@ impl Rule {
         };
         if self.is_alert {
             let mut around = Surroundings::new(asking.at, asking.external_url);
-            let wanted: Vec<_> =
-                found.iter().map(|series| self.want(series, asking, &mut around)).collect();
+            let is_in_time = || std::time::Instant::now() < asking.bounds.deadline;
+            let wanted = found
+                .iter()
+                .map(|series| is_in_time().then(|| self.want(series, asking, &mut around)));
+            let wanted = wanted.collect::<Option<Vec<_>>>().ok_or("its templates take too long")?;
             let distinct: BTreeSet<_> = wanted.iter().map(|one| &one.labels).collect();
             return if distinct.len() == wanted.len() {
                 Ok(Evaluation::Wanted(wanted))

@@ -16,8 +16,9 @@ use series::{Batch, Store};
 
 use super::{Asking, Evaluation, Group, MOST, Written, evaluate::value, notation};
 use crate::{
-    Desk, Labels, NAME, Now, decode_labels, labels, shown,
-    span::{positive, span},
+    Desk, Labels, NAME, Now, decode_labels, labels,
+    scalars::{positive, span},
+    shown,
 };
 
 const MINUTE: Millis = Millis::from_secs(60);

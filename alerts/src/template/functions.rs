@@ -9,7 +9,7 @@ use serde_json::json;
 
 use super::{
     LONGEST, RUN, fault, fields, methods, moment, numbers,
-    rewrite::{BOUND, GET},
+    rewrite::{BOUND, GET, PRINT},
     spend, time,
 };
 
@@ -40,9 +40,13 @@ const OF_NUMBER: [(&str, OfNumber); 7] = [
     ("toDuration", time::duration),
 ];
 
-const OTHERS: [(&str, Function); 26] = [
+const OTHERS: [(&str, Function); 27] = [
     (GET, methods::get),
     (BOUND, bound),
+    (PRINT, |all| match at(all, 0)? {
+        Value::Float(number) => Ok(numbers::shortest(*number).into()),
+        _ => bound(all),
+    }),
     ("safeHtml", |all| Ok(gotmpl::ToValue::to_value(&html::HTML::from(text(all, 0)?)))),
     ("safeUrl", |all| Ok(gotmpl::ToValue::to_value(&html::URL::from(text(all, 0)?)))),
     ("match", |all| Ok(Value::Bool(pattern(text(all, 0)?)?.is_match(text(all, 1)?)))),
@@ -66,11 +70,11 @@ const OTHERS: [(&str, Function); 26] = [
     }),
     ("toJson", |all| Ok(to_json(at(all, 0)?).to_string().into())),
     ("date", |all| {
-        time::method(text(all, 1)?, "Format", &all[..1])
+        time::method(&moment_of(all)?, "Format", &all[..1])
             .ok_or_else(|| fault("date: expected a layout and a time"))
     }),
     ("tz", |all| {
-        time::method(text(all, 1)?, "In", &all[..1])
+        time::method(&moment_of(all)?, "In", &all[..1])
             .ok_or_else(|| fault("tz: expected the name of a zone and a time"))
     }),
     ("since", |all| {
@@ -205,6 +209,13 @@ fn label<'a>(sample: &'a Value, name: &str) -> &'a str {
     sample.field("Labels").and_then(|labels| labels.field(name)?.as_str()).unwrap_or_default()
 }
 
+/// The time that is the second argument. `now` is a number, as in Prometheus.
+fn moment_of(all: &[Value]) -> Result<String> {
+    at(all, 1).map(|found| {
+        found.as_float().map_or_else(|| found.to_string(), |seconds| to_time(seconds).to_string())
+    })
+}
+
 fn to_time(seconds: f64) -> Value {
     if seconds.is_finite() {
         moment(Some(WallTime((seconds * 1e3) as i64)))
@@ -220,6 +231,19 @@ fn to_json(value: &Value) -> serde_json::Value {
         Value::Int(number) => json!(number),
         Value::Float(number) => json!(number),
         Value::List(all) => all.iter().map(to_json).collect(),
+        // Alerts and their groups have the names of the webhook there.
+        Value::Map(all) if all.contains_key("Fingerprint") || all.contains_key("CommonLabels") => {
+            let one = |(name, value): (&Arc<str>, &Value)| {
+                let time = value.as_str().and_then(|text| {
+                    time::method(text, "Format", &["2006-01-02T15:04:05.000Z07:00".into()])
+                });
+                (
+                    name.replacen(|_| true, &format!("{name:.1}").to_lowercase(), 1),
+                    to_json(time.as_ref().unwrap_or(value)),
+                )
+            };
+            all.iter().map(one).collect()
+        }
         Value::Map(all) => {
             all.iter().map(|(name, value)| (name.to_string(), to_json(value))).collect()
         }

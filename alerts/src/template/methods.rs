@@ -53,6 +53,9 @@ fn step(of: &Value, name: &str, arguments: &[Value]) -> Result<Option<Value>> {
             };
             list(all.iter().filter(is_so).cloned().collect())
         }
+        (Value::List(_), "Join", [between]) => {
+            super::functions::all()["join"](&[between.clone(), of.clone()]).map(Some)
+        }
         (Value::String(text), _, _) => Ok(time::method(text, name, arguments)),
         _ => Ok(None),
     }

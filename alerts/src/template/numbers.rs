@@ -2,16 +2,21 @@
 
 /// Go's `%.4g`.
 pub(super) fn four_digits(value: f64) -> String {
-    if !value.is_finite() {
-        return promql::text(value);
-    }
-    let scientific = format!("{value:.3e}");
-    let (digits, exponent) = scientific.split_once('e').unwrap_or_default();
-    let shortest = |text: &str| text.parse::<f64>().unwrap_or_default();
-    match exponent.parse::<i32>().unwrap_or_default() {
-        -4..4 => shortest(&scientific).to_string(),
-        exponent => format!("{}e{exponent:+03}", shortest(digits)),
-    }
+    general(&format!("{value:.3e}"), 4).unwrap_or_else(|| promql::text(value))
+}
+
+/// Go's `%v`.
+pub(super) fn shortest(value: f64) -> String {
+    general(&format!("{value:e}"), 6).unwrap_or_else(|| promql::text(value))
+}
+
+/// Without its exponent if that is below `long`. None of what is not finite.
+fn general(scientific: &str, long: i32) -> Option<String> {
+    let (digits, exponent) = scientific.split_once('e')?;
+    Some(match exponent.parse::<i32>().ok()? {
+        exponent if (-4..long).contains(&exponent) => scientific.parse::<f64>().ok()?.to_string(),
+        exponent => format!("{}e{exponent:+03}", digits.parse::<f64>().ok()?),
+    })
 }
 
 /// Divides by `step` for each of the prefixes that it takes; a step below 1 makes a small number larger.

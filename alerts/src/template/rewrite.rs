@@ -1,7 +1,7 @@
 //! Changes the tree of a template before it is run.
 //!
-//! The engine has no methods, prints `<no value>` for a label that is missing, and lets a text double in a loop. So each
-//! field becomes a call of [`GET`], and what is handed on passes [`BOUND`].
+//! The engine has no methods, prints numbers and missing labels otherwise than Go, and lets a text double in a loop. So
+//! each field becomes a call of [`GET`], what is printed passes [`PRINT`], and what is handed on passes [`BOUND`].
 
 use std::collections::BTreeSet;
 
@@ -11,6 +11,7 @@ use super::functions;
 
 pub(super) const GET: &str = "_get";
 pub(super) const BOUND: &str = "_bound";
+pub(super) const PRINT: &str = "_print";
 const BUILT_IN: [&str; 19] = [
     "and", "or", "not", "len", "index", "slice", "call", "print", "printf", "println", "html",
     "js", "urlquery", "eq", "ne", "lt", "le", "gt", "ge",
@@ -87,12 +88,16 @@ impl Walk {
 
     /// What is printed and not kept is bounded by the writer.
     fn pipe(&mut self, pipe: &mut PipeNode, is_kept: bool) -> Done {
+        // Go wants these last.
+        let escapes = |command: &CommandNode| matches!(command.args.first(), Some(Expr::Identifier(_, name)) if name == "html" || name == "urlquery");
+        let last = (!pipe.commands.last().is_some_and(escapes)).then(|| call(pipe.pos, PRINT, []));
         for mut command in std::mem::take(&mut pipe.commands) {
             self.command(&mut command)?;
             pipe.commands.extend([command, call(pipe.pos, BOUND, [])]);
         }
         if !is_kept {
             pipe.commands.pop();
+            pipe.commands.extend(last);
         }
         self.variables.extend(pipe.decl.iter().map(ToString::to_string));
         Ok(())

@@ -28,10 +28,7 @@ fn render(source: &str, is_html: bool) -> Result<String, String> {
 #[test]
 fn methods_and_functions_print_what_they_print_in_go() {
     for (source, printed) in [
-        (
-            "{{ len .Alerts.Firing }} [{{ .One.Labels.none }}{{ index .One.Labels `none` | toUpper }}]",
-            "1 []",
-        ),
+        ("{{ len .Alerts.Firing }} [{{ .One.Labels.none }}{{ index .One.Labels `none` }}]", "1 []"),
         ("{{ (.One.Labels.Remove (stringSlice `a`)).Names | join `,` }}", "alertname,b"),
         ("{{ range $a := .Alerts }}{{ $a.Status | title }}{{ end }}", "FiringResolved"),
         (

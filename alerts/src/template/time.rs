@@ -51,7 +51,8 @@ fn read(text: &str) -> Option<(ZonedDateTime, &str)> {
     let (local, offset) = rest.rsplit_once(' ')?;
     let offset: i32 = offset.parse().ok()?;
     let offset =
-        Offset::from_seconds((offset / 100).checked_mul(3_600)? + offset % 100 * 60).ok()?;
+        Offset::from_seconds((offset / 100).checked_mul(3_600)?.checked_add(offset % 100 * 60)?)
+            .ok()?;
     Some((local.parse::<DateTime>().ok()?.to_zoned_datetime(TimeZone::fixed(offset)).ok()?, name))
 }
 

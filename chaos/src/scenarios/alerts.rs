@@ -82,7 +82,7 @@ impl Fault for Paged {
             let client = arena.node().client();
             for id in (0..RESOURCES).filter(|_| self.turns == 0).map(|n| format!("endpoint:paged-{n}")) {
                 let check = json!({"http": {"url": format!("{}/target", self.receiver.url)}});
-                let declaration = json!({"resource_type": "ENDPOINT", "labels": {"paged": "yes"}, "check": check, "interval": "2s", "timeout": "2s", "failures": 2, "successes": 1});
+                let declaration = json!({"resource_type": "ENDPOINT", "name": id, "labels": {"paged": "yes"}, "check": check, "interval": "2s", "timeout": "2s", "failures": 2, "successes": 1});
                 client.put_until_acknowledged(&id, &declaration, &id, PATIENCE).await?;
             }
             for fires in [true, false] {

@@ -32,7 +32,9 @@ pub(super) fn decode(
 /// wrong, in the order of the lines.
 pub(crate) fn document(file: &Path, read: &mut dyn FnMut(&mut Fields<'_>)) -> Vec<ConfigProblem> {
     let (mut sources, mut budget, mut found) = (Sources::default(), MAX_VALUES, Vec::new());
-    if let Some(tree) = Reader::new(&mut sources, &mut budget, &mut found).one(file) {
+    let mut reader = Reader::new(&mut sources, &mut budget, &mut found);
+    reader.parse = super::yaml::parse_as_written;
+    if let Some(tree) = reader.one(file) {
         let (problems, empty) = (Problems::default(), serde_json::json!({}));
         if let Some(fields) =
             Fields::new(if tree.value.is_null() { &empty } else { &tree.value }, "", &problems)

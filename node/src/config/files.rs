@@ -23,6 +23,7 @@ pub(super) struct Reader<'a> {
     pub(super) sources: &'a mut Sources,
     pub(super) budget: &'a mut usize,
     pub(super) problems: &'a mut Vec<ConfigProblem>,
+    pub(super) parse: fn(&str, super::place::SourceId, &mut usize) -> yaml::Parsed,
     bytes: u64,
     broken: bool,
 }
@@ -33,7 +34,7 @@ impl<'a> Reader<'a> {
         budget: &'a mut usize,
         problems: &'a mut Vec<ConfigProblem>,
     ) -> Self {
-        Self { sources, budget, problems, bytes: MAX_BYTES, broken: false }
+        Self { sources, budget, problems, parse: yaml::parse, bytes: MAX_BYTES, broken: false }
     }
 
     /// The merged document; none where a file could not be read to its end.
@@ -86,7 +87,7 @@ impl<'a> Reader<'a> {
     /// The document in a file's text.
     pub(super) fn document(&mut self, name: String, text: &str) -> Option<Tree> {
         let source = self.sources.add(Source::File(name));
-        let parsed = yaml::parse(text, source, self.budget);
+        let parsed = (self.parse)(text, source, self.budget);
         let empty = !parsed.broken && parsed.tree.is_none();
         let tree = self.accept(parsed).map(without_extensions);
         if empty {

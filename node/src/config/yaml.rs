@@ -43,7 +43,17 @@ pub(super) struct Parsed {
 
 /// Reads one document. `budget` is how many values may still be built, over all files.
 pub(super) fn parse(text: &str, source: SourceId, budget: &mut usize) -> Parsed {
+    build(text, Builder::new(source, budget))
+}
+
+/// The same for files of Prometheus and Alertmanager, in which `1.10` and `007` are the texts that they look like.
+pub(super) fn parse_as_written(text: &str, source: SourceId, budget: &mut usize) -> Parsed {
     let mut builder = Builder::new(source, budget);
+    builder.as_written = true;
+    build(text, builder)
+}
+
+fn build(text: &str, mut builder: Builder<'_>) -> Parsed {
     let mut parser = Parser::new_from_str(text.trim_start_matches('\u{feff}'));
     while let Some(next) = parser.next_event() {
         let done = match next {

@@ -22,6 +22,7 @@ pub(super) const KEPT: Millis = Millis(LONGEST.0 + 7 * 86_400_000);
 /// A shard with resources has an entry at least every 90 seconds, so a shorter pause tells nothing. The ledger has
 /// those for resources that are probed.
 const PAUSE: Millis = Millis::from_secs(120);
+const SET_BACK: Millis = Millis::from_secs(2 * 3_600);
 const REASON: usize = 200;
 
 /// Takes note of an event.
@@ -44,9 +45,10 @@ pub(super) fn mark(context: &mut Context<'_>, resource: &Resource) {
     let (at, reason) =
         (context.clock(), resource.state.health.reason().chars().take(REASON).collect());
     let key = context.keys.mark(resource.id(), at);
-    // A clock has been set back: what it had stamped would pass for later than this.
+    // A clock has been set back: what it had stamped would pass for later than this. A clock that is far behind
+    // may be the wrong one, and must not delete the past.
     if at < context.wall() {
-        context.delete_range(after(&key), after(&context.keys.resource(Kind::Mark, resource.id())));
+        context.delete_range(after(&key), context.keys.mark(resource.id(), at.plus(SET_BACK)));
     }
     context.put(key, &Mark { at, status: resource.status(), reason });
 }

@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use crate::support::*;
 
 async fn declare(client: &Client, id: &str, parents: &[&str]) -> Result<()> {
-    let declaration = json!({"resource_type": "HOST", "labels": {"team": "shop"}, "depends_on": parents, "check": {"push": {"ttl": "1h"}}, "failures": 1, "successes": 1});
+    let declaration = json!({"resource_type": "HOST", "name": "host", "labels": {"team": "shop"}, "depends_on": parents, "check": {"push": {"ttl": "1h"}}, "failures": 1, "successes": 1});
     client.put_until_acknowledged(id, &declaration, id, PATIENCE).await?;
     report(client, id, "ok").await
 }
@@ -144,7 +144,7 @@ async fn neither_maintenance_nor_a_lost_check_resolves_an_alert_and_unknown_is_f
         report(&client, id, "critical").await?;
     }
     calls(&to, "/team", 2).await?;
-    let brief = json!({"resource_type": "HOST", "labels": {"team": "shop"}, "check": {"push": {"ttl": "1s"}}, "failures": 1, "successes": 1});
+    let brief = json!({"resource_type": "HOST", "name": "host", "labels": {"team": "shop"}, "check": {"push": {"ttl": "1s"}}, "failures": 1, "successes": 1});
     client.put_until_acknowledged("host:lost", &brief, "brief", PATIENCE).await?;
     printed(node.cli(&[
         "maintenance",

@@ -18,6 +18,9 @@ use raft::{Clock, Options, Shards, SystemClock};
 use serde_json::{Value, json};
 use tokio_util::sync::CancellationToken;
 
+const KINDS: model::Kinds =
+    model::Kinds::new(&[model::kind::Kind::of::<checks::push::PushCheck>()]);
+
 /// A wall clock that stands still, and how long the node was down in all.
 struct Moved(AtomicI64, AtomicU64, SystemClock);
 
@@ -73,7 +76,7 @@ impl Monitor {
         let client = Client::new(&format!("http://{}", listener.local_addr()?));
         let state = api::ApiState::new(
             shards.clone(),
-            api::Hooks { pager: Some(pager.clone()), ..api::Hooks::default() },
+            api::Hooks { pager: Some(pager.clone()), kinds: KINDS, ..api::Hooks::default() },
         );
         tokio::spawn(api::serve(listener, state, stop.clone()));
         Ok(Self { client, parts: (stop, pager, history, shards) })
@@ -124,7 +127,7 @@ async fn the_uptime_of_a_scripted_month_equals_the_sum_by_hand() -> Result<()> {
         let client = &monitor.client;
         match step {
             "declare" => {
-                let declaration = json!({"resource_type": "HOST", "labels": {"team": "shop"}, "check": {"push": {"ttl": "1d"}}, "failures": 1, "successes": 1});
+                let declaration = json!({"resource_type": "HOST", "name": "host", "labels": {"team": "shop"}, "check": {"push": {"ttl": "1d"}}, "failures": 1, "successes": 1});
                 client.put(id, &declaration, id).await?.success()?;
                 client.observe(id, &json!({"outcome": "ok"})).await?.success()?
             }

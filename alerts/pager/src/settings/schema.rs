@@ -49,7 +49,7 @@ pub fn schema() -> Value {
         "alertmanagers": {"type": "array", "description": "Alertmanagers that are sent all alerts.",
             "items": {"anyOf": [text("Its address."), object("An Alertmanager.", &[], &peer)]}},
         "external_url": text("Where people reach the cluster, for links."),
-        "external_labels": labels("Labels for templates of rules, and of alerts that go to Alertmanagers."),
+        "external_labels": labels("Labels of the alerts of rules, and of all that go to Alertmanagers."),
         "monitoring_labels": labels("Labels of alerts for those who run the monitoring; team: monitoring if absent."),
         "health_for": text("How long a resource must be unwell to alert; 0s if absent."),
         "heartbeat": object("Who is told that alerting works, and pages if that stops.", &[], &heartbeat),

@@ -5,9 +5,10 @@ use std::time::Duration;
 use alerts::Outcome;
 use lettre::{
     Message,
+    address::Envelope,
     message::{
-        Mailboxes, MultiPart, SinglePart,
-        header::{HeaderName, HeaderValue},
+        Mailbox, Mailboxes, MultiPart, SinglePart,
+        header::{HeaderName, HeaderValue, To},
     },
     transport::smtp::{
         self,
@@ -42,6 +43,8 @@ pub(super) const KIND: Kind = Kind {
         Key::new("force_implicit_tls", Takes::Flag).global("smtp_force_implicit_tls", None),
         Key::new("tls_config", Takes::Tls).global("smtp_tls_config", None),
         Key::new("headers", Takes::Tree),
+        // It always threads.
+        Key::new("threading", Takes::Tree),
         Key::template("subject", r#"{{ template "email.default.subject" . }}"#),
         Key::template("text", r#"{{ template "email.default.text" . }}"#),
         Key::new("html", Takes::Html).or(r#"{{ template "email.default.html" . }}"#),
@@ -144,25 +147,31 @@ fn tls(post: &Post, host: &str) -> Result<TlsParameters, Fault> {
 fn mail(post: &Post) -> Result<Message, Fault> {
     let line = |text: &str| cut(&text.trim().replace(char::is_control, " "), 900);
     let thread = format!("<{}@bellwether>", post.letter.group_id);
+    let (from, to) = (
+        post.text("from").trim().parse::<Mailbox>()?,
+        post.text("to").trim().parse::<Mailboxes>()?,
+    );
+    // Whatever `headers` say.
+    let envelope =
+        Envelope::new(Some(from.email.clone()), to.iter().map(|one| one.email.clone()).collect())?;
     let mut builder = Message::builder()
-        .from(post.text("from").trim().parse()?)
+        .envelope(envelope)
+        .from(from)
+        .mailbox(To::from(to))
         .subject(line(post.text("subject")));
     builder = builder
         .message_id(Some(format!("<{}@bellwether>", post.letter.id)))
         .in_reply_to(thread.clone())
         .references(thread);
-    builder = post
-        .text("to")
-        .trim()
-        .parse::<Mailboxes>()?
-        .into_iter()
-        .fold(builder, lettre::message::MessageBuilder::to);
     let own = post
         .value("headers")
         .as_object()
         .into_iter()
         .flatten()
         .map(|(name, value)| (&**name, value.as_str().unwrap_or_default()));
+    let own = own.filter(|(name, value)| {
+        !name.eq_ignore_ascii_case("from") || value.parse::<Mailbox>().is_ok()
+    });
     // So that no notice of absence is sent back (RFC 3834).
     for (name, value) in [("Auto-Submitted", "auto-generated")]
         .into_iter()

@@ -25,7 +25,7 @@ pub(super) const KIND: Kind = Kind {
             .global("opsgenie_api_url", None),
         Key::template("message", r#"{{ template "opsgenie.default.message" . }}"#),
         Key::template("description", r#"{{ template "opsgenie.default.description" . }}"#),
-        Key::template("source", "Bellwether"),
+        Key::template("source", r#"{{ template "opsgenie.default.source" . }}"#),
         Key::template("entity", ""),
         Key::template("note", ""),
         Key::template("priority", ""),
@@ -33,6 +33,8 @@ pub(super) const KIND: Kind = Kind {
         Key::template("actions", ""),
         Key::new("details", Takes::Tree),
         Key::new("responders", Takes::Tree),
+        // An alert that is open there keeps its first text.
+        Key::new("update_alerts", Takes::Flag),
     ],
     needs: &[&["api_key"]],
     send_resolved: true,
@@ -106,14 +108,32 @@ async fn processed(post: &Post, queued: RequestBuilder) -> Sent {
 fn alert(post: &Post) -> Value {
     let mut details = json!(common(&post.letter, |alert| &alert.labels));
     for (name, value) in post.value("details").as_object().into_iter().flatten() {
-        details[name] = value.clone();
+        details[name] = value.as_str().map_or_else(|| value.to_string(), str::to_owned).into();
     }
     let description = cut(&format!("{}{}", post.remarks(true), post.text("description")), 15_000);
     let mut body = json!({"alias": post.letter.group_id, "message": cut(post.text("message"), 130), "description": description, "details": details});
-    post.copy(&["source", "entity", "note", "priority", "responders"], &mut body);
+    post.copy(&["source", "entity", "note", "priority"], &mut body);
+    body["responders"] = post.items("responders").flat_map(responders).collect();
     for key in ["tags", "actions"] {
         body[key] =
             post.text(key).split(',').map(str::trim).filter(|one| !one.is_empty()).collect();
     }
     body
+}
+
+/// Alertmanager's type `teams` is a list of names. One that names nobody is none.
+fn responders(written: &Value) -> Vec<Value> {
+    let names = written["name"]
+        .as_str()
+        .unwrap_or_default()
+        .split(',')
+        .map(str::trim)
+        .filter(|name| !name.is_empty());
+    if written["type"] == "teams" {
+        return names.map(|name| json!({"type": "team", "name": name})).collect();
+    }
+    let is_named = ["id", "name", "username"]
+        .iter()
+        .any(|key| written[key].as_str().is_some_and(|name| !name.is_empty()));
+    Vec::from_iter(is_named.then(|| written.clone()))
 }

@@ -15,6 +15,7 @@ pub(super) const KIND: Kind = Kind {
     key: "pagerduty_configs",
     keys: &[
         Key::template("routing_key", "").file("routing_key_file"),
+        Key::template("service_key", "").file("service_key_file"),
         Key::new("url", Takes::Url)
             .or("https://events.pagerduty.com/v2/enqueue")
             .global("pagerduty_url", None),
@@ -31,7 +32,7 @@ pub(super) const KIND: Kind = Kind {
         Key::new("images", Takes::Tree),
         Key::new("links", Takes::Tree),
     ],
-    needs: &[&["routing_key"]],
+    needs: &[&["routing_key", "service_key"]],
     send_resolved: true,
     pace: Millis(500),
     send: |post| Box::pin(send(post)),
@@ -60,7 +61,16 @@ async fn event(post: &Post, action: &str) -> Sent {
     post.copy(&["source", "class", "component", "group"], &mut payload);
     let mut body =
         json!({"event_action": action, "dedup_key": post.letter.group_id, "payload": payload});
-    post.copy(&["routing_key", "client", "client_url", "images", "links"], &mut body);
+    body["routing_key"] = json!(post.text("service_key"));
+    post.copy(&["routing_key", "client", "client_url"], &mut body);
+    // One without an address, such as a runbook that an alert lacks, has the whole event refused.
+    for (key, address) in [("links", "href"), ("images", "src")] {
+        body[key] = post
+            .items(key)
+            .filter(|one| one[address].as_str().is_some_and(|url| !url.is_empty()))
+            .cloned()
+            .collect();
+    }
     let answer = post.post("url", &body).await?.accepted()?;
     match &answer.json()["status"] {
         Value::String(status) if status != "success" => Err(Outcome::Refused(answer.told())),

@@ -28,15 +28,15 @@ pub(super) const KIND: Kind = Kind {
         Key::template("username", r#"{{ template "slack.default.username" . }}"#),
         Key::template("color", r#"{{ template "slack.default.color" . }}"#),
         Key::template("title", r#"{{ template "slack.default.title" . }}"#),
-        Key::template("title_link", ""),
-        Key::template("pretext", ""),
+        Key::template("title_link", r#"{{ template "slack.default.titlelink" . }}"#),
+        Key::template("pretext", r#"{{ template "slack.default.pretext" . }}"#),
         Key::template("text", r#"{{ template "slack.default.text" . }}"#),
         Key::template("message_text", ""),
-        Key::template("footer", ""),
+        Key::template("footer", r#"{{ template "slack.default.footer" . }}"#),
         Key::template("fallback", r#"{{ template "slack.default.fallback" . }}"#),
-        Key::template("callback_id", ""),
-        Key::template("icon_emoji", ""),
-        Key::template("icon_url", ""),
+        Key::template("callback_id", r#"{{ template "slack.default.callbackid" . }}"#),
+        Key::template("icon_emoji", r#"{{ template "slack.default.iconemoji" . }}"#),
+        Key::template("icon_url", r#"{{ template "slack.default.iconurl" . }}"#),
         Key::template("image_url", ""),
         Key::template("thumb_url", ""),
         Key::new("fields", Takes::Tree),
@@ -56,9 +56,13 @@ const PASSING: [&str; 4] =
     ["ratelimited", "rate_limited", "service_unavailable", "request_timeout"];
 
 async fn send(post: &Post) -> Sent {
-    let request = match post.text("api_url") {
-        "" => post.request(Method::POST, post.text("app_url")).bearer_auth(post.text("app_token")),
-        url => post.request(Method::POST, url),
+    // A receiver's own address comes before a token of `global`.
+    let has_token =
+        !post.text("app_token").is_empty() && (post.is_own("app_token") || !post.is_own("api_url"));
+    let request = if has_token {
+        post.request(Method::POST, post.text("app_url")).bearer_auth(post.text("app_token"))
+    } else {
+        post.request(Method::POST, post.text("api_url"))
     };
     let answer = call(request.json(&body(post))).await?.accepted()?;
     let said = answer.json();

@@ -29,11 +29,8 @@ async fn send(post: &Post) -> Sent {
     let request = request
         .header("webhook-id", &post.letter.id)
         .header("webhook-timestamp", post.now.0 / 1_000);
-    let request = if post.value("payload").is_null() {
-        request.json(&body(post))
-    } else {
-        request.json(post.value("payload"))
-    };
+    let is_usual = post.value("payload").is_null() || post.has_failed("payload");
+    let request = request.json(&if is_usual { body(post) } else { typed(post.value("payload")) });
     call(request).await?.accepted().map(drop)
 }
 
@@ -71,4 +68,14 @@ fn body(post: &Post) -> Value {
         "late": letter.is_late,
         "mayBeRepeat": letter.may_repeat,
     })
+}
+
+/// As in Alertmanager, a template may print a number, a list or an object.
+fn typed(value: &Value) -> Value {
+    match value {
+        Value::String(text) => serde_json::from_str(text).unwrap_or_else(|_| value.clone()),
+        Value::Array(all) => all.iter().map(typed).collect(),
+        Value::Object(all) => all.iter().map(|(name, one)| (name.clone(), typed(one))).collect(),
+        other => other.clone(),
+    }
 }

@@ -23,6 +23,8 @@ pub(super) struct Builder<'b> {
     anchors: HashMap<usize, (Tree, usize)>,
     documents: usize,
     parsed: Parsed,
+    /// Whether a number or truth value that would print otherwise, such as `1.10`, stays text.
+    pub(super) as_written: bool,
 }
 
 /// A collection that is not complete yet.
@@ -62,7 +64,15 @@ type Entries = Vec<(Box<str>, Place)>;
 impl<'b> Builder<'b> {
     pub(super) fn new(source: SourceId, budget: &'b mut usize) -> Self {
         let (frames, anchors) = (Vec::new(), HashMap::new());
-        Self { source, budget, frames, anchors, documents: 0, parsed: Parsed::default() }
+        Self {
+            source,
+            budget,
+            frames,
+            anchors,
+            documents: 0,
+            parsed: Parsed::default(),
+            as_written: false,
+        }
     }
 
     /// Takes the next event, which began at `line`.
@@ -193,7 +203,9 @@ impl<'b> Builder<'b> {
         }
         let shown: String = text.chars().take(40).collect();
         let tag = tag.map(std::borrow::Cow::Borrowed);
-        match Scalar::parse_from_cow_and_metadata(text, style, tag.as_ref()) {
+        let written = self.as_written.then(|| text.to_string());
+        let value = match Scalar::parse_from_cow_and_metadata(text, style, tag.as_ref()) {
+            Some(Scalar::FloatingPoint(_)) if self.as_written => return written.into(),
             Some(Scalar::Null) => Value::Null,
             Some(Scalar::Boolean(flag)) => Value::Bool(flag),
             Some(Scalar::Integer(number)) => Value::Number(number.into()),
@@ -203,7 +215,12 @@ impl<'b> Builder<'b> {
             },
             Some(Scalar::String(text)) => Value::String(text.into_owned()),
             None => self.refused(spot, format!("{shown:?} is not what its tag says")),
-        }
+        };
+        let is_changed = |written: &String| {
+            (value.is_number() || value.is_boolean())
+                && written.parse::<Value>().ok().as_ref() != Some(&value)
+        };
+        written.filter(is_changed).map_or(value, Value::String)
     }
 
     fn refused(&mut self, spot: Spot, detail: String) -> Value {

@@ -1,4 +1,4 @@
-//! Durations as Prometheus and Alertmanager write them.
+//! Durations and truth values, as Prometheus and Alertmanager write them.
 
 use model::{Millis, decode::word};
 use serde_json::Value;
@@ -46,4 +46,16 @@ fn sum(mut rest: &str) -> Option<u64> {
         rest = next;
     }
     total.filter(|total| *total <= 36_600 * DAY)
+}
+
+/// Reads a truth value as YAML 1.1 has it, which those two read.
+///
+/// # Errors
+/// It is none.
+pub fn truth(value: &Value) -> Result<bool, String> {
+    match &*word(value)?.to_ascii_lowercase() {
+        "true" | "yes" | "on" => Ok(true),
+        "false" | "no" | "off" => Ok(false),
+        _ => Err("expected true or false".to_owned()),
+    }
 }
