@@ -17,6 +17,8 @@ use crate::{Evaluations, Settings, Shared, forward, health, heartbeat, rules, up
 
 /// The least time between two looks at everything.
 const TICK: Duration = Duration::from_millis(250);
+/// For so long a former leader tries to say what became of its messages. By then they are sent again.
+const HANDING: Duration = Duration::from_secs(12);
 /// The most bytes of one entry of the log, unless one page has more.
 const ENTRY: usize = 512 * 1_024;
 
@@ -121,8 +123,14 @@ async fn hand_over(shared: Arc<Shared>, mut sends: JoinSet<Receipt>, mut receipt
             receipts.extend(sends.join_next().await.and_then(Result::ok));
         }
         receipts.extend(std::iter::from_fn(|| sends.try_join_next()).flatten());
-        if let Err(why) = shared.leave(&Note::Receipts(std::mem::take(&mut receipts))).await {
-            debug!(%why, "the next leader takes the outcome of messages as unknown");
+        let (note, until) =
+            (Note::Receipts(std::mem::take(&mut receipts)), Instant::now() + HANDING);
+        // This node may be cut off for a moment.
+        while shared.leave(&note).await.is_err()
+            && Instant::now() < until
+            && !shared.stop.is_cancelled()
+        {
+            sleep(TICK).await;
         }
     }
 }

@@ -1,6 +1,7 @@
 //! Apply as a pure function: logs in, bytes out.
 
 mod audit;
+mod book;
 mod changes;
 mod configurations;
 mod extreme;

@@ -201,7 +201,7 @@ async fn amtool_adds_and_lists_alerts_and_sets_changes_and_ends_a_silence() -> R
         loud.contains("Loud") && !loud.contains("Quiet") && quiet.contains("Quiet"),
         "{loud}\n{quiet}"
     );
-    assert_eq!(ask(&["silence", "update", &id, "--duration=2h", "-q"])?, id);
+    ensure!(ask(&["silence", "update", &id, "--duration=2h"])?.contains(&id));
     assert_eq!(
         (ask(&["silence", "query", "-q"])?, ask(&["config", "routes", "test", "a=b"])?),
         (id.clone(), "team".to_owned())

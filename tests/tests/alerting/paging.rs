@@ -146,15 +146,7 @@ async fn neither_maintenance_nor_a_lost_check_resolves_an_alert_and_unknown_is_f
     calls(&to, "/team", 2).await?;
     let brief = json!({"resource_type": "HOST", "name": "host", "labels": {"team": "shop"}, "check": {"push": {"ttl": "1s"}}, "failures": 1, "successes": 1});
     client.put_until_acknowledged("host:lost", &brief, "brief", PATIENCE).await?;
-    printed(node.cli(&[
-        "maintenance",
-        "start",
-        "work",
-        "--id",
-        "host:worked-on",
-        "--for",
-        "1h",
-    ])?)?;
+    printed(node.cli(&["maintenance", "add", "work", "host:worked-on", "--for", "1h"])?)?;
     says(&node, &["why-not", "host:worked-on"], "the resource is in maintenance").await?;
     assert_eq!(
         calls(&to, "/monitoring", 1).await?[0].body["commonLabels"]["health_status"],

@@ -102,16 +102,16 @@ impl CheckFiles {
 fn suite(file: &Path) -> Result<(Suite, Vec<Group>), Invalid> {
     let mut read = None;
     let problems = document(file, &mut |root| read = Some(Suite::decode(root)));
-    let suite = sound(read, problems)?.ok_or_else(|| Invalid::new(Vec::new()))?;
+    let wrong =
+        |why: String| Invalid::new(vec![ConfigProblem::of_file(file.display().to_string(), why)]);
+    let suite = sound(read, problems)?.filter(|suite| !suite.cases.is_empty());
+    let suite = suite.ok_or_else(|| wrong("it has no `tests`".to_owned()))?;
     let found = suite
         .rule_files
         .iter()
         .map(|pattern| pager::files(&file.with_file_name("").join(pattern)))
         .collect::<Result<Vec<_>, _>>();
-    let found = found.map_err(|why| {
-        Invalid::new(vec![ConfigProblem::of_file(file.display().to_string(), why)])
-    })?;
-    Ok((suite, groups(&found.concat())?))
+    Ok((suite, groups(&found.map_err(wrong)?.concat())?))
 }
 
 pub(super) fn test(

@@ -1,0 +1,56 @@
+//! What alerting and uptime keep.
+
+use model::{HealthStatus, NodeId, Term, WallTime, uptime::Mark};
+
+use super::*;
+use crate::{
+    command::{BookChange, Proposal, Stamp},
+    state::SIXTH,
+    store::keys::Kind,
+};
+
+const DAY: u64 = 86_400_000;
+
+#[test]
+fn a_deposed_leader_cannot_change_the_book_and_a_restart_keeps_it() {
+    let mut log = Harness::meta();
+    let write = |term: Option<u64>, key: &str| {
+        let open = vec![(key.to_owned(), Some([1].into()))];
+        Command::Book(Box::new(BookChange { term: term.map(Term), open, ..BookChange::default() }))
+    };
+    log.apply(write(Some(1), "early"));
+    log.new_term(0);
+    assert!(matches!(log.apply(write(Some(1), "late")), Reply::Refused(_)));
+    log.apply(write(None, "note"));
+    log.reload();
+    assert_eq!(log.state.book.pages.keys().collect::<Vec<_>>(), ["early", "note"]);
+}
+
+#[test]
+fn uptime_begins_with_the_upgrade_and_forgets_all_that_is_old_but_the_health_in_force() {
+    let mut log = Harness::founded();
+    let marks = |log: &Harness| -> Vec<_> {
+        log.records::<Mark>(log.keys.all(Kind::Mark)).into_iter().map(|mark| mark.status).collect()
+    };
+    let pass = |log: &mut Harness, elapsed: u64| {
+        let wall = WallTime(elapsed.cast_signed());
+        let stamp =
+            Stamp { node: NodeId(1), first_of_term: false, elapsed, boot: 1, boot_millis: 0, wall };
+        log.at(elapsed).entry(&Proposal { stamp, envelopes: [Command::Tick.into()].into() });
+    };
+    log.declare_push("a");
+    log.push("a", 3);
+    assert_eq!(marks(&log), []);
+    log.apply(Command::RaiseRules(SIXTH));
+    // It falls silent.
+    pass(&mut log, DAY);
+    assert_eq!(marks(&log), [HealthStatus::Healthy, HealthStatus::Unknown]);
+    // An entry looks for what is old by the time of the one before it.
+    for day in [99, 102, 103] {
+        pass(&mut log, day * DAY);
+        assert_eq!(marks(&log).len(), if day < 103 { 2 } else { 1 });
+    }
+    assert_eq!(marks(&log), [HealthStatus::Unknown]);
+    log.remove("a");
+    assert_eq!(marks(&log), []);
+}
