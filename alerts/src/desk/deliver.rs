@@ -39,6 +39,8 @@ pub(super) struct Outlet {
     has_heard: bool,
     /// Since when it is owed a message.
     pub(super) owed: Option<ShardTime>,
+    /// Whether that is so even if it knows all: `repeat_interval` is over.
+    is_reminded: bool,
     attempt: Option<Attempt>,
     attempts: u64,
     /// The id of the last message, and what was in it, until it has arrived.
@@ -158,9 +160,10 @@ impl Outlet {
         }
         let new = if self.is_current { audible - &self.told } else { Ids::new() };
         let is_time = |repeat| self.told_at.is_none_or(|at| now.time.since(at.time) >= repeat);
+        self.is_reminded = self.is_current && repeat.is_some_and(is_time);
         if !new.is_empty()
             || self.told.iter().chain(&self.pending).any(|id| !fires(*id))
-            || self.is_current && repeat.is_some_and(is_time)
+            || self.is_reminded
         {
             self.owed.get_or_insert(now.time);
         }
@@ -183,7 +186,9 @@ impl Outlet {
         // What is muted still fires, and a group that has it is not resolved.
         let (firing, resolved): (Ids, Ids) =
             audible.iter().chain(&self.told).chain(&self.pending).partition(|id| fires(**id));
-        (!audible.is_empty() || !resolved.is_empty()).then_some((firing, resolved))
+        // An alert may have come back before its end could be told.
+        let is_news = !audible.is_subset(&self.told) || !resolved.is_empty();
+        (is_news || self.is_reminded && !audible.is_empty()).then_some((firing, resolved))
     }
 
     fn arrived(&mut self, attempt: Attempt, now: Now) {
@@ -281,7 +286,7 @@ impl Desk {
         let Some((firing, resolved)) =
             outlet.content(channel, &self.audible(group), &|id| self.is_firing(id))
         else {
-            (outlet.owed, outlet.is_refused) = (None, false);
+            (outlet.owed, outlet.is_refused, outlet.failures) = (None, false, 0);
             return None;
         };
         outlet.attempts += 1;

@@ -47,8 +47,9 @@ pub(super) fn mark(context: &mut Context<'_>, resource: &Resource) {
     let key = context.keys.mark(resource.id(), at);
     // A clock has been set back: what it had stamped would pass for later than this. A clock that is far behind
     // may be the wrong one, and must not delete the past.
-    if at < context.wall() {
-        context.delete_range(after(&key), context.keys.mark(resource.id(), at.plus(SET_BACK)));
+    let later = after(&key)..context.keys.mark(resource.id(), at.plus(SET_BACK));
+    if at < context.wall() && !later.is_empty() {
+        context.delete_range(later.start, later.end);
     }
     context.put(key, &Mark { at, status: resource.status(), reason });
 }

@@ -142,3 +142,42 @@ async fn bad_alerts_and_silences_are_refused_with_the_reason_and_a_bad_reload_ke
     assert_eq!(calls(&to, "/next", 1).await?[0].body["commonLabels"]["alertname"], "Good");
     Ok(())
 }
+
+#[tokio::test]
+async fn roles_hold_for_alertmanagers_api_and_a_link_needs_none() -> Result<()> {
+    let to = willing()?;
+    let files = Files::new(json!({"receivers": [webhook("team", &to)]}))?;
+    let node = Node::start(&files.config(json!({})).extra("auth: {}")).await?;
+    let with = |wanted: &[&str]| {
+        let made: serde_json::Value = serde_json::from_str(
+            &node.locally(&[&["token", "create", "-o", "json", "t", "--role"], wanted].concat())?,
+        )?;
+        node.client().with_token(made["token"].as_str().unwrap_or_default())
+    };
+    let (stranger, viewer, part) =
+        (node.client(), with(&["viewer"])?, with(&["operator", "-l", "team=shop"])?);
+    post(&with(&["reporter"])?, &[json!({"alertname": "Test"})], true).await?;
+    let link = calls(&to, "/team", 1).await?[0].body["acknowledgeURL"].to_string().replace('"', "");
+    for (client, method, path, status) in [
+        (&stranger, Method::GET, "/api/v2/alerts", 401),
+        (&viewer, Method::GET, "/api/v2/alerts", 200),
+        (&viewer, Method::POST, "/api/v2/alerts", 403),
+        (&viewer, Method::POST, "/api/v2/silences", 403),
+        (&viewer, Method::DELETE, "/api/v2/silence/a", 403),
+        (&part, Method::GET, "/api/v2/silences", 403),
+        (
+            &stranger,
+            Method::POST,
+            link.trim_start_matches(&format!("http://{}", node.address())),
+            200,
+        ),
+    ] {
+        assert_eq!(client.send(method, path, &[], None).await?.status, status, "{path}");
+    }
+    let count = async |client: &bellwether_tests::Client| {
+        anyhow::Ok(client.get("/api/v1/dashboard/overview").await?.json()["active_alerts"].take())
+    };
+    assert_eq!([count(&viewer).await?, count(&part).await?], [1, 0]);
+    ensure!(node.locally(&["audit", "list", "-o", "json"])?.contains("FollowLink"));
+    Ok(())
+}

@@ -9,7 +9,7 @@ use std::{
 };
 
 use anyhow::{Context, Result, ensure};
-use bellwether_tests::Client;
+use bellwether_tests::{Client, Config, Node, eventually};
 use model::{
     WallTime,
     decode::{Fields, Problems},
@@ -17,6 +17,8 @@ use model::{
 use raft::{Clock, Options, Shards, SystemClock};
 use serde_json::{Value, json};
 use tokio_util::sync::CancellationToken;
+
+use crate::support::{PATIENCE, says, willing};
 
 const KINDS: model::Kinds =
     model::Kinds::new(&[model::kind::Kind::of::<checks::push::PushCheck>()]);
@@ -204,7 +206,7 @@ async fn the_uptime_of_a_scripted_month_equals_the_sum_by_hand() -> Result<()> {
     );
     // Ten minutes of an outage burn the budget. Other settings have it looked at now.
     monitor.parts.1.configure((*monitor.parts.1.settings()).clone());
-    bellwether_tests::eventually("the budget burns", crate::support::PATIENCE, async || {
+    eventually("the budget burns", PATIENCE, async || {
         ensure!(
             client
                 .get("/api/v2/alerts?filter=objective=shop&filter=severity=critical")
@@ -217,4 +219,34 @@ async fn the_uptime_of_a_scripted_month_equals_the_sum_by_hand() -> Result<()> {
     .await?;
     monitor.stop().await;
     Ok(())
+}
+
+#[tokio::test]
+async fn checks_that_were_missed_are_unknown_although_the_health_never_changed() -> Result<()> {
+    let target = willing()?;
+    let resource = json!({"type": "ENDPOINT", "name": "a", "check": {"http": {"url": target.url}}, "interval": "200ms", "timeout": "200ms", "failures": 100, "stale_after": "1h"});
+    let mut node = Node::start(&Config::new().shards(1).resource(resource)).await?;
+    says(&node, &["uptime", "endpoint:a"], "HEALTHY").await?;
+    node.kill()?;
+    // The outage of the monitor.
+    tokio::time::sleep(std::time::Duration::from_secs(3)).await;
+    node.launch().await?;
+    eventually("the ledger has the outage", PATIENCE, async || {
+        let found = node
+            .client()
+            .get("/api/v1/uptime/endpoint:a/timeline?since=1h")
+            .await?
+            .success()?
+            .json();
+        let is_it = |span: &Value| {
+            span["reason"] == "not checked" && span["duration_seconds"].as_f64() > Some(2.5)
+        };
+        ensure!(
+            found["timeline"].as_array().is_some_and(|all| all.iter().any(is_it))
+                && found["uptime_percent"] == 100.0,
+            "{found:#}"
+        );
+        Ok(())
+    })
+    .await
 }

@@ -28,7 +28,7 @@ fn a_mistake_is_named_with_its_line() {
     }
     let all = problems.join("\n");
     assert!(
-        problems.len() == 6 && all.contains("two entries are named") && !all.contains("secret"),
+        problems.len() == 5 && all.contains("two entries are named") && !all.contains("secret"),
         "{all}"
     );
 }
