@@ -130,8 +130,8 @@ pub(crate) async fn acknowledge_incident(
 ) -> Result<Json<IncidentView>, ApiError> {
     let problems = Problems::default();
     let read = |fields: &mut Fields<'_>| {
-        let [by, comment] =
-            [("by", 400), ("comment", 1_200)].map(|(key, most)| fields.optional(key, text(most)));
+        let [by, comment] = [("by", 100), ("comment", 300)]
+            .map(|(key, most)| fields.optional(key, characters(most)));
         let lasts = fields.optional("for_seconds", integer(1, 31_536_000)).map(Millis::from_secs);
         Acknowledgement { by: name(&api, by), comment: comment.unwrap_or_default(), lasts }
     };
@@ -157,6 +157,15 @@ pub(crate) async fn release_incident(
     query: Query,
 ) -> Result<Json<IncidentView>, ApiError> {
     change(&api, &id, query, |number| Note::Release(number, name(&api, None))).await
+}
+
+/// A text of at most so many characters, as a schema counts.
+fn characters(most: usize) -> impl Fn(&serde_json::Value) -> Result<String, String> {
+    move |value| {
+        Some(text(4 * most)(value)?)
+            .filter(|found| found.chars().count() <= most)
+            .ok_or_else(|| format!("expected at most {most} characters"))
+    }
 }
 
 fn name(api: &ApiState, given: Option<String>) -> String {

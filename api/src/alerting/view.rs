@@ -118,13 +118,13 @@ impl IncidentView {
 #[expect(dead_code, reason = "it only describes the body")]
 pub(super) struct AcknowledgementView {
     /// Who; a caller that the node knows is named by its credentials instead.
-    #[schema(nullable = false, pattern = r"^[^\x00-\x1f\x7f-\x9f]+$", max_length = 100)]
+    #[schema(pattern = r"^[^\x00-\x1f\x7f-\x9f]+$", max_length = 100)]
     by: Option<String>,
     /// What they say.
-    #[schema(nullable = false, pattern = r"^[^\x00-\x1f\x7f-\x9f]+$", max_length = 300)]
+    #[schema(pattern = r"^[^\x00-\x1f\x7f-\x9f]+$", max_length = 300)]
     comment: Option<String>,
     /// After so many seconds all are told again; not before it is resolved if absent.
-    #[schema(nullable = false, minimum = 1, maximum = 31_536_000)]
+    #[schema(minimum = 1, maximum = 31_536_000)]
     for_seconds: Option<u64>,
 }
 

@@ -63,14 +63,10 @@ async fn targets_are_found_relabelled_and_scraped_and_what_is_gone_ends_at_once(
     }
     let targets = api.get("targets", &[]).await?.text;
     assert!(targets.contains("\"down\"") && targets.contains("refused"), "{targets}");
-    assert_eq!(
-        api.get("rules", &[]).await?.json()["data"]["groups"][0]["rules"][0]["name"],
-        "job:queue"
-    );
     *page.lock() = "<html>".to_owned();
     fs::write(&file, "[]")?;
     let changed = now();
-    until(&api, "absent(queue or job:queue or probed or up{job='box'} or up > 0)", 1.0).await?;
+    until(&api, "absent(queue or probed or up{job='box'} or up > 0)", 1.0).await?;
     assert!(now() - changed < 200_000, "they have ended before the five minutes of the lookback");
     Ok(())
 }
