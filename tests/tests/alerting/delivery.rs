@@ -9,7 +9,7 @@ use std::{
 };
 
 use anyhow::{Result, ensure};
-use bellwether_tests::{Method, Node, control, receiver::Reply};
+use bellwether_tests::{Config, Method, Node, control, receiver::Reply};
 use serde_json::json;
 
 use crate::support::*;
@@ -147,7 +147,10 @@ async fn bad_alerts_and_silences_are_refused_with_the_reason_and_a_bad_reload_ke
 async fn roles_hold_for_alertmanagers_api_and_a_link_needs_none() -> Result<()> {
     let to = willing()?;
     let files = Files::new(json!({"receivers": [webhook("team", &to)]}))?;
-    let node = Node::start(&files.config(json!({})).extra("auth: {}")).await?;
+    let alerts = json!({"alertmanager_config_file": files.0.path().join("routes.yml")});
+    let node =
+        Node::start(&Config::new().shards(2).extra(&format!("auth: {{}}\nalerts: {alerts}")))
+            .await?;
     let with = |wanted: &[&str]| {
         let made: serde_json::Value = serde_json::from_str(
             &node.locally(&[&["token", "create", "-o", "json", "t", "--role"], wanted].concat())?,
