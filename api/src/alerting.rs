@@ -18,6 +18,7 @@ pub(crate) use incidents::*;
 use model::WallTime;
 use pager::{Pager, Trouble};
 use serde::de::DeserializeOwned;
+pub(crate) use view::IncidentView;
 
 use crate::{
     access::Call,

@@ -8,7 +8,7 @@ use axum::{
     Json,
     response::{IntoResponse, Response},
 };
-use model::{Millis, ResourceId, WallTime};
+use model::{Millis, ResourceId};
 use raft::{Consistency, CoverageReport};
 use serde::Serialize;
 use utoipa::ToSchema;
@@ -28,15 +28,16 @@ const DEFAULT: Millis = Millis::from_secs(3_600);
 const MAX: Millis = Millis::from_secs(30 * 86_400);
 
 /// How much of the schedule was kept: `expected` equals `ok`, `failed` and all of `missed`.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize, ToSchema, async_graphql::SimpleObject)]
 #[schema(as = Coverage)]
+#[graphql(name = "Coverage")]
 pub(crate) struct CoverageView {
     /// From when.
-    #[schema(value_type = String, format = DateTime)]
-    from: WallTime,
+    #[schema(format = DateTime)]
+    from: String,
     /// Until when: all slots before have ended.
-    #[schema(value_type = String, format = DateTime)]
-    to: WallTime,
+    #[schema(format = DateTime)]
+    to: String,
     /// Slots that were due, computed from the schedules.
     expected: u64,
     /// Slots whose check passed.
@@ -44,23 +45,27 @@ pub(crate) struct CoverageView {
     /// Slots whose check failed.
     failed: u64,
     /// Slots without a result, by reason; reasons that did not occur are left out.
-    missed: BTreeMap<&'static str, u64>,
+    missed: BTreeMap<String, u64>,
     /// How much of the schedule was kept, 0 to 1: slots that got a result, failed ones included; 1 where none
     /// was due. It is no availability of the target, which is `ok / (ok + failed)`.
     uptime_ratio: f64,
 }
 
-impl From<CoverageReport> for CoverageView {
-    fn from(report: CoverageReport) -> Self {
+impl CoverageView {
+    pub(crate) fn of(report: CoverageReport) -> Self {
         let CoverageReport { from, to, coverage } = report;
         Self {
-            from,
-            to,
+            from: from.to_string(),
+            to: to.to_string(),
             uptime_ratio: coverage.uptime_ratio(),
             expected: coverage.expected,
             ok: coverage.ok,
             failed: coverage.failed,
-            missed: coverage.missed.iter().map(|(reason, n)| (reason.as_str(), *n)).collect(),
+            missed: coverage
+                .missed
+                .iter()
+                .map(|(reason, n)| (reason.as_str().to_owned(), *n))
+                .collect(),
         }
     }
 }
@@ -76,7 +81,7 @@ impl From<CoverageReport> for CoverageView {
 )]
 pub(crate) async fn get_coverage(Asked(api): Asked, query: Query) -> Result<Response, ApiError> {
     let (stamp, report) = sum_up(&api, query).await?;
-    Ok((stamp, Json(CoverageView::from(report))).into_response())
+    Ok((stamp, Json(CoverageView::of(report))).into_response())
 }
 
 /// Answers the question that the parameters are.
@@ -119,7 +124,7 @@ fn span(text: &str) -> Result<Millis, String> {
 
 #[cfg(test)]
 mod tests {
-    use model::{Miss, coverage::Coverage};
+    use model::{Miss, WallTime, coverage::Coverage};
     use serde_json::json;
 
     use super::*;
@@ -130,7 +135,7 @@ mod tests {
         let coverage = Coverage { expected: 10, ok: 6, failed: 1, missed };
         let report = CoverageReport { from: WallTime(0), to: WallTime(1_000), coverage };
         assert_eq!(
-            serde_json::to_value(CoverageView::from(report)).unwrap(),
+            serde_json::to_value(CoverageView::of(report)).unwrap(),
             json!({"from": "1970-01-01T00:00:00.000Z", "to": "1970-01-01T00:00:01.000Z",
                 "expected": 10, "ok": 6, "failed": 1,
                 "missed": {"no_route": 1, "takeover": 2}, "uptime_ratio": 0.7})

@@ -13,7 +13,7 @@ pub(crate) use accompany::accompany;
 pub(crate) use admit::{admit, admitted};
 pub(crate) use count::count;
 pub(crate) use deadline::deadline;
-pub(crate) use foreign::refuse_foreign_pages;
+pub(crate) use foreign::{check_site, refuse_foreign_pages};
 pub(crate) use host::{check_host, refuse_unknown_hosts};
 pub(crate) use panics::catch_panics;
 pub(crate) use shed::{AT_ONCE, LargeReads, shed, spared};

@@ -1,4 +1,4 @@
-//! Questions in, answers out: REST, server-sent events and their description in OpenAPI.
+//! Questions in, answers out: REST, gRPC, GraphQL, their streams, and the pages.
 //!
 //! Invariants:
 //! - every answer carries `X-Request-Id`, `Bellwether-Revision` and `Bellwether-Consistency`;
@@ -14,9 +14,11 @@ mod cluster;
 mod config;
 mod cost;
 mod coverage;
+mod dashboards;
 mod docs;
 mod error;
 mod events;
+mod graphql;
 mod grpc;
 mod headers;
 mod health;
@@ -25,6 +27,7 @@ mod layer;
 mod limits;
 mod maintenance;
 mod metrics;
+mod pages;
 mod path;
 mod pieces;
 mod prometheus;
@@ -34,6 +37,7 @@ mod resources;
 mod routes;
 mod serve;
 mod sinks;
+mod situation;
 mod sources;
 mod state;
 mod uptime;
@@ -47,6 +51,7 @@ pub use cost::CostHook;
 pub use grpc::{WatchMessage, serve_grpc, v1};
 pub use hosts::{HostName, Hosts};
 pub use limits::Limits;
+pub use pages::Pages;
 pub use routes::router;
 pub use serve::{Certificates, serve, serve_local};
 pub use sinks::{

@@ -11,6 +11,7 @@ pub(crate) use end::*;
 pub(crate) use reach::Window;
 pub(crate) use set::*;
 pub(crate) use show::*;
+pub(crate) use view::WindowView;
 
 use axum::http::HeaderMap;
 use model::{ShardId, maintenance::Maintenance};

@@ -3,7 +3,7 @@
 mod filter;
 mod page;
 
-use std::{convert::Infallible, fmt::Display};
+use std::{collections::BTreeSet, convert::Infallible, fmt::Display};
 
 use axum::{extract::FromRequestParts, http::request::Parts};
 use model::decode::{Problem, nearest};
@@ -13,9 +13,11 @@ use url::form_urlencoded;
 
 use crate::error::ApiError;
 
-pub(crate) use filter::{FilterParams, filter};
+pub(crate) use filter::{FieldsParam, FilterParams, filter};
 pub(crate) use page::{PageParams, PageStart, page, page_link};
 
+/// The most values of one parameter.
+const VALUES: usize = 50;
 const NOT_TEXT: &str =
     "is not UTF-8 once its percent signs are decoded; in UTF-8 ü is %C3%BC, and not %FC";
 
@@ -61,6 +63,23 @@ impl Query {
             None => read(value).map_err(|e| e.to_string()),
         };
         outcome.map_err(|detail| self.problem(name, detail)).ok()
+    }
+
+    /// A parameter that may be given several times.
+    pub(crate) fn several<T: Ord, E: Display>(
+        &mut self,
+        name: &'static str,
+        read: impl Fn(&str) -> Result<Vec<T>, E>,
+    ) -> BTreeSet<T> {
+        self.known.push(name);
+        let values = self.pairs.iter().filter(|(key, _)| key == name);
+        let outcome = if values.clone().count() > VALUES {
+            Err(format!("is given more than {VALUES} times"))
+        } else {
+            values.map(|(_, value)| read(value).map_err(|e| e.to_string())).collect()
+        };
+        let all: Option<Vec<Vec<T>>> = outcome.map_err(|detail| self.problem(name, detail)).ok();
+        all.into_iter().flatten().flatten().collect()
     }
 
     /// How fresh the answer must be.

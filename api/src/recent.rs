@@ -87,12 +87,7 @@ pub(crate) async fn list_recent_events(
 ) -> Result<Response, ApiError> {
     let (question, limit, start) = Question::read(query, &api)?;
     let mut tails = Tails::open(api.shards(), start.as_ref()).await?;
-    let (mut found, mut examined) = (Vec::new(), 0);
-    while found.len() < limit && examined < EXAMINED {
-        let Some(event) = tails.newest(question.since).await? else { break };
-        examined += 1;
-        found.extend(question.answer(&api, event).await);
-    }
+    let found = question.newest(&api, &mut tails, limit, EXAMINED).await?;
     let next = tails.rest(question.since).await?.map(|rest| link(&outside, &uri, &rest));
     let cluster = api.shards().cluster().clone();
     let shown = pieces::array(found, move |piece, (event, owner): &(Event, Option<String>)| {
@@ -104,6 +99,14 @@ pub(crate) async fn list_recent_events(
     });
     let link: HeaderMap = next.map(|next| (LINK, next)).into_iter().collect();
     Ok((Stamp::replicated(api.own_revision(), api.shards()), link, shown).into_response())
+}
+
+/// The last transitions that the caller may see, the latest first.
+pub(crate) async fn transitions(api: &ApiState, most: usize) -> Result<Vec<Event>, ApiError> {
+    let (question, ..) = Question::read(Query::parse("type=transition"), api)?;
+    let mut tails = Tails::open(api.shards(), None).await?;
+    let found = question.newest(api, &mut tails, most, EXAMINED / 20).await?;
+    Ok(found.into_iter().map(|(event, _)| event).collect())
 }
 
 /// Which events are wanted.
@@ -122,8 +125,8 @@ impl Question {
         let since = query.take("since", str::parse::<Millis>);
         let resource = Filter {
             labels: query.take("labels", str::parse::<Selector>).unwrap_or_default(),
-            namespace: query.take("namespace", text(253)),
-            managed_by: query.take("managed_by", text(253)),
+            namespace: query.take("namespace", text(253)).into_iter().collect(),
+            managed_by: query.take("managed_by", text(253)).into_iter().collect(),
             ..Filter::default()
         };
         let resource = api.caller().reach().narrow(resource);
@@ -142,6 +145,23 @@ impl Question {
         });
         query.finish()?;
         Ok((question, usize::try_from(limit).unwrap_or(usize::MAX), start))
+    }
+
+    /// Up to `limit` answers among so many events.
+    async fn newest(
+        &self,
+        api: &ApiState,
+        tails: &mut Tails<'_>,
+        limit: usize,
+        among: usize,
+    ) -> Result<Vec<(Event, Option<String>)>, ApiError> {
+        let (mut found, mut examined) = (Vec::new(), 0);
+        while found.len() < limit && examined < among {
+            let Some(event) = tails.newest(self.since).await? else { break };
+            examined += 1;
+            found.extend(self.answer(api, event).await);
+        }
+        Ok(found)
     }
 
     /// The event and the owner of its resource, if it is wanted.

@@ -11,8 +11,8 @@ use utoipa_axum::{router::OpenApiRouter, routes};
 
 use crate::{
     access::{self, Call},
-    alerting, backup, cluster, config, cost, coverage, docs, events, health, layer, maintenance,
-    metrics, prometheus, recent, resources, sinks, sources,
+    alerting, backup, cluster, config, cost, coverage, dashboards, docs, events, graphql, health,
+    layer, maintenance, metrics, pages, prometheus, recent, resources, sinks, situation, sources,
     state::ApiState,
     uptime, watch,
 };
@@ -27,6 +27,7 @@ pub fn router(state: ApiState) -> Router {
         .merge(under_any_load(&state))
         .layer(middleware::from_fn_with_state(state.clone(), layer::deadline))
         .merge(streams(&state).layer(shed.clone()))
+        .merge(situation_stream(&state))
         .merge(large_writes(&state).layer(shed))
         .merge(unhurried(&state))
         .merge(samples(&state));
@@ -48,7 +49,12 @@ pub fn router(state: ApiState) -> Router {
 
 /// Answers that come in bounded time, under the limit of requests in flight.
 fn questions(api: &ApiState) -> OpenApiRouter<ApiState> {
-    undescribed(api, alerting::routes())
+    undescribed(api, [alerting::routes(), graphql::routes()].concat())
+        .add(Call::GetDashboards, routes!(dashboards::list_dashboards))
+        .add(Call::GetDashboards, routes!(dashboards::get_dashboard))
+        .add(Call::PutDashboard, routes!(dashboards::put_dashboard))
+        .add(Call::DeleteDashboard, routes!(dashboards::delete_dashboard))
+        .add(Call::GetSituation, routes!(situation::get_situation))
         .add(Call::ListAlerts, routes!(alerting::get_incident))
         .add(Call::ListAlerts, routes!(alerting::get_incident_report))
         .add(Call::ListAlerts, routes!(alerting::why_not))
@@ -88,6 +94,8 @@ fn questions(api: &ApiState) -> OpenApiRouter<ApiState> {
         .add(Call::GetCaller, routes!(access::get_caller))
         .add(Call::SignIn, routes!(access::sign_in))
         .add(Call::SignIn, routes!(access::signed_in))
+        .add(Call::SignIn, routes!(access::sign_in_methods))
+        .add(Call::KeepToken, routes!(access::keep_token))
         .add(Call::SignOut, routes!(access::sign_out))
         .add(Call::GetOpenApi, routes!(docs::openapi))
         .add(Call::GetDocs, routes!(docs::page))
@@ -120,7 +128,7 @@ fn large_questions(api: &ApiState) -> OpenApiRouter<ApiState> {
 
 /// What tells how the node is, above all when it has too much to do.
 fn under_any_load(api: &ApiState) -> OpenApiRouter<ApiState> {
-    Guarded::new(api)
+    undescribed(api, pages::routes())
         .add(Call::GetMetrics, routes!(metrics::get_metrics))
         .add(Call::Health, routes!(health::livez))
         .add(Call::Health, routes!(health::healthy))
@@ -137,6 +145,11 @@ fn streams(api: &ApiState) -> OpenApiRouter<ApiState> {
         .add(Call::GetResourceMetrics, routes!(metrics::get_resource_metrics))
         .add(Call::GetBackup, routes!(backup::get_backup))
         .done()
+}
+
+/// The stream that people watch. It is shared, and so it is there while memory is short, too.
+fn situation_stream(api: &ApiState) -> OpenApiRouter<ApiState> {
+    Guarded::new(api).add(Call::GetSituation, routes!(situation::watch_situation)).done()
 }
 
 /// Writes of many resources, which bound their own number and time; none begins while memory is short.

@@ -132,7 +132,7 @@ async fn managed(
     api: &ApiState,
     source: &ResourceId,
 ) -> Result<BTreeMap<HealthStatus, u64>, ReadError> {
-    let managed = Filter { managed_by: Some(source.to_string()), ..Filter::default() };
+    let managed = Filter { managed_by: [source.to_string()].into(), ..Filter::default() };
     let mut question = ListQuery {
         filter: api.caller().reach().narrow(managed),
         limit: AT_ONCE,

@@ -22,8 +22,10 @@ use crate::{
     layer::LargeReads,
     limits::Limits,
     metrics::{Census, GrpcMetrics, HttpMetrics},
+    pages::Pages,
     serve::Certificates,
     sinks::{SubscriptionFault, SubscriptionHook},
+    situation::Rooms,
     watch::Recent,
 };
 
@@ -46,6 +48,7 @@ struct Inner {
     watches: Arc<Semaphore>,
     streams: Arc<Semaphore>,
     recent: Arc<Recent>,
+    rooms: Rooms,
     large_reads: LargeReads,
     pace: Pace,
 }
@@ -87,6 +90,8 @@ pub struct Hooks {
     pub history: Option<history::History>,
     /// Its alerting; without it, questions about alerts and uptime are refused.
     pub pager: Option<pager::Pager>,
+    /// The files of its pages; there may be none.
+    pub pages: Pages,
     /// What else must hold before the node is ready.
     pub readiness: Readiness,
     /// The kinds of check that there are.
@@ -173,6 +178,7 @@ impl Default for Hooks {
             cost: Arc::new(|_, _| Box::pin(async { Err("this node runs no sources".to_owned()) })),
             history: None,
             pager: None,
+            pages: &[],
             readiness: Arc::new(Vec::new),
             kinds: Kinds::default(),
             short_of_memory: Arc::new(|_| None),
@@ -214,6 +220,7 @@ impl ApiState {
             watches: Arc::new(Semaphore::new(hooks.limits.watches)),
             streams: Arc::new(Semaphore::new(hooks.limits.streams)),
             recent: Arc::new(Recent::new(shards.shard_count())),
+            rooms: Rooms::default(),
             large_reads: LargeReads::default(),
             pace: Pace::new(&hooks.limits),
             shards,
@@ -314,6 +321,11 @@ impl ApiState {
     /// What all watches share.
     pub(crate) fn recent(&self) -> &Arc<Recent> {
         &self.0.recent
+    }
+
+    /// What all who ask for the situation share.
+    pub(crate) fn rooms(&self) -> &Rooms {
+        &self.0.rooms
     }
 
     /// How far this node has applied: the revision of answers that read no resource.

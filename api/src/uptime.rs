@@ -10,16 +10,18 @@ use axum::{
     response::{IntoResponse, Response},
 };
 use jiff::{ToSpan, civil::Date, tz::TimeZone};
-use model::{Millis, WallTime, selector::Selector, uptime::LONGEST};
+use model::{Millis, ResourceId, WallTime, selector::Selector, uptime::LONGEST};
 use pager::Summary;
 use raft::Consistency;
 use utoipa::IntoParams;
 
-use self::view::{OverviewView, SummaryView, TimelineView};
+pub(crate) use self::view::TimelineView;
+use self::view::{OverviewView, SummaryView};
 use crate::{
     access::Asked,
     alerting::pager,
     error::{ApiError, Kind, ProblemView},
+    headers::Stamp,
     path::ResourcePath,
     query::{Query, number, text},
     resources::find,
@@ -200,14 +202,24 @@ pub(crate) async fn get_uptime_report(
 pub(crate) async fn get_uptime_timeline(
     Asked(api): Asked,
     ResourcePath(id): ResourcePath,
-    mut query: Query,
+    query: Query,
 ) -> Result<Response, ApiError> {
+    let (stamp, found) = timeline(&api, &id, query).await?;
+    Ok((stamp, Json(found)).into_response())
+}
+
+/// Answers the question that the parameters are.
+pub(crate) async fn timeline(
+    api: &ApiState,
+    id: &ResourceId,
+    mut query: Query,
+) -> Result<(Stamp, TimelineView), ApiError> {
     let terms = Terms::read(&mut query);
     query.finish()?;
-    let (stamp, _) = find(&api, &id, Consistency::Linearizable).await?;
+    let (stamp, _) = find(api, id, Consistency::Linearizable).await?;
     let period = terms.period(api.shards().now())?;
-    let spans = pager(&api)?.timeline(id.clone(), period.clone()).await?;
-    Ok((stamp, Json(TimelineView::of(&id, &spans, &period, terms.degraded()))).into_response())
+    let spans = pager(api)?.timeline(id.clone(), period.clone()).await?;
+    Ok((stamp, TimelineView::of(id, &spans, &period, terms.degraded())))
 }
 
 /// How many resources there are, their uptime of the last 30 days, and how many alerts fire.

@@ -1,6 +1,7 @@
 //! A resource as the contract shows it.
 
 mod check;
+mod fields;
 mod metrics;
 mod names;
 mod policy;
@@ -18,8 +19,11 @@ use utoipa::ToSchema;
 
 use crate::error::FieldView;
 pub(crate) use check::{Check, schemas as check_schemas};
+pub(crate) use fields::Fields;
 pub(crate) use metrics::MetricsView;
-pub(crate) use names::{declared_types, health_statuses, resource_types, shown_health, shown_type};
+pub(crate) use names::{
+    Health, declared_types, health_statuses, one_of, resource_types, shown_health, shown_type,
+};
 pub(crate) use policy::{FlappingView, ThresholdView};
 
 /// A resource: its declaration, its health and its last measurements.

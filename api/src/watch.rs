@@ -5,6 +5,7 @@
 
 mod feed;
 mod frame;
+mod narrow;
 mod recent;
 mod select;
 mod start;
@@ -13,7 +14,7 @@ mod wire;
 use std::{convert::Infallible, sync::Arc};
 
 use axum::{
-    body::Body,
+    body::{Body, Bytes},
     http::{
         HeaderMap, HeaderName, HeaderValue,
         header::{CACHE_CONTROL, CONTENT_TYPE},
@@ -29,8 +30,9 @@ use crate::{
     access::{Asked, Share},
     error::{ApiError, Kind},
     headers::{LAST_EVENT_ID, Stamp},
-    query::{FilterParams, Query, filter},
+    query::{FieldsParam, FilterParams, Query, filter},
     state::ApiState,
+    view::Fields,
 };
 use feed::{Around, Feed};
 use frame::Frames;
@@ -52,6 +54,7 @@ const UNBUFFERED: HeaderName = HeaderName::from_static("x-accel-buffering");
         ("cursor" = Option<String>, Query, description = "Where to begin: from a list's `Bellwether-Cursor` or an event's id", format = "bellwether-cursor"),
         ("Last-Event-ID" = Option<String>, Header, description = "The id of the last event that was received", format = "bellwether-cursor"),
         FilterParams,
+        FieldsParam,
     ),
     responses(
         (status = 200, description = "Server-sent events",
@@ -66,17 +69,23 @@ pub(crate) async fn watch_resources(
     mut query: Query,
 ) -> Result<Response, ApiError> {
     let cursor = query.take("cursor", str::parse::<Cursor>);
-    let filter = filter(&mut query);
+    let (filter, fields) = (filter(&mut query), query.take("fields", Fields::read));
     query.finish()?;
     let cursor = last_event_id(&headers)?.or(cursor);
-    let (stamp, frames) = begin::<Frames>(&api, cursor, filter).await?;
-    let frames = frames.map(Ok::<_, Infallible>);
+    let (stamp, frames) = begin(&api, cursor, filter, Frames::new(api.kinds(), fields)).await?;
+    Ok((stamp, events(frames.map(Ok::<_, Infallible>))).into_response())
+}
+
+/// An answer of server-sent events.
+pub(crate) fn events(
+    frames: impl Stream<Item = Result<Bytes, Infallible>> + Send + 'static,
+) -> Response {
     let headers = [
         (CONTENT_TYPE, HeaderValue::from_static("text/event-stream; charset=utf-8")),
         (CACHE_CONTROL, HeaderValue::from_static("no-store")),
         (UNBUFFERED, HeaderValue::from_static("no")),
     ];
-    Ok((stamp, headers, Body::from_stream(frames)).into_response())
+    (headers, Body::from_stream(frames)).into_response()
 }
 
 /// Begins a watch, while an error can still be an answer of its own, and says where it stands.
@@ -84,12 +93,12 @@ pub(crate) async fn begin<W: Wire>(
     api: &ApiState,
     cursor: Option<Cursor>,
     filter: Filter,
+    out: W,
 ) -> Result<(Stamp, impl Stream<Item = W::Chunk> + Send + use<W>), ApiError> {
     let (permit, filter) = (admit(api)?, api.caller().reach().narrow(filter));
     let limit = api.limits().list_default;
     let (start, stamp) = Start::find(api.shards(), cursor, &filter, limit).await?;
     let around = Around {
-        kinds: api.kinds(),
         shards: api.shards().clone(),
         recent: Arc::clone(api.recent()),
         heartbeat: api.limits().heartbeat,
@@ -98,7 +107,7 @@ pub(crate) async fn begin<W: Wire>(
         shutdown: api.shutdown().child_token(),
         caller: api.caller().clone(),
     };
-    Ok((stamp, feed::told(Feed::<W>::new(around, filter, start), permit)))
+    Ok((stamp, feed::told(Feed::new(around, filter, start, out), permit)))
 }
 
 fn last_event_id(headers: &HeaderMap) -> Result<Option<Cursor>, ApiError> {
@@ -109,7 +118,8 @@ fn last_event_id(headers: &HeaderMap) -> Result<Option<Cursor>, ApiError> {
     cursor.map(Some).map_err(|e| ApiError::invalid_at("Last-Event-ID", e.to_string()))
 }
 
-fn admit(api: &ApiState) -> Result<(OwnedSemaphorePermit, Share<String>), ApiError> {
+/// Room for one more watch.
+pub(crate) fn admit(api: &ApiState) -> Result<(OwnedSemaphorePermit, Share<String>), ApiError> {
     if api.shutdown().is_cancelled() {
         return Err(ApiError::new(Kind::Unavailable, "the node is stopping; ask another"));
     }

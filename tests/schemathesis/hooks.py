@@ -1,6 +1,7 @@
 """What schemathesis cannot know of the API: values that only the node can make, and texts
 whose grammar no regular expression tells. Their formats are named in /openapi.json."""
 
+import json
 import os
 import urllib.request
 from datetime import datetime
@@ -30,6 +31,8 @@ def tokens():
 
 
 CURSOR, PAGE = tokens()
+with urllib.request.urlopen(f"{RESOURCES}?limit=1", timeout=10) as first:
+    FIELDS = list(json.load(first)[0])
 KEYS = st.from_regex(r"\A[a-z]([a-z0-9._-]{0,20}[a-z0-9])?\Z")
 VALUES = st.from_regex(r"\A([a-zA-Z0-9]([a-zA-Z0-9._-]{0,20}[a-zA-Z0-9])?)?\Z")
 LISTS = st.lists(VALUES, min_size=1, max_size=3).map(",".join)
@@ -51,6 +54,8 @@ schemathesis.openapi.format(
         st.integers(0, 2**63).map('W/"g1.r{0}"'.format),
     ),
 )
+# An answer with fewer fields than its schema requires is what `fields` is for: so all are named here.
+schemathesis.openapi.format("bellwether-fields", st.permutations(FIELDS).map(",".join))
 schemathesis.openapi.format("asterisk", st.just("*"))
 # Times before 1970 are refused, which the format alone does not tell.
 schemathesis.openapi.format(

@@ -11,7 +11,8 @@ use raft::Shards;
 
 use crate::Settings;
 
-const HEALTH: &str = "BellwetherHealth";
+/// The name of the alerts that health raises.
+pub const HEALTH: &str = "BellwetherHealth";
 const MINUTE: Millis = Millis::from_secs(60);
 /// A resource with a parent waits at least so long, in case the parent is the cause and is seen later.
 const FOR_PARENTS: Millis = Millis::from_secs(15);

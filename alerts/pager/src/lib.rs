@@ -20,6 +20,7 @@ use std::{io, sync::Arc, time::Duration};
 
 use alerts::Desk;
 pub use ask::Trouble;
+pub use health::HEALTH;
 use history::History;
 use model::{Revision, WallTime};
 use parking_lot::Mutex;

@@ -111,7 +111,7 @@ async fn identify(
 }
 
 /// What the caller says of itself.
-fn credentials(headers: &HeaderMap) -> Result<Option<&str>, ApiError> {
+pub(super) fn credentials(headers: &HeaderMap) -> Result<Option<&str>, ApiError> {
     let mut lines = headers.get_all(AUTHORIZATION).iter();
     let Some(line) = lines.next() else { return Ok(None) };
     if lines.next().is_some() {
@@ -135,7 +135,7 @@ pub(super) fn cookie<'a>(headers: &'a HeaderMap, wanted: &str) -> Option<&'a str
     })
 }
 
-fn allow(call: Call, role: Role, reach: &Reach) -> Result<(), ApiError> {
+pub(super) fn allow(call: Call, role: Role, reach: &Reach) -> Result<(), ApiError> {
     let (right, whole) = match call.needs() {
         Needs::Nothing | Needs::Name => return Ok(()),
         Needs::Some(right) => (right, false),

@@ -6,7 +6,8 @@ use model::{WallTime, access::Role};
 use raft::Shards;
 use serde_json::{Value, json};
 
-use super::{Call, Reach};
+use super::{Call, Reach, admit};
+use crate::error::ApiError;
 
 /// Where a request comes from.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -76,6 +77,15 @@ impl Caller {
     /// Whether it may be told more than whether the node is well.
     pub(crate) fn is_known(&self) -> bool {
         self.0.as_ref().is_none_or(|known| known.who != Who::Stranger)
+    }
+
+    /// Refuses another call than the one that it was let in for, unless it may make that, too.
+    pub(crate) fn may(&self, call: Call) -> Result<(), ApiError> {
+        match self.0.as_ref().map(|known| known.role) {
+            None => Ok(()),
+            Some(Some(role)) => admit::allow(call, role, self.reach()),
+            Some(None) => Err(admit::unknown("this needs a token")),
+        }
     }
 
     /// Whether its credentials still count: streams outlast them.

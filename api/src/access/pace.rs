@@ -60,7 +60,7 @@ impl Pace {
     ///
     /// # Errors
     /// There were too many of late.
-    pub(super) fn asks(&self, caller: &Caller) -> Result<(), ApiError> {
+    pub(crate) fn asks(&self, caller: &Caller) -> Result<(), ApiError> {
         let Some(payer) = caller.payer() else { return Ok(()) };
         if self.calls.check_key(&payer).is_ok() {
             return Ok(());

@@ -4,6 +4,7 @@
 //! provider is asked again, which takes its word on the person's groups; who is signed in there notices nothing.
 
 use axum::{
+    Json,
     extract::Query as Parameters,
     http::{
         HeaderMap, HeaderValue, StatusCode, Uri,
@@ -21,7 +22,7 @@ use url::Url;
 
 use super::{
     Asked, People, Who,
-    admit::cookie,
+    admit::{cookie, credentials},
     deed::Object,
     people::{id, name, refused},
     token::Fresh,
@@ -30,6 +31,7 @@ use super::{
 use crate::{
     error::{ApiError, Kind, refusal},
     headers::Outside,
+    pages::HOME,
     query::{NoQuery, Query, text},
     state::ApiState,
 };
@@ -40,8 +42,8 @@ const SESSION: Millis = Millis::from_secs(3_600);
 const SESSIONS: usize = 20;
 /// How long somebody may take at the provider, in seconds.
 const PATIENCE: u32 = 600;
-/// Where people go who have asked for nothing else.
-const HOME: &str = "/docs";
+/// How long a browser keeps a token that was typed in, in seconds.
+const WEEK: u32 = 7 * 86_400;
 const CALLBACK: &str = "/auth/callback";
 
 /// What a browser keeps while its user is at the provider.
@@ -104,6 +106,42 @@ pub(crate) async fn signed_in(
     let known = set_cookie(&api, Cookie::Session, &session, lasts);
     let to = own_path(&to).unwrap_or_else(|_| HOME.to_owned());
     Ok(sent_on(&outside.path(&to), [known, set_cookie(&api, Cookie::Pending, "", 0)]))
+}
+
+/// How people can sign in besides with a token.
+#[derive(Serialize, utoipa::ToSchema)]
+#[schema(as = SignInMethods)]
+pub(crate) struct MethodsView {
+    /// Whether `/auth/sign-in` leads to a provider.
+    provider: bool,
+}
+
+/// Says how people can sign in.
+#[utoipa::path(
+    get, path = "/auth/methods", tag = "access", operation_id = "getSignInMethods",
+    responses((status = 200, description = "The methods", body = MethodsView))
+)]
+pub(crate) async fn sign_in_methods(Asked(api): Asked, _: NoQuery) -> Json<MethodsView> {
+    Json(MethodsView { provider: people(&api).is_ok() })
+}
+
+/// Has a browser keep the token of this request for a week, in a cookie that no script can read.
+#[utoipa::path(
+    post, path = "/auth/token", tag = "access", operation_id = "keepToken",
+    responses((status = 204, description = "The browser is known by the token"))
+)]
+pub(crate) async fn keep_token(
+    Asked(api): Asked,
+    headers: HeaderMap,
+    _: NoQuery,
+) -> Result<Response, ApiError> {
+    let is_ours = matches!(api.caller().who(), Some(Who::Token { .. }));
+    let Some(token) = is_ours.then(|| credentials(&headers)).transpose()?.flatten() else {
+        let detail = "there is no token of this cluster to keep; send `Authorization: Bearer bw_…`";
+        return Err(ApiError::new(Kind::Unprocessable, detail));
+    };
+    let kept = [(SET_COOKIE, set_cookie(&api, Cookie::Session, token, WEEK))];
+    Ok((StatusCode::NO_CONTENT, kept).into_response())
 }
 
 /// Ends the caller's session.

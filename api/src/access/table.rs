@@ -58,6 +58,9 @@ calls! {
     ListMaintenance: Needs::Some(See),
     GetMaintenance: Needs::Some(See),
     GetUptime: Needs::Some(See),
+    GetSituation: Needs::Some(See),
+    // Each field is a call of its own, too.
+    AskGraphql: Needs::Some(See),
     // What is said and changed of them.
     PushObservation: Needs::Some(Report),
     PushObservations: Needs::Some(Report),
@@ -72,6 +75,9 @@ calls! {
     QuerySamples: Needs::All(See),
     WriteSamples: Needs::All(Report),
     CompactHistory: Needs::All(Manage),
+    GetDashboards: Needs::All(See),
+    PutDashboard: Needs::All(Change),
+    DeleteDashboard: Needs::All(Change),
     // Nor do most alerts.
     ListAlerts: Needs::All(See),
     PostAlerts: Needs::All(Report),
@@ -111,10 +117,14 @@ calls! {
     ExportAudit: Needs::All(Manage),
     GetCaller: Needs::Name,
     SignOut: Needs::Name,
+    KeepToken: Needs::Name,
     SignIn: Needs::Nothing,
     // What describes the API, and tells whether the node can be asked.
     GetOpenApi: Needs::Nothing,
     GetDocs: Needs::Nothing,
+    GetPages: Needs::Nothing,
+    // The first message of a socket says who asks.
+    OpenGraphql: Needs::Nothing,
     Reflection: Needs::Name,
     Health: Needs::Nothing,
 }
@@ -166,7 +176,15 @@ mod tests {
         let open: Vec<_> = Call::ALL.iter().filter(|call| call.needs() == Needs::Nothing).collect();
         assert_eq!(
             open,
-            [&Call::FollowLink, &Call::SignIn, &Call::GetOpenApi, &Call::GetDocs, &Call::Health]
+            [
+                &Call::FollowLink,
+                &Call::SignIn,
+                &Call::GetOpenApi,
+                &Call::GetDocs,
+                &Call::GetPages,
+                &Call::OpenGraphql,
+                &Call::Health
+            ]
         );
     }
 }

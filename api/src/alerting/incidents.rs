@@ -60,8 +60,17 @@ pub(crate) async fn list_incidents(
         query.take("limit", number(1, 1_000)).unwrap_or(100) as usize,
     );
     query.finish()?;
+    Ok(Json(incidents(&api, is_open, limit).await?))
+}
+
+/// The latest incidents, or those of them that are open.
+pub(crate) async fn incidents(
+    api: &ApiState,
+    is_open: bool,
+    limit: usize,
+) -> Result<Vec<IncidentView>, ApiError> {
     let found = if is_open {
-        pager(&api)?
+        pager(api)?
             .desk()
             .await?
             .0
@@ -73,9 +82,9 @@ pub(crate) async fn list_incidents(
             .cloned()
             .collect()
     } else {
-        pager(&api)?.incidents(limit, |_| true).await?
+        pager(api)?.incidents(limit, |_| true).await?
     };
-    Ok(Json(found.into_iter().map(IncidentView::listed).collect()))
+    Ok(found.into_iter().map(IncidentView::listed).collect())
 }
 
 /// One incident, with its timeline.

@@ -7,8 +7,9 @@ use serde::Serialize;
 use utoipa::ToSchema;
 
 /// The alerts of one cause, and what was done about them.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize, ToSchema, async_graphql::SimpleObject)]
 #[schema(as = Incident)]
+#[graphql(name = "Incident")]
 pub(crate) struct IncidentView {
     /// They are numbered from 1.
     id: u64,
@@ -49,8 +50,9 @@ pub(crate) struct IncidentView {
 }
 
 /// An alert of an incident.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize, ToSchema, async_graphql::SimpleObject)]
 #[schema(as = IncidentAlert)]
+#[graphql(name = "IncidentAlert")]
 struct MemberView {
     /// Its id, as in Alertmanager.
     fingerprint: String,
@@ -62,8 +64,9 @@ struct MemberView {
 }
 
 /// A line of a timeline.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize, ToSchema, async_graphql::SimpleObject)]
 #[schema(as = IncidentMoment)]
+#[graphql(name = "IncidentMoment")]
 struct MomentView {
     /// When.
     #[schema(format = DateTime)]
@@ -79,7 +82,7 @@ impl IncidentView {
         Self::whole(Incident { timeline: Vec::new(), ..incident }, &[])
     }
 
-    pub(super) fn whole(incident: Incident, similar: &[Incident]) -> Self {
+    pub(crate) fn whole(incident: Incident, similar: &[Incident]) -> Self {
         let state = incident.state();
         let alerts = incident.alerts.into_iter().map(|one| MemberView {
             fingerprint: one.fingerprint.to_string(),

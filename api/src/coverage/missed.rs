@@ -39,7 +39,7 @@ pub(crate) struct MissedView {
     /// How many of them have no result.
     count: u64,
     /// The same by reason.
-    missed: BTreeMap<&'static str, u64>,
+    missed: BTreeMap<String, u64>,
 }
 
 /// Lists the resources that were not checked when they were due, those with most missed slots first.
@@ -72,7 +72,7 @@ pub(crate) async fn list_missed(Asked(api): Asked, mut query: Query) -> Result<R
     }
     let accounts = stream::iter(wanted).map(|id| async move {
         let read = shards.coverage(since, Some(&id)).await?;
-        Ok::<_, ApiError>(read.value.and_then(|report| row(id, report.into())))
+        Ok::<_, ApiError>(read.value.and_then(|report| row(id, CoverageView::of(report))))
     });
     let accounts: Vec<_> = accounts.buffer_unordered(AT_ONCE).try_collect().await?;
     let mut missed: Vec<MissedView> = accounts.into_iter().flatten().collect();

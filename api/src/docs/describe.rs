@@ -19,21 +19,25 @@ use crate::{
     view::check_schemas,
 };
 
-const TAGS: [(&str, &str); 9] = [
+const TAGS: [(&str, &str); 10] = [
     ("resources", "What is watched, and how it is"),
     ("events", "What happens, as it happens and afterwards"),
     ("maintenance", "Announced work on resources"),
     ("coverage", "How much of the schedule was kept"),
     ("alerts", "Incidents, who takes them, and why somebody was not told"),
     ("uptime", "How long resources were up"),
+    ("dashboards", "What is wrong at a glance, and the panels that people have saved"),
     ("cluster", "The monitor's own nodes, shards and configuration"),
     ("access", "Who may do what, and who has changed what"),
     ("operations", "What orchestrators, Prometheus and people who run a node need"),
 ];
 
 /// Bodies whose unknown keys are errors.
-const STRICT: [&str; 6] = [
+const STRICT: [&str; 9] = [
     "Acknowledgement",
+    "Dashboard",
+    "DashboardPanel",
+    "DashboardQuery",
     "Declaration",
     "MaintenanceRequest",
     "Observation",

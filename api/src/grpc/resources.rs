@@ -138,7 +138,7 @@ impl ResourceService for Resources {
         let cursor = query.take("cursor", str::parse::<Cursor>);
         let filter = query::filter(&mut query);
         query.finish().map_err(|error| error.renamed(reply::list_field))?;
-        let (stamp, chunks) = watch::begin::<Messages>(api, cursor, filter).await?;
+        let (stamp, chunks) = watch::begin(api, cursor, filter, Messages::new(api.kinds())).await?;
         let Limits { stall, heartbeat, .. } = *api.limits();
         Ok(stamped(HandedOver::new(chunks, stall + heartbeat), &stamp))
     }

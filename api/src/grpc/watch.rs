@@ -46,6 +46,10 @@ pub(super) struct Messages {
 }
 
 impl Messages {
+    pub(super) fn new(kinds: Kinds) -> Self {
+        Self { kinds, ..Self::default() }
+    }
+
     fn push(&mut self, message: Message) {
         self.bytes += message.encoded_len();
         self.waiting.push(Ok(message));
@@ -54,10 +58,6 @@ impl Messages {
 
 impl Wire for Messages {
     type Chunk = Vec<Result<Message, Status>>;
-
-    fn begin(kinds: Kinds) -> Self {
-        Self { kinds, ..Self::default() }
-    }
 
     fn bytes(&self) -> usize {
         self.bytes

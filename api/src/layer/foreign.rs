@@ -18,12 +18,20 @@ const FETCH_SITE: HeaderName = HeaderName::from_static("sec-fetch-site");
 
 /// Lets pass what changes nothing, and what a page of this node or no page at all asks for.
 pub(crate) async fn refuse_foreign_pages(request: Request, next: Next) -> Response {
-    if request.method().is_safe() || !is_foreign(request.headers(), request.uri()) {
-        return next.run(request).await;
+    match check_site(request.headers(), request.uri()) {
+        Err(error) if !request.method().is_safe() => error.into_response(),
+        _ => next.run(request).await,
+    }
+}
+
+/// Refuses what a page of another site asks for.
+pub(crate) fn check_site(headers: &HeaderMap, uri: &Uri) -> Result<(), ApiError> {
+    if !is_foreign(headers, uri) {
+        return Ok(());
     }
     let detail = "a page of another site has sent this request; send it without a browser, or from a \
                   page of this node; a proxy in between must pass `Host` on";
-    ApiError::new(Kind::ForeignSite, detail).into_response()
+    Err(ApiError::new(Kind::ForeignSite, detail))
 }
 
 /// Whether a browser asks for a page that did not come from here. Others than browsers say nothing of either.

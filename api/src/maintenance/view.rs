@@ -1,8 +1,5 @@
 //! A maintenance window as clients see it.
 
-use std::collections::BTreeSet;
-
-use model::{ResourceId, ShardId, WallTime};
 use raft::MaintenanceView;
 use serde::Serialize;
 use utoipa::ToSchema;
@@ -10,8 +7,9 @@ use utoipa::ToSchema;
 use super::Window;
 
 /// A maintenance window.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize, ToSchema, async_graphql::SimpleObject)]
 #[schema(as = Maintenance)]
+#[graphql(name = "Maintenance")]
 pub(crate) struct WindowView {
     /// Its name.
     name: String,
@@ -19,43 +17,40 @@ pub(crate) struct WindowView {
     #[schema(required)]
     selector: Option<String>,
     /// Resources by id.
-    #[schema(value_type = Vec<String>)]
-    resource_ids: BTreeSet<ResourceId>,
+    resource_ids: Vec<String>,
     /// When it begins.
-    #[schema(value_type = String, format = DateTime)]
-    starts_at: WallTime,
+    #[schema(format = DateTime)]
+    starts_at: String,
     /// When it ends.
-    #[schema(value_type = String, format = DateTime)]
-    ends_at: WallTime,
+    #[schema(format = DateTime)]
+    ends_at: String,
     /// Why.
     reason: String,
     /// Raised with every change.
     version: u64,
     /// Shards that have not taken it over yet.
-    #[schema(value_type = Vec<u32>)]
-    missing_shards: Vec<ShardId>,
+    missing_shards: Vec<u32>,
     /// How many resources there are that it covers.
     covers: u64,
     /// Ids that it names and that no resource has yet; one that is declared later is covered, too.
-    #[schema(value_type = Vec<String>)]
-    unknown_ids: Vec<ResourceId>,
+    unknown_ids: Vec<String>,
 }
 
 impl WindowView {
-    pub(super) fn of(window: Window) -> Self {
+    pub(crate) fn of(window: Window) -> Self {
         let Window { found, covers, unknown } = window;
         let MaintenanceView { window, version, missing, .. } = found;
         Self {
             name: window.name,
             selector: window.selector.map(|selector| selector.to_string()),
-            resource_ids: window.resource_ids,
-            starts_at: window.starts_at,
-            ends_at: window.ends_at,
+            resource_ids: window.resource_ids.iter().map(ToString::to_string).collect(),
+            starts_at: window.starts_at.to_string(),
+            ends_at: window.ends_at.to_string(),
             reason: window.reason,
             version,
-            missing_shards: missing,
+            missing_shards: missing.iter().map(|shard| shard.0).collect(),
             covers,
-            unknown_ids: unknown,
+            unknown_ids: unknown.iter().map(ToString::to_string).collect(),
         }
     }
 }

@@ -1,56 +1,94 @@
 //! The filters that lists, watches and exports share.
 
+use std::str::FromStr;
+
 use model::selector::Selector;
 use raft::Filter;
-use utoipa::IntoParams;
+use utoipa::{
+    IntoParams,
+    openapi::{Array, ArrayBuilder, Object, ObjectBuilder, Type},
+};
 
-use super::{Query, text};
+use super::{Query, VALUES, text};
 use crate::view::{health_statuses, resource_types};
 
 const MAX_TEXT: usize = 253;
 
-/// The filters, for the description of the API.
+/// The filters, for the description of the API. Of several values, one must be met.
 #[derive(IntoParams)]
 #[into_params(parameter_in = Query)]
 #[expect(dead_code, reason = "describes what `filter` reads")]
 pub(crate) struct FilterParams {
-    /// The type, such as `HOST`.
-    #[param(schema_with = resource_types)]
+    /// Types, such as `HOST`.
+    #[param(schema_with = types)]
     resource_type: Option<String>,
-    /// The namespace.
-    #[param(min_length = 1, max_length = 253)]
+    /// Namespaces.
+    #[param(schema_with = texts)]
     namespace: Option<String>,
     /// A label selector in Kubernetes syntax, such as `team=shop,tier in (web,api),!test`; other texts stand in
     /// quotes: `team="Shop & Web"`.
     #[param(format = "label-selector", max_length = 8192)]
     labels: Option<String>,
-    /// The health: HEALTHY, WARNING, CRITICAL, UNKNOWN or MAINTENANCE.
-    #[param(schema_with = health_statuses)]
+    /// Healths: HEALTHY, WARNING, CRITICAL, UNKNOWN or MAINTENANCE.
+    #[param(schema_with = healths)]
     health_status: Option<String>,
-    /// The region.
-    #[param(min_length = 1, max_length = 253)]
+    /// Regions.
+    #[param(schema_with = texts)]
     region: Option<String>,
-    /// The cluster that it is part of.
-    #[param(min_length = 1, max_length = 253)]
+    /// Clusters that it may be part of.
+    #[param(schema_with = texts)]
     cluster_id: Option<String>,
-    /// Who declared it: `config`, `api` or a source's id.
-    #[param(min_length = 1, max_length = 253)]
+    /// Who may have declared it: `config`, `api` or a source's id.
+    #[param(schema_with = texts)]
     managed_by: Option<String>,
     /// How the name begins.
     #[param(min_length = 1, max_length = 253)]
     name: Option<String>,
 }
 
+/// `fields`, for the description of the API.
+#[derive(IntoParams)]
+#[into_params(parameter_in = Query)]
+#[expect(dead_code, reason = "describes what `Fields` reads")]
+pub(crate) struct FieldsParam {
+    /// Only these fields of a resource and its id, such as `name,health_status`.
+    #[param(format = "bellwether-fields")]
+    fields: Option<String>,
+}
+
+fn list(each: Object) -> Array {
+    ArrayBuilder::new().items(each).max_items(Some(VALUES)).build()
+}
+
+fn types() -> Array {
+    list(resource_types())
+}
+
+fn healths() -> Array {
+    list(health_statuses())
+}
+
+fn texts() -> Array {
+    let text = ObjectBuilder::new().schema_type(Type::String);
+    list(text.min_length(Some(1)).max_length(Some(MAX_TEXT)).build())
+}
+
+/// Names of the vocabulary may have commas between them. Other texts may have them within.
+fn names<T: FromStr>(given: &str) -> Result<Vec<T>, T::Err> {
+    given.split(',').map(str::parse).collect()
+}
+
 /// Reads the filters.
 pub(crate) fn filter(query: &mut Query) -> Filter {
+    let one = |given: &str| text(MAX_TEXT)(given).map(|one| vec![one]);
     Filter {
-        resource_type: query.take("resource_type", str::parse),
-        namespace: query.take("namespace", text(MAX_TEXT)),
+        resource_type: query.several("resource_type", names),
+        namespace: query.several("namespace", one),
         labels: query.take("labels", str::parse::<Selector>).unwrap_or_default(),
-        health_status: query.take("health_status", str::parse),
-        region: query.take("region", text(MAX_TEXT)),
-        cluster_id: query.take("cluster_id", text(MAX_TEXT)),
-        managed_by: query.take("managed_by", text(MAX_TEXT)),
+        health_status: query.several("health_status", names),
+        region: query.several("region", one),
+        cluster_id: query.several("cluster_id", one),
+        managed_by: query.several("managed_by", one),
         name_prefix: query.take("name", text(MAX_TEXT)),
     }
 }
@@ -69,8 +107,8 @@ mod tests {
         );
         let filter = filter(&mut query);
         assert!(query.finish().is_ok());
-        assert_eq!(filter.resource_type, Some(ResourceType::Host));
-        assert_eq!(filter.health_status, Some(HealthStatus::Critical));
+        assert_eq!(filter.resource_type, [ResourceType::Host].into());
+        assert_eq!(filter.health_status, [HealthStatus::Critical].into());
         assert_eq!(filter.labels.to_string(), "team=shop");
         assert_eq!(filter.name_prefix.as_deref(), Some("sh"));
     }

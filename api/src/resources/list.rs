@@ -16,15 +16,15 @@ use crate::{
     error::ApiError,
     headers::{CURSOR, Outside, Stamp},
     pieces,
-    query::{FilterParams, PageParams, PageStart, Query, filter, page, page_link},
+    query::{FieldsParam, FilterParams, PageParams, PageStart, Query, filter, page, page_link},
     state::ApiState,
-    view::ResourceView,
+    view::{Fields, ResourceView},
 };
 
 /// Lists resources, ordered by id. A watch from `Bellwether-Cursor` completes the list.
 #[utoipa::path(
     get, path = "/api/v1/infrastructure/resources", tag = "resources",
-    operation_id = "listResources", params(FilterParams, PageParams),
+    operation_id = "listResources", params(FilterParams, FieldsParam, PageParams),
     responses((status = 200, description = "A page of resources", body = [ResourceView<'static>],
         headers(
             ("Bellwether-Cursor" = String, description = "Where a watch that completes the list begins: take that of the last page"),
@@ -36,15 +36,17 @@ pub(crate) async fn list_resources(
     Asked(api): Asked,
     outside: Outside,
     uri: Uri,
-    query: Query,
+    mut query: Query,
 ) -> Result<Response, ApiError> {
+    let fields = query.take("fields", Fields::read);
     let listed = listed(&api, query).await?;
     let here = outside.path(RESOURCES);
     let places = places(&listed.place, &here, uri.query().unwrap_or_default());
     let stamp = listed.stamp;
     let kinds = api.kinds();
-    let rows = pieces::array(listed.rows, move |piece, row| {
-        serde_json::to_writer(piece, &ResourceView::of(row, kinds))
+    let rows = pieces::array(listed.rows, move |piece, row| match &fields {
+        Some(fields) => serde_json::to_writer(piece, &fields.of(row, kinds)),
+        None => serde_json::to_writer(piece, &ResourceView::of(row, kinds)),
     });
     Ok((stamp, places, rows).into_response())
 }

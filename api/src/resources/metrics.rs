@@ -94,7 +94,7 @@ async fn by_name(
     consistency: Consistency,
 ) -> Result<Option<Read<Row>>, ApiError> {
     let filter = Filter {
-        resource_type: Some(resource_type),
+        resource_type: [resource_type].into(),
         name_prefix: Some(name.to_owned()),
         ..Filter::default()
     };

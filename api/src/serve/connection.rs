@@ -1,6 +1,9 @@
 //! One connection: HTTP/1.1 or HTTP/2, with bounded patience.
 
-use std::{pin::pin, time::Duration};
+use std::{
+    pin::{Pin, pin},
+    time::Duration,
+};
 
 use axum::{Router, http::Request};
 use futures_util::TryFutureExt;
@@ -83,19 +86,32 @@ impl Connection {
                 answer
             }
         });
-        let mut connection = pin!(self.builder.serve_connection(io, service));
-        let ended = tokio::select! {
-            ended = connection.as_mut() => ended,
-            () = self.shutdown.cancelled() => {
-                connection.as_mut().graceful_shutdown();
-                tokio::select! {
-                    ended = connection.as_mut() => ended,
-                    () = self.cut_off.cancelled() => return,
-                }
-            }
+        let (shutdown, cut_off) = (&self.shutdown, &self.cut_off);
+        // The one that can become a WebSocket speaks HTTP/1, whatever it is told.
+        let ended = if self.builder.is_http1_available() {
+            let connection = self.builder.serve_connection_with_upgrades(io, service);
+            drive(connection, |open| open.graceful_shutdown(), shutdown, cut_off).await
+        } else {
+            let connection = self.builder.serve_connection(io, service);
+            drive(connection, |open| open.graceful_shutdown(), shutdown, cut_off).await
         };
-        if let Err(error) = ended {
+        if let Some(Err(error)) = ended {
             tracing::debug!(%error, "a connection broke off");
         }
     }
+}
+
+/// What comes of a connection; nothing if it is cut off.
+async fn drive<C: Future>(
+    connection: C,
+    wind_down: impl FnOnce(Pin<&mut C>),
+    shutdown: &CancellationToken,
+    cut_off: &CancellationToken,
+) -> Option<C::Output> {
+    let mut connection = pin!(connection);
+    if let Some(ended) = shutdown.run_until_cancelled(connection.as_mut()).await {
+        return Some(ended);
+    }
+    wind_down(connection.as_mut());
+    cut_off.run_until_cancelled(connection).await
 }

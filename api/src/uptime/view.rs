@@ -53,8 +53,9 @@ impl UptimeView {
 }
 
 /// A stretch of time in which a resource had one health.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize, ToSchema, async_graphql::SimpleObject)]
 #[schema(as = HealthSpan)]
+#[graphql(name = "HealthSpan")]
 struct SpanView {
     /// The resource.
     resource_id: String,
@@ -182,8 +183,9 @@ impl SummaryView {
 }
 
 /// What one resource went through.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize, ToSchema, async_graphql::SimpleObject)]
 #[schema(as = UptimeTimeline)]
+#[graphql(name = "UptimeTimeline")]
 pub(crate) struct TimelineView {
     /// The resource.
     resource_id: String,

@@ -2,13 +2,15 @@
 
 use std::sync::Arc;
 
+use async_graphql::{Json, SimpleObject};
 use model::{Metrics, Pairs};
 use serde::Serialize;
 use utoipa::ToSchema;
 
 /// What was measured of a resource.
-#[derive(Debug, Clone, PartialEq, Serialize, ToSchema)]
+#[derive(Debug, Clone, PartialEq, Serialize, ToSchema, SimpleObject)]
 #[schema(as = ResourceMetrics)]
+#[graphql(name = "Metrics")]
 pub(crate) struct MetricsView {
     /// Share of the processors' time in use: 0 to 100 of a host, more where one core is 100.
     #[schema(required)]
@@ -30,7 +32,7 @@ pub(crate) struct MetricsView {
     ready_replicas: Option<u64>,
     /// Everything else, by name.
     #[schema(value_type = std::collections::BTreeMap<String, f64>)]
-    extra: Arc<Pairs<f64>>,
+    extra: Json<Arc<Pairs<f64>>>,
 }
 
 impl MetricsView {
@@ -42,7 +44,7 @@ impl MetricsView {
             network_io_bytes_per_sec: metrics.network_io_bytes_per_sec,
             pod_count: metrics.pod_count,
             ready_replicas: metrics.ready_replicas,
-            extra: Arc::clone(&metrics.extra),
+            extra: Json(Arc::clone(&metrics.extra)),
         }
     }
 }

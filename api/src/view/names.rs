@@ -12,6 +12,26 @@ use utoipa::openapi::{
 /// The names of a list that may grow, where others than `enum` look for them.
 pub(crate) const SO_FAR: &str = "x-extensible-enum";
 
+/// How a resource is.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, serde::Serialize, async_graphql::Enum)]
+#[serde(rename_all = "UPPERCASE")]
+#[graphql(remote = "model::HealthStatus")]
+pub(crate) enum Health {
+    Healthy,
+    Warning,
+    Critical,
+    Unknown,
+    Maintenance,
+}
+
+impl utoipa::PartialSchema for Health {
+    fn schema() -> utoipa::openapi::RefOr<utoipa::openapi::Schema> {
+        shown_health().into()
+    }
+}
+
+impl utoipa::ToSchema for Health {}
+
 /// A resource type, as it is asked for.
 pub(crate) fn resource_types() -> Object {
     one_of("What kind of thing it is", ResourceType::ALL.iter().map(|known| known.as_str()))
@@ -38,7 +58,7 @@ pub(crate) fn shown_health() -> Object {
 }
 
 /// One of these and no other.
-fn one_of(meaning: &str, names: impl Iterator<Item = &'static str>) -> Object {
+pub(crate) fn one_of(meaning: &str, names: impl Iterator<Item = &'static str>) -> Object {
     ObjectBuilder::new()
         .schema_type(Type::String)
         .description(Some(meaning))

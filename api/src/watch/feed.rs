@@ -17,7 +17,7 @@ use futures_util::{
     stream::{self, FuturesUnordered},
 };
 use model::{
-    Kinds, Millis, Revision, ShardId,
+    Millis, Revision, ShardId,
     cursor::{Cursor, Position},
 };
 use raft::{Change, Filter, ReadError, Shards};
@@ -47,7 +47,6 @@ const STALE: Millis = Millis::from_secs(3);
 
 /// What a watch needs of its node.
 pub(super) struct Around {
-    pub(super) kinds: Kinds,
     pub(super) shards: Shards,
     pub(super) recent: Arc<Recent>,
     pub(super) heartbeat: Duration,
@@ -105,7 +104,7 @@ pub(super) fn told<W: Wire>(
 }
 
 impl<W: Wire> Feed<W> {
-    pub(super) fn new(around: Around, filter: Filter, start: Start) -> Self {
+    pub(super) fn new(around: Around, filter: Filter, start: Start, out: W) -> Self {
         let (cursor, snapshot) = match start {
             Start::Resume(cursor) => (cursor, None),
             Start::Snapshot(snapshot) => (snapshot.cursor.clone(), Some(snapshot)),
@@ -120,7 +119,7 @@ impl<W: Wire> Feed<W> {
         Self {
             resumed: snapshot.is_none(),
             moved: shards.shard_ids().collect(),
-            out: W::begin(around.kinds),
+            out,
             behind: BTreeSet::new(),
             busy: true,
             handed: Instant::now(),
@@ -296,6 +295,9 @@ impl<W: Wire> Feed<W> {
 
     fn tell(&mut self, told: &Told) {
         let Some(kind) = told_as(&self.filter, &told.change) else { return };
+        if !self.out.is_news(kind, told) {
+            return;
+        }
         let (reach, row) = (self.around.caller.reach(), &told.change.row);
         let cleaned = reach.farewell(row).or_else(|| reach.cleaned(&self.around.shards, row));
         match cleaned {

@@ -8,11 +8,12 @@ use serde_json::json;
 use utoipa::ToSchema;
 
 use super::{
+    narrow::Narrow,
     recent::Told,
     select::Kind,
     wire::{End, TOO_SLOW, UNKNOWN, Wire},
 };
-use crate::view::ResourceView;
+use crate::view::{Fields, ResourceView};
 
 /// A server-sent event of a watch, by the names of its fields.
 #[derive(ToSchema)]
@@ -34,11 +35,17 @@ pub(super) struct WatchEvent {
 }
 
 #[derive(Serialize)]
-struct ChangeView<'a> {
+struct ChangeView<R> {
     #[serde(flatten)]
-    row: ResourceView<'a>,
+    row: R,
     #[serde(skip_serializing_if = "Option::is_none")]
     previous_status: Option<HealthStatus>,
+}
+
+impl<R> ChangeView<R> {
+    fn of(kind: Kind, change: &Change, row: R) -> Self {
+        Self { row, previous_status: change.previous.filter(|_| kind == Kind::Transition) }
+    }
 }
 
 /// A client that loses the stream comes back after 2 seconds. The first event says so in its last line: many clients take
@@ -50,12 +57,18 @@ const ALIVE: &[u8] = b": alive\n\n";
 /// Frames that wait to be handed over.
 pub(super) struct Frames {
     kinds: Kinds,
+    narrow: Option<Narrow>,
     written: Vec<u8>,
     /// Whether an event was told already.
     greeted: bool,
 }
 
 impl Frames {
+    /// With these fields of each resource, or with all.
+    pub(super) fn new(kinds: Kinds, fields: Option<Fields>) -> Self {
+        Self { kinds, narrow: fields.map(Narrow::new), written: Vec::new(), greeted: false }
+    }
+
     fn push(&mut self, head: &[u8], data: &[u8]) {
         self.written.extend_from_slice(head);
         self.written.extend_from_slice(data);
@@ -70,8 +83,8 @@ impl Frames {
 impl Wire for Frames {
     type Chunk = Bytes;
 
-    fn begin(kinds: Kinds) -> Self {
-        Self { kinds, written: Vec::new(), greeted: false }
+    fn is_news(&mut self, kind: Kind, told: &Told) -> bool {
+        self.narrow.as_mut().is_none_or(|narrow| narrow.is_news(kind, &told.change, self.kinds))
     }
 
     fn bytes(&self) -> usize {
@@ -79,7 +92,11 @@ impl Wire for Frames {
     }
 
     fn row(&mut self, row: &Row) {
-        self.push(&encode(Kind::Snapshot, None, &ResourceView::of(row, self.kinds)), &[]);
+        let frame = match &self.narrow {
+            Some(narrow) => encode(Kind::Snapshot, None, &narrow.fields.of(row, self.kinds)),
+            None => encode(Kind::Snapshot, None, &ResourceView::of(row, self.kinds)),
+        };
+        self.push(&frame, &[]);
     }
 
     fn place(&mut self, kind: Kind, cursor: &Cursor, age: Millis) {
@@ -88,7 +105,12 @@ impl Wire for Frames {
     }
 
     fn change(&mut self, kind: Kind, cursor: &Cursor, told: &Told) {
-        self.push(head(kind, Some(cursor)).as_bytes(), told.data(kind, self.kinds));
+        let Some(narrow) = &self.narrow else {
+            return self.push(head(kind, Some(cursor)).as_bytes(), told.data(kind, self.kinds));
+        };
+        let view =
+            ChangeView::of(kind, &told.change, narrow.fields.of(&told.change.row, self.kinds));
+        self.push(&encode(kind, Some(cursor), &view), &[]);
     }
 
     fn alive(&mut self) {
@@ -116,8 +138,7 @@ impl Wire for Frames {
 
 /// What a change says, whoever is told: a [`head`] of each watch's own comes in front.
 pub(super) fn data(kind: Kind, change: &Change, kinds: Kinds) -> Bytes {
-    let previous_status = change.previous.filter(|_| kind == Kind::Transition);
-    let view = ChangeView { row: ResourceView::of(&change.row, kinds), previous_status };
+    let view = ChangeView::of(kind, change, ResourceView::of(&change.row, kinds));
     let mut written = String::new();
     push_data(&mut written, &view);
     written.into()
@@ -157,7 +178,7 @@ mod tests {
     #[test]
     fn a_frame_is_one_event() {
         let cursor = Cursor::default();
-        let mut frames = Frames::begin(Kinds::default());
+        let mut frames = Frames::new(Kinds::default(), None);
         frames.place(Kind::Synced, &cursor, Millis(7));
         assert_eq!(
             String::from_utf8(frames.take().to_vec()).unwrap(),

@@ -1,6 +1,6 @@
-//! What the messages of a watch are written in: server-sent events, or those of gRPC.
+//! What the messages of a watch are written in: server-sent events, or those of gRPC or GraphQL.
 
-use model::{Kinds, Millis, cursor::Cursor};
+use model::{Millis, cursor::Cursor};
 use raft::{ReadError, Row};
 
 use super::{recent::Told, select::Kind};
@@ -10,8 +10,10 @@ pub(crate) trait Wire: Send + 'static {
     /// Some of them.
     type Chunk: Send;
 
-    /// What a stream begins with. Checks are of these kinds.
-    fn begin(kinds: Kinds) -> Self;
+    /// Whether a change tells its client anything.
+    fn is_news(&mut self, _: Kind, _: &Told) -> bool {
+        true
+    }
 
     /// How many bytes wait, about.
     fn bytes(&self) -> usize;

@@ -54,7 +54,8 @@ pub(super) fn ready(config: &Config, resources: usize, shards: &Shards) {
     let host = &config.node.name;
     let text = format!(
         "\nBellwether watches {resources} resources of cluster {cluster} from node {host}.\n\
-         \n  API         {url}/api/v1/infrastructure/resources\n  \
+         \n  Dashboard   {url}/ui/\n  \
+         API         {url}/api/v1/infrastructure/resources\n  \
          Reference   {url}/docs\n  \
          Metrics     {url}/metrics\n\
          \nTry, in another terminal:\n  \

@@ -26,6 +26,7 @@ pub(super) fn hooks(
     Hooks {
         registry: metrics.registry(shards, &memory, (history, pager)),
         pager: Some(pager.clone()),
+        pages: ui::FILES,
         history: Some(history.clone()),
         declarations: Arc::new(move || declaring.declarations()),
         reload: Arc::new(move || {

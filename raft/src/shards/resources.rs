@@ -104,6 +104,18 @@ impl Shards {
         self.groups().resources(shard)
     }
 
+    /// The same as lists show them: with the trouble that a full disk keeps from being stored.
+    #[must_use]
+    pub fn shown_here(&self, shard: ShardId) -> Vec<Arc<Resource>> {
+        self.groups().shown_here(shard)
+    }
+
+    /// The resources that depend on one directly, as this node has them.
+    #[must_use]
+    pub fn dependents_here(&self, id: &ResourceId) -> Vec<Arc<Resource>> {
+        self.shard_ids().flat_map(|shard| self.groups().dependents_here(shard, id)).collect()
+    }
+
     /// The health of a cluster, rolled up from those of its parts that `within` selects; `None` where there are none.
     ///
     /// # Errors

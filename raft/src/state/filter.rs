@@ -1,25 +1,27 @@
 //! Which resources a question is about.
 
+use std::{borrow::Borrow, collections::BTreeSet};
+
 use model::{HealthStatus, Labels, Resource, ResourceType, selector::Selector};
 use serde::{Deserialize, Serialize};
 
-/// A conjunction of conditions; the empty one takes everything.
+/// A conjunction of conditions; the empty one takes everything. Of a set, one value must be met, if it has any.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Filter {
     /// The type.
-    pub resource_type: Option<ResourceType>,
+    pub resource_type: BTreeSet<ResourceType>,
     /// The namespace.
-    pub namespace: Option<String>,
+    pub namespace: BTreeSet<String>,
     /// The labels.
     pub labels: Selector,
     /// The shown health.
-    pub health_status: Option<HealthStatus>,
+    pub health_status: BTreeSet<HealthStatus>,
     /// The region.
-    pub region: Option<String>,
+    pub region: BTreeSet<String>,
     /// The cluster.
-    pub cluster_id: Option<String>,
+    pub cluster_id: BTreeSet<String>,
     /// The owner, as shown.
-    pub managed_by: Option<String>,
+    pub managed_by: BTreeSet<String>,
     /// How the name begins.
     pub name_prefix: Option<String>,
 }
@@ -68,33 +70,31 @@ impl Filter {
     #[must_use]
     pub fn matches(&self, resource: &Resource) -> bool {
         let spec = &resource.spec;
-        self.resource_type.is_none_or(|wanted| wanted == spec.resource_type)
-            && self.health_status.is_none_or(|wanted| wanted == resource.status())
-            && equals(self.namespace.as_deref(), spec.namespace.as_deref())
-            && equals(self.region.as_deref(), spec.region.as_deref())
-            && equals(self.cluster_id.as_deref(), spec.cluster_id.as_deref())
+        among(&self.resource_type, Some(&spec.resource_type))
+            && among(&self.health_status, Some(&resource.status()))
+            && among(&self.namespace, spec.namespace.as_deref())
+            && among(&self.region, spec.region.as_deref())
+            && among(&self.cluster_id, spec.cluster_id.as_deref())
             && self.name_prefix.as_deref().is_none_or(|prefix| spec.name.starts_with(prefix))
-            && self
-                .managed_by
-                .as_deref()
-                .is_none_or(|wanted| wanted == resource.identity.owner.to_string())
+            && (self.managed_by.is_empty()
+                || self.managed_by.contains(&resource.identity.owner.to_string()))
             && self.labels.matches(&spec.labels)
     }
 
     /// Whether a row as it was met every condition.
     #[must_use]
     pub fn matched(&self, former: &FilterFields) -> bool {
-        self.resource_type.is_none_or(|wanted| wanted == former.resource_type)
-            && self.health_status.is_none_or(|wanted| wanted == former.health_status)
-            && equals(self.namespace.as_deref(), former.namespace.as_deref())
-            && equals(self.region.as_deref(), former.region.as_deref())
-            && equals(self.cluster_id.as_deref(), former.cluster_id.as_deref())
+        among(&self.resource_type, Some(&former.resource_type))
+            && among(&self.health_status, Some(&former.health_status))
+            && among(&self.namespace, former.namespace.as_deref())
+            && among(&self.region, former.region.as_deref())
+            && among(&self.cluster_id, former.cluster_id.as_deref())
             && self.name_prefix.as_deref().is_none_or(|prefix| former.name.starts_with(prefix))
-            && self.managed_by.as_deref().is_none_or(|wanted| wanted == former.managed_by)
+            && among(&self.managed_by, Some(&former.managed_by))
             && self.labels.matches(&former.labels)
     }
 }
 
-fn equals(wanted: Option<&str>, found: Option<&str>) -> bool {
-    wanted.is_none_or(|wanted| found == Some(wanted))
+fn among<T: Ord + Borrow<B>, B: Ord + ?Sized>(wanted: &BTreeSet<T>, found: Option<&B>) -> bool {
+    wanted.is_empty() || found.is_some_and(|found| wanted.contains(found))
 }

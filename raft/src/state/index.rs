@@ -44,18 +44,11 @@ impl Index {
         self.ids.entry(Property::Status(to)).or_default().insert(id.clone());
     }
 
-    /// The fewest ids that hold everything a filter can match; `None` means all.
+    /// The fewest ids that hold everything a filter can match, in sets that share none; `None` means all.
     pub(crate) fn candidates(&self, filter: &Filter) -> Option<Vec<&BTreeSet<ResourceId>>> {
-        let wanted = wanted(filter);
-        if wanted.is_empty() {
-            return None;
-        }
-        let sets: Option<Vec<_>> = wanted.iter().map(|property| self.ids.get(property)).collect();
-        // A property that no resource has: nothing matches.
-        let Some(mut sets) = sets else { return Some(Vec::new()) };
-        sets.sort_by_key(|set| set.len());
-        sets.truncate(1);
-        Some(sets)
+        let conditions = wanted(filter).into_iter().filter(|any| !any.is_empty());
+        let sets = conditions.map(|any| any.iter().filter_map(|one| self.ids.get(one)).collect());
+        sets.min_by_key(|sets: &Vec<_>| sets.iter().copied().map(BTreeSet::len).sum::<usize>())
     }
 
     /// What one owner has declared, by the name that is shown of it.
@@ -123,15 +116,18 @@ fn properties(resource: &Resource) -> Vec<Property> {
     found
 }
 
-fn wanted(filter: &Filter) -> Vec<Property> {
-    let mut wanted = Vec::new();
-    wanted.extend(filter.resource_type.map(|t| Property::Type(t.as_str())));
-    wanted.extend(filter.namespace.clone().map(Property::Namespace));
-    wanted.extend(filter.region.clone().map(Property::Region));
-    wanted.extend(filter.cluster_id.clone().map(Property::Cluster));
-    wanted.extend(filter.managed_by.clone().map(Property::Owner));
-    wanted.extend(filter.health_status.map(Property::Status));
+/// For each condition, the properties of which a resource must have one.
+fn wanted(filter: &Filter) -> Vec<Vec<Property>> {
+    let mut wanted = vec![
+        filter.resource_type.iter().map(|t| Property::Type(t.as_str())).collect(),
+        filter.namespace.iter().cloned().map(Property::Namespace).collect(),
+        filter.region.iter().cloned().map(Property::Region).collect(),
+        filter.cluster_id.iter().cloned().map(Property::Cluster).collect(),
+        filter.managed_by.iter().cloned().map(Property::Owner).collect(),
+        filter.health_status.iter().copied().map(Property::Status).collect(),
+    ];
     let labels = filter.labels.equalities();
-    wanted.extend(labels.map(|(key, value)| Property::Label(key.to_owned(), value.to_owned())));
+    wanted
+        .extend(labels.map(|(key, value)| vec![Property::Label(key.to_owned(), value.to_owned())]));
     wanted
 }

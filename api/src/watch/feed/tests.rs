@@ -41,7 +41,6 @@ fn large(id: &str) -> Registration {
 async fn a_client_that_stays_behind_holds_each_shard_once() {
     let shards = Shards::open(Options::in_memory("t", SHARDS)).await.unwrap();
     let around = Around {
-        kinds: Kinds::default(),
         caller: Caller::default(),
         shards: shards.clone(),
         recent: Arc::new(Recent::new(SHARDS)),
@@ -49,7 +48,12 @@ async fn a_client_that_stays_behind_holds_each_shard_once() {
         patience: Duration::from_secs(60),
         shutdown: CancellationToken::new(),
     };
-    let mut feed = Feed::<Frames>::new(around, Filter::default(), Start::Resume(shards.cursor()));
+    let mut feed = Feed::new(
+        around,
+        Filter::default(),
+        Start::Resume(shards.cursor()),
+        Frames::new(model::Kinds::default(), None),
+    );
     let (mut behind, mut told) = (false, 0);
     for round in 0..20 {
         for n in 0..8 {

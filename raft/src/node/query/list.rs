@@ -49,6 +49,22 @@ impl Groups {
         self.group(shard).replica.state.read().resources.values().cloned().collect()
     }
 
+    /// The same as lists show them.
+    pub(crate) fn shown_here(&self, shard: ShardId) -> Vec<Arc<Resource>> {
+        let all = self.resources(shard);
+        if !self.disk_room().is_some_and(|room| room.full) {
+            return all;
+        }
+        all.into_iter().map(|resource| self.in_trouble(&resource).unwrap_or(resource)).collect()
+    }
+
+    /// The resources of a shard that depend on another one directly, as this node has them.
+    pub(crate) fn dependents_here(&self, shard: ShardId, id: &ResourceId) -> Vec<Arc<Resource>> {
+        let state = self.group(shard).replica.state.read();
+        let children = state.index.children_of(id);
+        children.iter().filter_map(|id| state.resources.get(id).cloned()).collect()
+    }
+
     /// A page of the resources that match, ordered by id, gathered from all shards.
     pub(crate) async fn list(&self, query: &ListQuery) -> Result<Read<Page>, ReadError> {
         let (groups, missing) =
@@ -78,7 +94,7 @@ impl Groups {
     ) -> Result<Read<Option<ClusterHealth>>, ReadError> {
         let (groups, missing) = answering(self.shard_groups(), consistency, partial).await?;
         let filter = Filter {
-            cluster_id: Some(cluster_id.to_owned()),
+            cluster_id: [cluster_id.to_owned()].into(),
             labels: within.clone(),
             ..Filter::default()
         };
@@ -229,7 +245,13 @@ fn matching(
     let bounds = (after.map_or(Bound::Unbounded, Bound::Excluded), Bound::Unbounded);
     match state.index.candidates(filter) {
         Some(sets) => {
-            let ids = sets.into_iter().flat_map(|set| set.range::<ResourceId, _>(bounds));
+            let ranges = sets.into_iter().map(|set| set.range::<ResourceId, _>(bounds).peekable());
+            let mut ranges: Vec<_> = ranges.collect();
+            // In the order of all ids.
+            let ids = std::iter::from_fn(|| {
+                let heads = ranges.iter_mut().filter_map(|range| Some((*range.peek()?, range)));
+                heads.min_by_key(|(id, _)| *id)?.1.next()
+            });
             examine(ids.filter_map(|id| state.resources.get(id)), filter, limit, most)
         }
         None => {

@@ -77,7 +77,7 @@ async fn while_its_disk_is_full_a_node_says_so_in_every_answer() {
     let [one, host] = &told.value.rows[..] else { panic!("{told:?}") };
     assert!(one.stale_since.is_some() && one.resource.status() == HealthStatus::Unknown);
     assert_eq!(host.resource.status(), HealthStatus::Critical);
-    let critical = Filter { health_status: Some(HealthStatus::Critical), ..Filter::default() };
+    let critical = Filter { health_status: [HealthStatus::Critical].into(), ..Filter::default() };
     let asked = ListQuery { filter: critical, limit: 9, ..ListQuery::default() };
     assert_eq!(shards.list(&asked).await.unwrap().value.rows.len(), 1, "it is found as critical");
 

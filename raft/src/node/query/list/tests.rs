@@ -106,17 +106,18 @@ fn any_filter() -> impl Strategy<Value = Filter> {
     let status = prop::sample::select(HealthStatus::ALL.to_vec());
     let prefix = prop::option::weighted(0.2, (0usize..10).prop_map(|n| format!("r{n}")));
     let parts = (
-        prop::option::weighted(0.3, Just(ResourceType::Host)),
-        prop::option::weighted(0.3, prop::sample::select(vec!["one", "three"])),
+        prop::collection::btree_set(Just(ResourceType::Host), 0..2),
+        prop::collection::btree_set(prop::sample::select(vec!["one", "two", "three"]), 0..3),
         selector,
-        prop::option::weighted(0.3, status),
-        prop::option::weighted(0.3, Just("api".to_owned())),
+        prop::collection::btree_set(status, 0..4),
+        prop::collection::btree_set(Just("api".to_owned()), 0..2),
         prefix,
     );
     parts.prop_map(
         |(resource_type, namespace, selector, health_status, managed_by, name_prefix)| {
-            let (labels, namespace) = (selector.parse().unwrap(), namespace.map(str::to_owned));
-            let (region, cluster_id) = (None, None);
+            let (labels, namespace) =
+                (selector.parse().unwrap(), namespace.into_iter().map(str::to_owned).collect());
+            let (region, cluster_id) = Default::default();
             Filter {
                 resource_type,
                 namespace,

@@ -1,0 +1,164 @@
+//! `/api/v1/dashboards`: panels that people have put together, kept in the book of `meta`.
+
+mod document;
+
+use std::sync::Arc;
+
+use axum::{
+    Json,
+    http::{
+        HeaderMap, StatusCode,
+        header::{ETAG, IF_MATCH},
+    },
+    response::{IntoResponse, Response},
+};
+use raft::BookChange;
+use serde::Serialize;
+use serde_json::Value;
+use utoipa::ToSchema;
+
+use crate::{
+    access::{Asked, Object},
+    body::JsonBody,
+    error::{ApiError, Kind, ProblemView},
+    path::WindowPath as Name,
+    query::NoQuery,
+    state::ApiState,
+};
+use document::Dashboard;
+
+const PREFIX: &str = "dashboard/";
+/// They are in the memory of every node.
+const MOST: usize = 200;
+const LARGEST: usize = 64 * 1024;
+
+/// A dashboard in a list.
+#[derive(Serialize, ToSchema)]
+#[schema(as = ListedDashboard)]
+pub(crate) struct Listed {
+    /// What it is asked for by.
+    name: String,
+    /// What people call it.
+    title: String,
+}
+
+/// Lists the dashboards that were saved, by name.
+#[utoipa::path(
+    get, path = "/api/v1/dashboards", tag = "dashboards", operation_id = "listDashboards",
+    responses((status = 200, description = "The dashboards", body = Vec<Listed>))
+)]
+pub(crate) async fn list_dashboards(Asked(api): Asked, _: NoQuery) -> Json<Vec<Listed>> {
+    let all = api.shards().open_pages(PREFIX).into_iter().map(|(key, page)| {
+        let title = document(&page)["title"].as_str().unwrap_or_default().to_owned();
+        Listed { name: key[PREFIX.len()..].to_owned(), title }
+    });
+    Json(all.collect())
+}
+
+/// Reads a dashboard as this node has it: charts are wanted most while there is no majority.
+#[utoipa::path(
+    get, path = "/api/v1/dashboards/{name}", tag = "dashboards", operation_id = "getDashboard",
+    params(("name" = String, Path, description = "Its name", max_length = 200, pattern = "^[A-Za-z0-9._:@-]{1,200}$")),
+    responses((status = 200, description = "The dashboard", body = Dashboard,
+        headers(("ETag" = String, description = "For `If-Match`"))))
+)]
+pub(crate) async fn get_dashboard(
+    Asked(api): Asked,
+    Name(name): Name,
+    _: NoQuery,
+) -> Result<Response, ApiError> {
+    Ok(shown(&page(&api, &name).ok_or_else(|| not_found(&name))?))
+}
+
+/// Saves a dashboard.
+#[utoipa::path(
+    put, path = "/api/v1/dashboards/{name}", tag = "dashboards", operation_id = "putDashboard",
+    params(
+        ("name" = String, Path, description = "Its name", max_length = 200, pattern = "^[A-Za-z0-9._:@-]{1,200}$"),
+        ("If-Match" = Option<String>, Header, description = "The ETag that was read, or `\"none\"` if there was no dashboard. Of two saves at the same moment one wins"),
+    ),
+    request_body = Dashboard,
+    responses(
+        (status = 200, description = "The dashboard", body = Dashboard),
+        (status = 412, description = "Somebody has saved it meanwhile", body = ProblemView, content_type = "application/problem+json"),
+        (status = 422, description = "It is too large, or there are too many", body = ProblemView, content_type = "application/problem+json"),
+    )
+)]
+pub(crate) async fn put_dashboard(
+    Asked(api): Asked,
+    Name(name): Name,
+    headers: HeaderMap,
+    _: NoQuery,
+    JsonBody(body): JsonBody,
+) -> Result<Response, ApiError> {
+    let new = serde_json::to_vec(&Dashboard::read(&body)?).expect("a dashboard is plain data");
+    if new.len() > LARGEST {
+        let detail = format!("a dashboard has at most {LARGEST} bytes; split it");
+        return Err(ApiError::new(Kind::Unprocessable, detail));
+    }
+    api.shards().meta_barrier().await?;
+    let before = page(&api, &name);
+    if headers.get(IF_MATCH).is_some_and(|wanted| *wanted != tag(before.as_deref())) {
+        let detail = format!("somebody else has saved {name} meanwhile; read it again");
+        return Err(ApiError::new(Kind::Precondition, detail));
+    }
+    if before.is_none() && api.shards().open_page_count(PREFIX) >= MOST {
+        let detail = format!("there are {MOST} dashboards; delete one");
+        return Err(ApiError::new(Kind::Unprocessable, detail));
+    }
+    write(&api, &name, before.as_deref(), Some(&new)).await?;
+    Ok(shown(&new))
+}
+
+/// Deletes a dashboard.
+#[utoipa::path(
+    delete, path = "/api/v1/dashboards/{name}", tag = "dashboards", operation_id = "deleteDashboard",
+    params(("name" = String, Path, description = "Its name", max_length = 200, pattern = "^[A-Za-z0-9._:@-]{1,200}$")),
+    responses((status = 204, description = "It is gone"))
+)]
+pub(crate) async fn delete_dashboard(
+    Asked(api): Asked,
+    Name(name): Name,
+    _: NoQuery,
+) -> Result<StatusCode, ApiError> {
+    api.shards().meta_barrier().await?;
+    let before = page(&api, &name).ok_or_else(|| not_found(&name))?;
+    write(&api, &name, Some(&before), None).await?;
+    Ok(StatusCode::NO_CONTENT)
+}
+
+async fn write(
+    api: &ApiState,
+    name: &str,
+    before: Option<&[u8]>,
+    after: Option<&[u8]>,
+) -> Result<(), ApiError> {
+    let open = vec![(format!("{PREFIX}{name}"), after.map(Arc::from))];
+    let [before, after] = [before, after].map(|page| page.map_or(Value::Null, document));
+    api.remember(Object { name, before, after }).await?;
+    api.shards().write_book(BookChange { open, ..BookChange::default() }).await?;
+    // So that the caller reads here what it has written.
+    let _ = api.shards().meta_barrier().await;
+    Ok(())
+}
+
+fn page(api: &ApiState, name: &str) -> Option<Arc<[u8]>> {
+    let wanted = format!("{PREFIX}{name}");
+    api.shards().open_pages(&wanted).into_iter().find(|(key, _)| *key == wanted).map(|page| page.1)
+}
+
+fn document(page: &[u8]) -> Value {
+    serde_json::from_slice(page).unwrap_or_default()
+}
+
+fn tag(page: Option<&[u8]>) -> String {
+    page.map_or_else(|| "\"none\"".to_owned(), |page| format!("\"{:08x}\"", crc32c::crc32c(page)))
+}
+
+fn shown(page: &[u8]) -> Response {
+    ([(ETAG, tag(Some(page)))], Json(document(page))).into_response()
+}
+
+fn not_found(name: &str) -> ApiError {
+    ApiError::new(Kind::NotFound, format!("there is no dashboard {name}"))
+}

@@ -1,0 +1,101 @@
+//! What a dashboard is made of.
+
+use model::decode::{Fields, Problems, integer};
+use serde::Serialize;
+use serde_json::Value;
+use utoipa::ToSchema;
+
+use crate::error::ApiError;
+
+const KINDS: [&str; 4] = ["line", "stat", "table", "text"];
+
+/// Panels on a grid of twelve columns.
+#[derive(Serialize, ToSchema)]
+pub(crate) struct Dashboard {
+    /// What people call it.
+    #[schema(max_length = 200)]
+    title: String,
+    /// From left to right, then downwards.
+    #[schema(max_items = 100, required = false, nullable)]
+    panels: Vec<Panel>,
+}
+
+/// A chart, a number, a table or a text.
+#[derive(Serialize, ToSchema)]
+#[schema(as = DashboardPanel)]
+struct Panel {
+    /// What stands above it.
+    #[schema(max_length = 200)]
+    title: String,
+    /// `line`, `stat`, `table` or `text`.
+    #[schema(schema_with = kinds)]
+    kind: String,
+    /// In columns; 6 if absent.
+    #[schema(minimum = 1, maximum = 12, required = false, nullable)]
+    width: u64,
+    /// Of its values, by Grafana's names: `percent`, `bytes`, `ms` and others.
+    #[schema(max_length = 40, required = false, nullable)]
+    unit: String,
+    /// What a panel of the kind `text` says.
+    #[schema(max_length = 8_000, required = false, nullable)]
+    text: String,
+    /// What the others show.
+    #[schema(max_items = 20, required = false, nullable)]
+    queries: Vec<PanelQuery>,
+}
+
+/// A question of a panel.
+#[derive(Serialize, ToSchema)]
+#[schema(as = DashboardQuery)]
+struct PanelQuery {
+    /// PromQL, in which `$__range`, `$__interval` and `$__rate_interval` are filled in.
+    #[schema(max_length = 8_000)]
+    expr: String,
+    /// What its series are called, such as `{{name}}`.
+    #[schema(max_length = 200, required = false, nullable)]
+    legend: String,
+}
+
+fn kinds() -> utoipa::openapi::Object {
+    crate::view::one_of("What it is", KINDS.into_iter())
+}
+
+/// Any text of at most so many characters.
+fn text(most: usize) -> impl Fn(&Value) -> Result<String, String> {
+    move |value| {
+        let found = value.as_str().filter(|found| found.chars().count() <= most);
+        found.map(str::to_owned).ok_or_else(|| format!("expected at most {most} characters"))
+    }
+}
+
+impl Dashboard {
+    pub(super) fn read(body: &Value) -> Result<Self, ApiError> {
+        let problems = Problems::default();
+        let read = |fields: &mut Fields<'_>| Self {
+            title: fields.required("title", text(200)).unwrap_or_default(),
+            panels: fields.each("panels", 100, |fields| Some(Panel::read(fields))),
+        };
+        let found = Fields::new(body, "", &problems).map(|fields| fields.whole(read));
+        found.filter(|_| problems.is_empty()).ok_or_else(|| ApiError::from_problems(problems))
+    }
+}
+
+impl Panel {
+    fn read(fields: &mut Fields<'_>) -> Self {
+        let kind = |value: &Value| {
+            let known = value.as_str().filter(|kind| KINDS.contains(kind));
+            known.map(str::to_owned).ok_or_else(|| format!("expected one of {}", KINDS.join(", ")))
+        };
+        Self {
+            title: fields.required("title", text(200)).unwrap_or_default(),
+            kind: fields.required("kind", kind).unwrap_or_default(),
+            width: fields.optional("width", integer(1, 12)).unwrap_or(6),
+            unit: fields.optional("unit", text(40)).unwrap_or_default(),
+            text: fields.optional("text", text(8_000)).unwrap_or_default(),
+            queries: fields.each("queries", 20, |fields| {
+                let legend = fields.optional("legend", text(200)).unwrap_or_default();
+                Some(PanelQuery { expr: fields.required("expr", text(8_000))?, legend })
+            }),
+        }
+    }
+}

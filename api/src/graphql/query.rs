@@ -1,0 +1,158 @@
+//! What can be asked.
+
+use async_graphql::{Context, InputObject, Object, Result, SimpleObject};
+use model::HealthStatus;
+use raft::Consistency;
+
+use super::{
+    asked,
+    bounds::{READ, SCAN, list},
+    resource::Resource,
+};
+use crate::{
+    access::Call,
+    alerting::{self, IncidentView},
+    coverage::{CoverageView, sum_up},
+    error::Kind,
+    maintenance::{self, WindowView},
+    query::Query as Parameters,
+    resources::{find, listed},
+    situation::{self, SituationView},
+    view::Health,
+};
+
+/// Which resources. All conditions must hold; of a list, one value.
+#[derive(Default, InputObject)]
+pub(super) struct ResourceFilter {
+    /// Types, such as `HOST`.
+    resource_type: Option<Vec<String>>,
+    health_status: Option<Vec<Health>>,
+    namespace: Option<Vec<String>>,
+    region: Option<Vec<String>>,
+    cluster_id: Option<Vec<String>>,
+    /// `config`, `api` or a source's id.
+    managed_by: Option<Vec<String>>,
+    /// A selector in Kubernetes syntax, such as `team=shop,!test`.
+    labels: Option<String>,
+    /// How the name begins.
+    name: Option<String>,
+}
+
+impl ResourceFilter {
+    /// As the parameters of REST.
+    pub(super) fn pairs(self) -> impl Iterator<Item = (&'static str, String)> {
+        let name = |health: Health| HealthStatus::from(health).as_str().to_owned();
+        let all = [
+            ("resource_type", self.resource_type),
+            ("health_status", self.health_status.map(|all| all.into_iter().map(name).collect())),
+            ("namespace", self.namespace),
+            ("region", self.region),
+            ("cluster_id", self.cluster_id),
+            ("managed_by", self.managed_by),
+            ("labels", self.labels.map(|one| vec![one])),
+            ("name", self.name.map(|one| vec![one])),
+        ];
+        all.into_iter()
+            .flat_map(|(name, all)| all.into_iter().flatten().map(move |one| (name, one)))
+    }
+}
+
+/// Some resources, ordered by id.
+#[derive(SimpleObject)]
+struct ResourcePage {
+    nodes: Vec<Resource>,
+    /// `after` of the next page; null of the last. A short page can have one.
+    next: Option<String>,
+    /// Where a watch begins that completes the list: take that of the last page.
+    cursor: String,
+}
+
+pub(super) struct Query;
+
+#[Object]
+impl Query {
+    /// One resource; null if there is none.
+    #[graphql(complexity = "READ + child_complexity")]
+    async fn resource(
+        &self,
+        context: &Context<'_>,
+        id: String,
+        #[graphql(default, desc = "Take what this node has, even without a majority.")] stale: bool,
+    ) -> Result<Option<Resource>> {
+        let api = asked(context, Call::GetResource)?;
+        let consistency = if stale { Consistency::Stale } else { Consistency::Linearizable };
+        match find(api, &id.parse()?, consistency).await {
+            Ok((_, row)) => Ok(Some(Resource(row))),
+            Err(error) if error.kind() == Kind::NotFound => Ok(None),
+            Err(error) => Err(error.into()),
+        }
+    }
+
+    /// A page of resources.
+    #[graphql(complexity = "10 * READ + list(first, child_complexity)")]
+    async fn resources(
+        &self,
+        context: &Context<'_>,
+        filter: Option<ResourceFilter>,
+        #[graphql(default = 100, validator(minimum = 1, maximum = 5_000))] first: i32,
+        after: Option<String>,
+        #[graphql(default, desc = "Take what this node has, even without a majority.")] stale: bool,
+    ) -> Result<ResourcePage> {
+        let page = [
+            ("limit", first.to_string()),
+            ("continue", after.unwrap_or_default()),
+            ("consistency", if stale { "stale" } else { "" }.to_owned()),
+        ];
+        let question = Parameters::of(filter.unwrap_or_default().pairs().chain(page));
+        let found = listed(asked(context, Call::ListResources)?, question).await?;
+        Ok(ResourcePage {
+            nodes: found.rows.into_iter().map(Resource).collect(),
+            next: found.place.next.map(|next| next.token()),
+            cursor: found.place.cursor.to_string(),
+        })
+    }
+
+    /// What is wrong, by cause.
+    #[graphql(complexity = "SCAN")]
+    async fn situation(&self, context: &Context<'_>) -> Result<SituationView> {
+        Ok(situation::now(asked(context, Call::GetSituation)?).await?)
+    }
+
+    /// How much of the schedule of all resources was kept.
+    #[graphql(complexity = "SCAN")]
+    async fn coverage(
+        &self,
+        context: &Context<'_>,
+        #[graphql(default = "1h")] since: String,
+    ) -> Result<Option<CoverageView>> {
+        let question = Parameters::of([("since", since)]);
+        Ok(Some(CoverageView::of(sum_up(asked(context, Call::GetCoverage)?, question).await?.1)))
+    }
+
+    /// The maintenance windows.
+    #[graphql(complexity = "SCAN")]
+    async fn maintenance(&self, context: &Context<'_>) -> Result<Option<Vec<WindowView>>> {
+        let (_, all) = maintenance::all(asked(context, Call::ListMaintenance)?).await?;
+        Ok(Some(all.into_iter().map(WindowView::of).collect()))
+    }
+
+    /// Incidents, the latest first. It takes credentials without a selector.
+    #[graphql(complexity = "SCAN + list(first, child_complexity)")]
+    async fn incidents(
+        &self,
+        context: &Context<'_>,
+        #[graphql(default, desc = "Only those that are not resolved.")] open: bool,
+        #[graphql(default = 100, validator(minimum = 1, maximum = 1_000))] first: i32,
+    ) -> Result<Option<Vec<IncidentView>>> {
+        let api = asked(context, Call::ListAlerts)?;
+        Ok(Some(alerting::incidents(api, open, usize::try_from(first)?).await?))
+    }
+
+    /// One incident, with its timeline. It takes credentials without a selector.
+    #[graphql(complexity = "SCAN")]
+    async fn incident(&self, context: &Context<'_>, id: u64) -> Result<Option<IncidentView>> {
+        let pager = alerting::pager(asked(context, Call::ListAlerts)?)?;
+        let found = pager.incident(id).await.map_err(crate::error::ApiError::from)?;
+        Ok(found.map(|(incident, similar)| IncidentView::whole(incident, &similar)))
+    }
+}

@@ -1,0 +1,139 @@
+//! What can be watched.
+
+use async_graphql::{Context, Enum, Result, SimpleObject, Subscription as Subscriptions};
+use futures_util::{Stream, StreamExt, stream};
+use model::{Millis, cursor::Cursor};
+use raft::Row;
+
+use super::{asked, query::ResourceFilter, resource::Resource};
+use crate::{
+    access::Call,
+    error::{ApiError, Kind},
+    query::{Query as Parameters, filter as read_filter},
+    situation::{self, SituationView},
+    view::Health,
+    watch::{self, End, TOO_SLOW, Told, UNKNOWN, WatchKind, Wire},
+};
+
+/// About as much as a resource is in JSON.
+const MESSAGE: usize = 600;
+
+/// What a message of a watch tells.
+#[derive(Clone, Copy, PartialEq, Eq, Enum)]
+#[graphql(name = "WatchKind", remote = "crate::watch::WatchKind")]
+enum Tells {
+    /// A resource as it is, at the beginning of a watch without a cursor.
+    Snapshot,
+    /// That those were all.
+    Synced,
+    Declared,
+    Updated,
+    Transition,
+    /// It is gone, or has left the filter.
+    Removed,
+    /// Where the watch stands.
+    Bookmark,
+    /// The watch ends: come back with the last cursor.
+    Overflow,
+}
+
+/// A message of a watch.
+#[derive(SimpleObject)]
+struct WatchEvent {
+    kind: Tells,
+    /// Of everything up to here, the same as over REST and gRPC; null in a snapshot.
+    cursor: Option<String>,
+    resource: Option<Resource>,
+    /// Of a transition.
+    previous_status: Option<Health>,
+    /// Of SYNCED and BOOKMARK: for how long the node may have missed changes.
+    age_ms: Option<u64>,
+}
+
+impl WatchEvent {
+    fn of(kind: WatchKind, cursor: Option<&Cursor>) -> Self {
+        let cursor = cursor.map(ToString::to_string);
+        Self { kind: kind.into(), cursor, resource: None, previous_status: None, age_ms: None }
+    }
+}
+
+/// Messages that wait to be handed over.
+#[derive(Default)]
+struct Events(Vec<Result<WatchEvent>>);
+
+impl Wire for Events {
+    type Chunk = Vec<Result<WatchEvent>>;
+
+    fn bytes(&self) -> usize {
+        self.0.len() * MESSAGE
+    }
+
+    fn row(&mut self, row: &Row) {
+        let resource = Some(Resource(row.clone()));
+        self.0.push(Ok(WatchEvent { resource, ..WatchEvent::of(WatchKind::Snapshot, None) }));
+    }
+
+    fn place(&mut self, kind: WatchKind, cursor: &Cursor, age: Millis) {
+        self.0.push(Ok(WatchEvent { age_ms: Some(age.0), ..WatchEvent::of(kind, Some(cursor)) }));
+    }
+
+    fn change(&mut self, kind: WatchKind, cursor: &Cursor, told: &Told) {
+        let previous = told.change.previous.filter(|_| kind == WatchKind::Transition);
+        self.0.push(Ok(WatchEvent {
+            resource: Some(Resource(told.change.row.clone())),
+            previous_status: previous.map(Health::from),
+            ..WatchEvent::of(kind, Some(cursor))
+        }));
+    }
+
+    /// The socket has pings of its own.
+    fn alive(&mut self) {}
+
+    fn take(&mut self) -> Self::Chunk {
+        std::mem::take(&mut self.0)
+    }
+
+    fn end(&mut self, end: &End, place: Option<(&Cursor, Millis)>) -> Self::Chunk {
+        let error = match end {
+            End::Slow => ApiError::new(Kind::TooMany, TOO_SLOW),
+            End::Unknown => ApiError::new(Kind::Unknown, UNKNOWN),
+            End::Lost(error) => ApiError::new(Kind::Unavailable, error.to_string()),
+            End::Stopping => {
+                place
+                    .into_iter()
+                    .for_each(|(cursor, age)| self.place(WatchKind::Bookmark, cursor, age));
+                return self.take();
+            }
+        };
+        vec![Ok(WatchEvent::of(WatchKind::Overflow, None)), Err(error.into())]
+    }
+}
+
+pub(super) struct Subscription;
+
+#[Subscriptions]
+impl Subscription {
+    /// Changes of resources after a cursor; without one, all resources first. Nothing is missed or repeated.
+    async fn watch(
+        &self,
+        context: &Context<'_>,
+        filter: Option<ResourceFilter>,
+        cursor: Option<String>,
+    ) -> Result<impl Stream<Item = Result<WatchEvent>> + use<>> {
+        let api = asked(context, Call::WatchResources)?;
+        let given = filter.unwrap_or_default().pairs().chain(cursor.map(|one| ("cursor", one)));
+        let mut question = Parameters::of(given);
+        let (cursor, filter) = (question.take("cursor", str::parse), read_filter(&mut question));
+        question.finish()?;
+        Ok(watch::begin(api, cursor, filter, Events::default()).await?.1.flat_map(stream::iter))
+    }
+
+    /// What is wrong, by cause, about once a second.
+    async fn situation(
+        &self,
+        context: &Context<'_>,
+    ) -> Result<impl Stream<Item = SituationView> + use<>> {
+        let api = asked(context, Call::GetSituation)?.clone();
+        Ok(situation::pictures(api.clone())?.map(move |picture| picture.shown(&api)))
+    }
+}

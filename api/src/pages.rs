@@ -1,0 +1,110 @@
+//! `/ui/`: the pages that people look at, from files that the node has compressed in its binary.
+
+use std::io::Read;
+
+use axum::{
+    http::{
+        HeaderMap, StatusCode, Uri,
+        header::{
+            ACCEPT_ENCODING, CACHE_CONTROL, CONTENT_ENCODING, CONTENT_SECURITY_POLICY,
+            CONTENT_TYPE, REFERRER_POLICY, VARY, X_CONTENT_TYPE_OPTIONS,
+        },
+    },
+    response::{IntoResponse, Redirect, Response},
+    routing::{MethodRouter, get},
+};
+use flate2::read::GzDecoder;
+
+use crate::{
+    access::{Asked, Call},
+    error::{ApiError, Kind},
+    headers::{Outside, liking},
+    state::ApiState,
+};
+
+/// Files by their paths below `/ui/`, compressed with gzip.
+pub type Pages = &'static [(&'static str, &'static [u8])];
+
+/// Where people begin.
+pub(crate) const HOME: &str = "/ui/";
+/// The pages may use what this node serves, and nothing else.
+const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; \
+    connect-src 'self'; worker-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'";
+
+/// Each route, with the call that it is.
+pub(crate) fn routes() -> Vec<(Call, &'static str, MethodRouter<ApiState>)> {
+    vec![
+        (Call::GetPages, "/", get(root)),
+        (Call::GetPages, "/ui", get(async |outside: Outside| home(&outside))),
+        (Call::GetPages, HOME, get(file)),
+        (Call::GetPages, "/ui/{*path}", get(file)),
+    ]
+}
+
+fn home(outside: &Outside) -> Response {
+    Redirect::to(&outside.path(HOME)).into_response()
+}
+
+/// Programs find nothing here.
+async fn root(outside: Outside, headers: HeaderMap) -> Response {
+    if liking(&headers, "text/html") > liking(&headers, "application/json") {
+        home(&outside)
+    } else {
+        StatusCode::NOT_FOUND.into_response()
+    }
+}
+
+async fn file(
+    Asked(api): Asked,
+    outside: Outside,
+    headers: HeaderMap,
+    uri: Uri,
+) -> Result<Response, ApiError> {
+    let find = |wanted: &str| api.hooks().pages.iter().find(|(path, _)| *path == wanted);
+    let path = uri.path().strip_prefix(HOME).unwrap_or_default();
+    let guarded = [
+        (CONTENT_SECURITY_POLICY, POLICY),
+        (X_CONTENT_TYPE_OPTIONS, "nosniff"),
+        (REFERRER_POLICY, "same-origin"),
+    ];
+    if path.starts_with("assets/") {
+        let detail = "this version has no such file; load the page again";
+        let (_, packed) = find(path).ok_or_else(|| ApiError::new(Kind::NotFound, detail))?;
+        // Their names have a digest of their content.
+        let kept = if path.ends_with(".txt") { "no-cache" } else { "max-age=31536000, immutable" };
+        let about = [(CONTENT_TYPE, kind(path)), (CACHE_CONTROL, kept), (VARY, "accept-encoding")];
+        return Ok(if takes_gzip(&headers) {
+            (guarded, about, [(CONTENT_ENCODING, "gzip")], *packed).into_response()
+        } else {
+            (guarded, about, unpacked(packed)?).into_response()
+        });
+    }
+    // Every other path is a page, which the script tells apart.
+    let detail = "this binary was built without its pages; install Node.js 20.19 or newer, \
+                  then build it again with `make run` or `make package`";
+    let (_, index) = find("index.html").ok_or_else(|| ApiError::new(Kind::NotFound, detail))?;
+    let index = String::from_utf8_lossy(&unpacked(index)?)
+        .replace("\"./", &format!("\"{}", outside.path(HOME)));
+    let about = [(CONTENT_TYPE, "text/html; charset=utf-8"), (CACHE_CONTROL, "no-cache")];
+    Ok((guarded, about, index).into_response())
+}
+
+fn kind(path: &str) -> &'static str {
+    match path.rsplit('.').next() {
+        Some("js") => "text/javascript; charset=utf-8",
+        Some("css") => "text/css; charset=utf-8",
+        Some("svg") => "image/svg+xml",
+        _ => "text/plain; charset=utf-8",
+    }
+}
+
+fn takes_gzip(headers: &HeaderMap) -> bool {
+    let lines = headers.get_all(ACCEPT_ENCODING).iter().filter_map(|line| line.to_str().ok());
+    lines.flat_map(|line| line.split(',')).any(|coding| coding.trim() == "gzip")
+}
+
+fn unpacked(packed: &[u8]) -> Result<Vec<u8>, ApiError> {
+    let mut plain = Vec::new();
+    let read = GzDecoder::new(packed).read_to_end(&mut plain);
+    read.map(|_| plain).map_err(|why| ApiError::new(Kind::Internal, why.to_string()))
+}

@@ -1,0 +1,187 @@
+//! Folds what is unwell into causes: followers into the resource that broke, and the rest by reason.
+
+mod place;
+
+use std::{
+    collections::{BTreeMap, BTreeSet, HashMap},
+    sync::Arc,
+};
+
+use alerts::{Desk, Incident};
+use model::{HealthStatus, Resource, ResourceId, WallTime};
+
+use super::view::Cause;
+
+const SHOWN: usize = 12;
+/// So many resources with the same trouble are one cause.
+const FOLDED: usize = 3;
+/// The longest chain of causes that is followed.
+const FURTHEST: usize = 16;
+const INCIDENTS: usize = 100;
+
+/// What alerting knows.
+#[derive(Default)]
+pub(super) struct Paging<'a> {
+    by_resource: HashMap<&'a str, &'a Incident>,
+    /// Incidents that no health has raised.
+    others: BTreeMap<u64, &'a Incident>,
+    /// Whether the caller may see incidents.
+    is_open: bool,
+}
+
+impl<'a> Paging<'a> {
+    pub(super) fn of(desk: Option<&'a Desk>, is_open: bool) -> Self {
+        let mut paging = Self { is_open, ..Self::default() };
+        let Some(desk) = desk else { return paging };
+        for (_, alert) in desk.alerts().filter(|(_, alert)| alert.is_firing()) {
+            let Some(incident) = desk.incidents().get(&alert.incident) else { continue };
+            if alert.label("alertname") == pager::HEALTH {
+                paging.by_resource.insert(alert.label("resource_id"), incident);
+            } else if is_open && !["info", "none"].contains(&&*incident.severity) {
+                paging.others.insert(incident.id, incident);
+            }
+        }
+        paging
+    }
+
+    fn incident(&self, row: &Resource) -> Option<&'a Incident> {
+        self.by_resource.get(row.id().as_str()).copied()
+    }
+}
+
+/// All causes, of which the first are spelled out.
+pub(super) struct Causes {
+    pub(super) problems: usize,
+    pub(super) unowned: usize,
+    pub(super) first: Vec<Cause>,
+}
+
+/// A resource that follows from no other, and how many follow from it.
+type Root<'a> = (&'a Resource, usize);
+
+/// One cause.
+enum Trouble<'a> {
+    /// The oldest first.
+    Resources(Vec<Root<'a>>),
+    Alerts(&'a Incident),
+}
+
+pub(super) fn of(rows: &[Arc<Resource>], paging: &Paging<'_>) -> Causes {
+    let (mut alike, mut others) = (BTreeMap::<_, Vec<Root<'_>>>::new(), paging.others.clone());
+    for root @ (row, _) in roots(rows) {
+        let incident = paging.incident(row);
+        if let Some(incident) = incident {
+            others.remove(&incident.id);
+        }
+        let owner = incident.and_then(|incident| incident.taken_by.as_deref());
+        let key = (row.status(), row.spec.resource_type, gist(row), owner);
+        alike.entry(key).or_default().push(root);
+    }
+    let mut all: Vec<Trouble<'_>> = others.into_values().map(Trouble::Alerts).collect();
+    for mut roots in alike.into_values() {
+        roots.sort_by_key(|(row, _)| (row.state.health_since, row.id()));
+        if roots.len() >= FOLDED {
+            all.push(Trouble::Resources(roots));
+        } else {
+            all.extend(roots.into_iter().map(|root| Trouble::Resources(vec![root])));
+        }
+    }
+    all.sort_by_cached_key(|one| (one.owner(paging).is_some(), rank(one.status()), one.since()));
+    Causes {
+        problems: all.len(),
+        unowned: all.iter().filter(|one| one.owner(paging).is_none()).count(),
+        first: all.iter().take(SHOWN).map(|one| one.shown(rows, paging)).collect(),
+    }
+}
+
+fn roots(rows: &[Arc<Resource>]) -> impl Iterator<Item = Root<'_>> {
+    let unwell = rows.iter().filter(|row| row.status() != HealthStatus::Healthy);
+    let unwell: HashMap<&ResourceId, &Resource> = unwell.map(|row| (row.id(), &**row)).collect();
+    let parent = |row: &Resource| unwell.get(&row.state.suppressed_by.as_ref()?.0).copied();
+    let mut found = HashMap::<&ResourceId, Root<'_>>::new();
+    for row in unwell.values().copied().filter(|row| row.status() != HealthStatus::Maintenance) {
+        let chain = std::iter::successors(Some(row), |row| parent(row)).take(FURTHEST);
+        // Nobody is hidden behind a circle.
+        let root = chain.last().filter(|last| parent(last).is_none()).unwrap_or(row);
+        found.entry(root.id()).or_insert((root, 0)).1 += usize::from(root.id() != row.id());
+    }
+    // What follows from announced work is no problem.
+    found.into_values().filter(|(root, _)| root.status() != HealthStatus::Maintenance)
+}
+
+/// A reason without what differs from one resource to the next: its words that have no digit.
+fn gist(row: &Resource) -> String {
+    let reason = row.state.health.reason();
+    let is_common =
+        |word: &&str| !word.bytes().any(|byte| byte.is_ascii_digit()) && **word != row.spec.name;
+    reason.split_whitespace().filter(is_common).collect::<Vec<_>>().join(" ")
+}
+
+const fn rank(status: HealthStatus) -> u8 {
+    match status {
+        HealthStatus::Critical => 0,
+        HealthStatus::Warning => 1,
+        _ => 2,
+    }
+}
+
+impl<'a> Trouble<'a> {
+    fn roots(&self) -> &[Root<'a>] {
+        match self {
+            Self::Resources(roots) => roots,
+            Self::Alerts(_) => &[],
+        }
+    }
+
+    fn status(&self) -> HealthStatus {
+        match self {
+            Self::Resources(roots) => roots[0].0.status(),
+            Self::Alerts(incident) if incident.severity == "critical" => HealthStatus::Critical,
+            Self::Alerts(_) => HealthStatus::Warning,
+        }
+    }
+
+    fn since(&self) -> WallTime {
+        match self {
+            Self::Resources(roots) => roots[0].0.state.health_since,
+            Self::Alerts(incident) => incident.started,
+        }
+    }
+
+    fn owner(&self, paging: &Paging<'a>) -> Option<&'a str> {
+        match self {
+            Self::Resources(roots) => paging.incident(roots[0].0)?.taken_by.as_deref(),
+            Self::Alerts(incident) => incident.taken_by.as_deref(),
+        }
+    }
+
+    fn shown(&self, rows: &[Arc<Resource>], paging: &Paging<'a>) -> Cause {
+        let members: Vec<&Resource> = self.roots().iter().map(|(row, _)| *row).collect();
+        let (subject, reason, incidents): (_, _, BTreeMap<u64, &Incident>) = match self {
+            Self::Alerts(one) => (one.cause.clone(), one.title.clone(), [(one.id, *one)].into()),
+            Self::Resources(_) => {
+                let incidents = members.iter().filter_map(|row| paging.incident(row));
+                let incidents = incidents.map(|one| (one.id, one)).collect();
+                (members[0].id().to_string(), members[0].state.health.reason(), incidents)
+            }
+        };
+        let notified: BTreeSet<&String> =
+            incidents.values().flat_map(|one| &one.notified).collect();
+        let team = members.first().and_then(|row| row.spec.labels.get("team"));
+        let is_shared = members.iter().all(|row| row.spec.labels.get("team") == team);
+        Cause {
+            health_status: self.status().into(),
+            subject,
+            resource_type: members.first().map(|row| row.spec.resource_type.as_str().to_owned()),
+            resources: members.len(),
+            followers: self.roots().iter().map(|(_, followers)| followers).sum(),
+            reason,
+            since: self.since().to_string(),
+            place: place::of(&members, rows),
+            team: team.filter(|_| is_shared).map(ToString::to_string),
+            acknowledged_by: self.owner(paging).map(str::to_owned),
+            notified: notified.into_iter().cloned().collect(),
+            incidents: incidents.into_keys().take(INCIDENTS).filter(|_| paging.is_open).collect(),
+        }
+    }
+}

@@ -1,0 +1,39 @@
+//! The fleet at a glance: resources by region and type.
+
+use std::{cmp::Reverse, collections::BTreeMap, sync::Arc};
+
+use model::Resource;
+
+use super::view::{Cell, Counts, Mark};
+
+/// A fleet of up to so many has a mark for each resource.
+const MARKED: usize = 1_000;
+const CELLS: usize = 400;
+
+/// The counts of all, and the cells.
+pub(super) fn of(rows: &[Arc<Resource>]) -> (Counts, Vec<Cell>) {
+    let mut total = Counts::default();
+    let mut cells = BTreeMap::<_, (Counts, Vec<Mark>)>::new();
+    for row in rows {
+        let (spec, status) = (&row.spec, row.status());
+        let key = (spec.region.as_deref().unwrap_or_default(), spec.resource_type);
+        let (counts, marks) = cells.entry(key).or_default();
+        total.add(status);
+        counts.add(status);
+        if rows.len() <= MARKED {
+            marks.push(Mark { resource_id: spec.id.to_string(), health_status: status.into() });
+        }
+    }
+    let mut cells: Vec<_> = cells.into_iter().collect();
+    if cells.len() > CELLS {
+        cells.sort_by_key(|(_, (all, _))| Reverse((all.critical, all.warning, all.unknown)));
+        cells.truncate(CELLS);
+        cells.sort_by_key(|(key, _)| *key);
+    }
+    let cells = cells.into_iter().map(|((region, kind), (counts, mut resources))| {
+        resources.sort_by(|a, b| a.resource_id.cmp(&b.resource_id));
+        let (region, resource_type) = (region.to_owned(), kind.as_str().to_owned());
+        Cell { region, resource_type, counts, resources }
+    });
+    (total, cells.collect())
+}

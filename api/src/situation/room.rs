@@ -1,0 +1,183 @@
+//! Works the situation out when it is asked for, once for all who see the same resources.
+
+use std::{collections::HashMap, sync::Arc, time::Duration};
+
+use alerts::Desk;
+use axum::body::Bytes;
+use model::{Millis, NodeId, Resource, event::Event};
+use raft::{NodeStanding, Shards};
+use tokio::{
+    sync::{Mutex, Semaphore},
+    time::Instant,
+};
+
+use super::{
+    causes::{self, Paging},
+    map,
+    slow::Slow,
+    view::{Facts, Node, SituationView, Transition},
+};
+use crate::{
+    access::Reach,
+    error::{ApiError, Kind},
+    recent,
+    state::ApiState,
+};
+
+/// How often a stream says something, and for how long a picture is good at least.
+pub(super) const BEAT: Duration = Duration::from_secs(1);
+/// And at most, if it took long.
+const LONGEST: Duration = Duration::from_secs(4);
+const COVERAGE: Millis = Millis::from_secs(300);
+const CHANGES: usize = 8;
+
+/// A room for each selector that is in use.
+pub(crate) struct Rooms {
+    rooms: parking_lot::Mutex<HashMap<String, Arc<Room>>>,
+    /// However many selectors there are, their pictures take one processor.
+    easel: Arc<Semaphore>,
+    desk: Slow<Arc<Desk>>,
+    answering: Slow<Vec<NodeId>>,
+}
+
+#[derive(Default)]
+struct Room {
+    picture: Arc<Mutex<Option<Arc<Picture>>>>,
+    coverage: Slow<f64>,
+    changes: Slow<Vec<Transition>>,
+}
+
+/// The situation at a moment.
+#[derive(Debug)]
+pub(crate) struct Picture {
+    facts: Facts,
+    /// The facts as JSON.
+    pub(crate) text: Bytes,
+    taken: Instant,
+    /// Of the node's knowledge then.
+    age: Millis,
+    pub(super) good_until: Instant,
+}
+
+impl Picture {
+    pub(super) fn age(&self) -> Millis {
+        Millis(self.age.0.saturating_add(Millis::of(self.taken.elapsed()).0))
+    }
+
+    pub(crate) fn shown(&self, api: &ApiState) -> SituationView {
+        let at = api.shards().now().to_string();
+        SituationView { at, age_ms: self.age().0, facts: self.facts.clone() }
+    }
+}
+
+impl Default for Rooms {
+    fn default() -> Self {
+        let (rooms, desk, answering) = Default::default();
+        Self { rooms, easel: Arc::new(Semaphore::new(1)), desk, answering }
+    }
+}
+
+impl Rooms {
+    fn of(&self, reach: &Reach) -> Arc<Room> {
+        let (mut rooms, key) = (self.rooms.lock(), reach.selector().to_string());
+        if let Some(room) = rooms.get(&key) {
+            return Arc::clone(room);
+        }
+        rooms.retain(|_, room| !room.is_left());
+        Arc::clone(rooms.entry(key).or_default())
+    }
+}
+
+impl Room {
+    fn is_left(&self) -> bool {
+        let is_old = |picture: &Arc<Picture>| picture.taken.elapsed() > Duration::from_secs(60);
+        self.picture.try_lock().is_ok_and(|picture| picture.as_ref().is_some_and(is_old))
+    }
+}
+
+/// The caller's picture, which is drawn anew if it is too old.
+pub(super) async fn picture(api: &ApiState) -> Result<Arc<Picture>, ApiError> {
+    let room = api.rooms().of(api.caller().reach());
+    let mut last = Arc::clone(&room.picture).lock_owned().await;
+    if let Some(picture) = last.as_ref().filter(|picture| Instant::now() < picture.good_until) {
+        return Ok(Arc::clone(picture));
+    }
+    let api = api.clone();
+    // It is finished for the others even if this caller goes.
+    let drawing = tokio::spawn(async move {
+        let picture = Arc::new(draw(&api, &room).await?);
+        Some(Arc::clone(last.insert(picture)))
+    });
+    let failed = || ApiError::new(Kind::Internal, "the situation cannot be worked out");
+    drawing.await.ok().flatten().ok_or_else(failed)
+}
+
+async fn draw(api: &ApiState, room: &Room) -> Option<Picture> {
+    let rooms = api.rooms();
+    let began = Instant::now();
+    let (desk, answering, coverage, changes) = tokio::join!(
+        rooms.desk.get(BEAT / 2, desk(api.clone())),
+        rooms.answering.get(3 * BEAT, answering(api.shards().clone())),
+        room.coverage.get(20 * BEAT, coverage(api.clone())),
+        room.changes.get(BEAT / 2, changes(api.clone())),
+    );
+    let (turn, api) = (Arc::clone(&rooms.easel).acquire_owned().await.ok()?, api.clone());
+    let drawing = tokio::task::spawn_blocking(move || {
+        let (shards, reach, _turn) = (api.shards(), api.caller().reach(), turn);
+        let (taken, age) = (Instant::now(), shards.age());
+        let all = shards.shard_ids().flat_map(|shard| shards.shown_here(shard));
+        let rows: Vec<Arc<Resource>> = all.filter(|row| reach.includes(&row.spec.labels)).collect();
+        let (counts, cells) = map::of(&rows);
+        let found = causes::of(&rows, &Paging::of(desk.as_deref(), reach.is_all()));
+        let facts = Facts {
+            cluster: shards.cluster().name.clone(),
+            counts,
+            problems: found.problems,
+            unowned: found.unowned,
+            causes: found.first,
+            cells,
+            changes: changes.unwrap_or_default(),
+            coverage,
+            nodes: if reach.is_all() { nodes(shards, answering.as_deref()) } else { Vec::new() },
+        };
+        let text = serde_json::to_vec(&facts).expect("the facts are plain data").into();
+        let good_until = began + (taken.elapsed() * 10).clamp(BEAT, LONGEST);
+        Picture { facts, text, taken, age, good_until: good_until.max(Instant::now() + BEAT / 2) }
+    });
+    drawing.await.ok()
+}
+
+async fn desk(api: ApiState) -> Option<Arc<Desk>> {
+    Some(api.hooks().pager.as_ref()?.desk().await.ok()?.0)
+}
+
+async fn answering(shards: Shards) -> Option<Vec<NodeId>> {
+    Some(shards.survey().await.reports.into_keys().collect())
+}
+
+async fn coverage(api: ApiState) -> Option<f64> {
+    let read = api.shards().coverage_within(COVERAGE, api.caller().reach().selector()).await;
+    let ratio = read.ok()?.value.map_or(1.0, |report| report.coverage.uptime_ratio());
+    // Digits that nobody reads would have the whole situation sent again.
+    Some((ratio * 1e4).floor() / 1e4)
+}
+
+async fn changes(api: ApiState) -> Option<Vec<Transition>> {
+    let shown = |event: Event| Transition {
+        at: event.time.to_string(),
+        resource_id: event.resource_id.to_string(),
+        health_status: event.status.into(),
+        reason: event.reason,
+    };
+    Some(recent::transitions(&api, CHANGES).await.ok()?.into_iter().map(shown).collect())
+}
+
+fn nodes(shards: &Shards, answering: Option<&[NodeId]>) -> Vec<Node> {
+    let all = shards.nodes().into_iter().filter(|(_, node)| node.standing != NodeStanding::Removed);
+    all.map(|(id, node)| Node {
+        name: node.facts.name,
+        api: node.facts.api,
+        answers: answering.map(|all| all.contains(&id)),
+    })
+    .collect()
+}

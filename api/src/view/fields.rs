@@ -1,0 +1,144 @@
+//! `fields=`: some fields of a resource instead of all.
+
+use std::{cell::OnceCell, sync::Arc};
+
+use model::{Kinds, decode::nearest};
+use raft::Row;
+use serde::{Serialize, Serializer, ser::SerializeMap};
+use serde_json::Value;
+
+use super::ResourceView;
+
+/// What changes only with a declaration or a transition.
+const SETTLED: [&str; 23] = [
+    "resource_id",
+    "resource_type",
+    "name",
+    "namespace",
+    "cluster_id",
+    "labels",
+    "region",
+    "probe_region",
+    "health_status",
+    "health_since",
+    "incarnation",
+    "shard",
+    "managed_by",
+    "check",
+    "interval",
+    "timeout",
+    "failures",
+    "successes",
+    "stale_after",
+    "thresholds",
+    "flapping",
+    "description",
+    "depends_on",
+];
+/// What can change in between, too.
+const MOVING: [&str; 11] = [
+    "reason",
+    "metrics",
+    "last_updated",
+    "sequence",
+    "generation",
+    "revision",
+    "term",
+    "problems",
+    "suppressed_by",
+    "pending",
+    "stale_since",
+];
+
+/// The names of some fields, each once. The id is always among them.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Fields(Arc<[&'static str]>);
+
+impl Fields {
+    /// Reads names with commas between them.
+    pub(crate) fn read(text: &str) -> Result<Self, String> {
+        let all = [&SETTLED[..], &MOVING[..]].concat();
+        let mut names = vec!["resource_id"];
+        for given in text.split(',').map(str::trim) {
+            let name = all.iter().find(|name| **name == given).ok_or_else(|| {
+                format!("a resource has no field `{given:.60}`{}", nearest(given, &all))
+            })?;
+            if !names.contains(name) {
+                names.push(name);
+            }
+        }
+        Ok(Self(names.into()))
+    }
+
+    /// Those of them that can change between two events.
+    pub(crate) fn moving(&self) -> impl Iterator<Item = &'static str> {
+        self.0.iter().copied().filter(|name| MOVING.contains(name))
+    }
+
+    pub(crate) fn of<'a>(&'a self, row: &'a Row, kinds: Kinds) -> PartView<'a> {
+        PartView { fields: self, row, kinds }
+    }
+}
+
+/// Some fields of a [`ResourceView`].
+pub(crate) struct PartView<'a> {
+    fields: &'a Fields,
+    row: &'a Row,
+    kinds: Kinds,
+}
+
+impl Serialize for PartView<'_> {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        let resource = &self.row.resource;
+        let (spec, state) = (&resource.spec, &resource.state);
+        // The whole view takes many times as long as what lists of a large fleet ask for.
+        let whole = OnceCell::<Value>::new();
+        let mut map = serializer.serialize_map(None)?;
+        for name in self.fields.0.iter().copied() {
+            match name {
+                "resource_id" => map.serialize_entry(name, &spec.id),
+                "resource_type" => map.serialize_entry(name, &spec.resource_type),
+                "name" => map.serialize_entry(name, &spec.name),
+                "namespace" => map.serialize_entry(name, &spec.namespace),
+                "cluster_id" => map.serialize_entry(name, &spec.cluster_id),
+                "region" => map.serialize_entry(name, &spec.region),
+                "labels" => map.serialize_entry(name, &spec.labels),
+                "depends_on" => map.serialize_entry(name, &spec.depends_on),
+                "health_status" => map.serialize_entry(name, &resource.status()),
+                "health_since" => map.serialize_entry(name, &state.health_since),
+                "reason" => map.serialize_entry(name, &state.health.reason()),
+                _ => whole
+                    .get_or_init(|| serde_json::json!(ResourceView::of(self.row, self.kinds)))
+                    .get(name)
+                    .map_or(Ok(()), |value| map.serialize_entry(name, value)),
+            }?;
+        }
+        map.end()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+
+    use utoipa::PartialSchema;
+
+    use super::*;
+
+    #[test]
+    fn every_field_of_a_resource_can_be_named() {
+        let schema = serde_json::json!(ResourceView::schema());
+        let described = schema["properties"].as_object().unwrap().keys().map(String::as_str);
+        // That one is in answers to declarations alone.
+        let described: BTreeSet<_> = described.filter(|name| *name != "change").collect();
+        assert_eq!(described, SETTLED.into_iter().chain(MOVING).collect());
+    }
+
+    #[test]
+    fn a_wrong_name_gets_the_nearest() {
+        assert_eq!(Fields::read("name, name"), Fields::read("resource_id,name"));
+        let why = Fields::read("name,lables").unwrap_err();
+        assert!(why.contains("`lables`") && why.contains("did you mean `labels`?"), "{why}");
+        assert!(Fields::read("").is_err());
+    }
+}

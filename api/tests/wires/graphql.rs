@@ -1,0 +1,105 @@
+//! GraphQL: the same answers as REST for the same callers, within bounds.
+
+mod socket;
+
+use serde_json::{Value, json};
+
+use crate::{
+    access::Guarded,
+    support::{App, RESOURCES, push_fed},
+};
+
+async fn ask(app: &App, query: &str) -> Value {
+    app.json("POST", "/graphql", &[], &json!({"query": query})).await.json()
+}
+
+#[tokio::test]
+async fn the_schema_in_the_repository_is_the_one_that_is_served() {
+    let served = App::start().await.get("/graphql").await.text();
+    let remedy = "write it anew: curl -s http://127.0.0.1:7420/graphql > api/schema.graphql";
+    assert!(served == include_str!("../../schema.graphql"), "{remedy}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_query_follows_dependencies_and_pages_as_rest_does() {
+    let app = App::start().await;
+    app.declare("db", json!({})).await;
+    for id in ["a", "b", "c"] {
+        app.declare(id, json!({"depends_on": ["db"]})).await;
+    }
+    app.report("db", "critical", json!({"cpu_usage_percent": 7})).await;
+    let query = r#"{ resource(id: "db") { healthStatus metrics { cpuUsagePercent } dependentCount
+        dependents(first: 2) { id dependsOn { id } } events(after: 1) { previousStatus } } none: resource(id: "x") { id } }"#;
+    let child = |id| json!({"id": id, "dependsOn": [{"id": "db"}]});
+    let wanted = json!({"healthStatus": "CRITICAL", "metrics": {"cpuUsagePercent": 7.0}, "dependentCount": 3,
+        "dependents": [child("a"), child("b")], "events": [{"previousStatus": "UNKNOWN"}]});
+    assert_eq!(ask(&app, query).await, json!({"data": {"resource": wanted, "none": null}}));
+
+    let first = ask(&app, "{ resources(first: 3) { next } }").await;
+    let next = first["data"]["resources"]["next"].as_str().unwrap();
+    assert_eq!(
+        app.get(&format!("{RESOURCES}?continue={next}")).await.json()[0]["resource_id"],
+        "db"
+    );
+    let query = format!(
+        r#"{{ resources(after: "{next}", filter: {{healthStatus: [WARNING, CRITICAL]}}) {{ nodes {{ id }} next }} }}"#
+    );
+    assert_eq!(
+        ask(&app, &query).await["data"]["resources"],
+        json!({"nodes": [{"id": "db"}], "next": null})
+    );
+
+    let wrong = ask(&app, r#"{ resources(filter: {labels: "a b"}) { next } }"#).await;
+    assert_eq!(wrong["errors"][0]["extensions"]["status"], 400, "{wrong}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn what_asks_too_much_is_refused_at_once() {
+    let app = App::start().await;
+    let nested = |field: &str, times| {
+        format!("{{ resource(id: \"a\") {{ {} id {} }} }}", field.repeat(times), "}".repeat(times))
+    };
+    let doubling: String =
+        (0..40).map(|n| format!("fragment f{n} on Query {{ ...f{0} ...f{0} }}", n + 1)).collect();
+    for (query, why) in [
+        (nested("suppressedBy {", 20), "too deep"),
+        (nested("dependents(first: 1000) {", 12), "too complex"),
+        ("{ resources(first: 1000) { nodes { uptime { to } } } }".to_owned(), "too complex"),
+        (format!("{{ ...f0 }} {doubling} fragment f40 on Query {{ __typename }}"), "written out"),
+        ("{ ...a } fragment a on Query { ...a }".to_owned(), "written out"),
+        (format!("{{ resource(id: {}) {{ id }} }}", "[".repeat(20_000)), "brackets"),
+        (
+            format!("{{ resource(id: {}1{}) {{ id }} }}", "[".repeat(250), "]".repeat(250)),
+            "nvalid value",
+        ),
+        (format!("{{ {} }}", "__typename ".repeat(4_000)), "bytes"),
+    ] {
+        let answer = ask(&app, &query).await;
+        let told = answer["errors"][0]["message"].as_str().unwrap_or_default();
+        assert!(told.contains(why), "{query:.60}: {answer}");
+    }
+    app.json("POST", "/graphql", &[], &json!([{"query": "{ __typename }"}])).await.problem(400);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn roles_and_selectors_hold_for_each_field() {
+    let node = Guarded::start().await;
+    let (admin, _) = node.token(json!({"role": "admin"})).await;
+    let (shop, _) = node.token(json!({"role": "viewer", "selector": "team=shop"})).await;
+    for (id, team, parents) in [
+        ("db", "data", json!([])),
+        ("cart", "shop", json!(["db"])),
+        ("wiki", "office", json!(["cart"])),
+    ] {
+        let declared = push_fed(id, json!({"labels": {"team": team}, "depends_on": parents}));
+        node.ask(&admin, "PUT", &format!("{RESOURCES}/{id}"), declared).await;
+    }
+    let query = json!({"query": r#"{ resources { nodes { id dependsOn { id } dependents { id } dependentCount } }
+        resource(id: "db") { id } incidents { id } }"#});
+    node.ask("", "POST", "/graphql", query.clone()).await.problem(401);
+    let seen = node.ask(&shop, "POST", "/graphql", query).await.json();
+    let cart = json!({"id": "cart", "dependsOn": [], "dependents": [], "dependentCount": 0});
+    assert_eq!(seen["data"]["resources"]["nodes"], json!([cart]), "{seen}");
+    assert!(seen["data"]["resource"].is_null());
+    assert_eq!(seen["errors"][0]["extensions"]["status"], 403, "{seen}");
+}

@@ -1,0 +1,142 @@
+//! What is wrong, by cause.
+
+use std::time::Duration;
+
+use serde_json::{Value, json};
+use tokio::time::{sleep, timeout};
+
+use crate::{access::Guarded, support::App, watch::Watch};
+
+const SITUATION: &str = "/api/v1/dashboard/situation";
+const STREAM: &str = "/api/v1/dashboard/situation/watch";
+
+/// The first situation of a stream that is so.
+async fn until(app: &App, is_so: impl Fn(&Value) -> bool) -> Value {
+    let mut watch = Watch::open(app, STREAM, &[]).await;
+    let wait = async {
+        loop {
+            let event = watch.told().await;
+            if event.name == "situation" && is_so(&event.data) {
+                return event.data;
+            }
+        }
+    };
+    match timeout(Duration::from_secs(30), wait).await {
+        Ok(found) => found,
+        Err(_) => panic!("it stays {}", app.get(SITUATION).await.text()),
+    }
+}
+
+/// Does what the leaders' actors do of a resource that is CRITICAL.
+async fn tell_down(app: &App, id: &str) {
+    let parent = id.parse().unwrap();
+    let down = app.shards.here(&parent).map(|found| found.revision());
+    for shard in app.shards.shard_ids() {
+        let told = vec![raft::ParentSight { parent: parent.clone(), down }];
+        app.shards.tell_parents(shard, told).await.unwrap();
+    }
+}
+
+async fn resource(app: &App, id: &str, more: Value, outcome: &str) {
+    assert!(app.declare(id, more).await.status.is_success());
+    assert!(app.report(id, outcome, json!({})).await.status.is_success());
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn followers_fold_into_their_cause_and_the_rest_by_reason() {
+    let app = App::start().await;
+    resource(
+        &app,
+        "db",
+        json!({"type": "DATABASE", "region": "eu-1", "labels": {"team": "data"}}),
+        "critical",
+    )
+    .await;
+    for n in 0..5 {
+        resource(&app, &format!("api{n}"), json!({"depends_on": ["db"]}), "critical").await;
+        for (rack, outcome) in [("r7", "warning"), ("r8", "ok")] {
+            let more =
+                json!({"type": "HOST", "region": "eu-1", "labels": {"os": "linux", "rack": rack}});
+            resource(&app, &format!("{rack}-{n}"), more, outcome).await;
+        }
+    }
+    tell_down(&app, "db").await;
+    let found = until(&app, |now| now["problems"] == 2 && now["causes"][1]["resources"] == 5).await;
+    let told = |n: usize| {
+        ["subject", "health_status", "resources", "followers", "place", "team"]
+            .map(|key| found["causes"][n][key].clone())
+    };
+    assert_eq!(json!(told(0)), json!(["db", "CRITICAL", 1, 5, "region=eu-1", "data"]));
+    assert_eq!(json!(told(1)), json!(["r7-0", "WARNING", 5, 0, "rack=r7", null]));
+    let counts = json!({"HEALTHY": 5, "WARNING": 5, "CRITICAL": 6, "UNKNOWN": 0, "MAINTENANCE": 0});
+    assert_eq!(found["counts"], counts);
+
+    // What follows from announced work is no problem.
+    let window =
+        json!({"resource_ids": ["db"], "ends_at": app.shards.now().plus(model::Millis(600_000))});
+    let path = "/api/v1/infrastructure/maintenance/work";
+    assert!(app.json("PUT", path, &[], &window).await.status.is_success());
+    let found =
+        until(&app, |now| now["problems"] == 1 && now["changes"][0]["resource_id"] == "db").await;
+    assert_eq!(found["causes"][0]["subject"], "r7-0");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn twelve_causes_are_shown_and_all_are_counted() {
+    let app = App::start().await;
+    for letter in 'a'..='t' {
+        let id = letter.to_string();
+        assert!(app.declare(&id, json!({})).await.status.is_success());
+        let outcome = if letter == 't' { "critical" } else { "warning" };
+        let said = json!({"outcome": outcome, "message": format!("fault-{letter}")});
+        let path = format!("{}/{id}/observations", crate::support::RESOURCES);
+        assert!(app.json("POST", &path, &[], &said).await.status.is_success());
+    }
+    let found = until(&app, |now| now["problems"] == 20).await;
+    assert_eq!(found["causes"].as_array().unwrap().len(), 12);
+    assert_eq!(found["causes"][0]["subject"], "t", "the worst comes first, though it is the last");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_stream_without_news_beats() {
+    let app = App::start().await;
+    let mut watch = Watch::open(&app, STREAM, &[]).await;
+    assert_eq!(watch.told().await.name, "situation");
+    let beat = async {
+        loop {
+            let event = watch.told().await;
+            if event.name == "beat" {
+                return event.data;
+            }
+        }
+    };
+    let beat = timeout(Duration::from_secs(30), beat).await.unwrap();
+    assert!(beat["at"].is_string() && beat["age_ms"].is_u64(), "{beat}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_caller_with_a_selector_hears_nothing_of_others() {
+    let node = Guarded::start().await;
+    let (admin, _) = node.token(json!({"role": "admin"})).await;
+    let (shop, _) = node.token(json!({"role": "viewer", "selector": "team=shop"})).await;
+    let wanted = [
+        ("secret-db", json!({"labels": {"team": "data"}})),
+        ("cart", json!({"labels": {"team": "shop"}, "depends_on": ["secret-db"]})),
+    ];
+    for (id, more) in wanted {
+        let path = format!("{}/{id}", crate::support::RESOURCES);
+        node.ask(&admin, "PUT", &path, crate::support::push_fed(id, more)).await;
+        let failed = json!({"outcome": "critical"});
+        node.ask(&admin, "POST", &format!("{path}/observations"), failed).await;
+    }
+    tell_down(&node.both.rest, "secret-db").await;
+    let folded = async {
+        while node.get(&admin, SITUATION).await.json()["causes"][0]["followers"] != 1 {
+            sleep(Duration::from_millis(200)).await;
+        }
+    };
+    timeout(Duration::from_secs(30), folded).await.unwrap();
+    let seen = node.get(&shop, SITUATION).await;
+    assert_eq!(seen.json()["causes"][0]["subject"], "cart");
+    assert!(!seen.text().contains("secret-db"), "{}", seen.text());
+}
