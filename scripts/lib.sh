@@ -82,6 +82,9 @@ build() {
 # sources: when another clone has built here before, what it built of ours is forgotten.
 prepare_build() {
     local claim=$CARGO_TARGET_DIR/.bellwether-clone
+    # Once, however many scripts call each other.
+    [ -n "${BELLWETHER_PAGES_TRIED:-}" ] || scripts/ui
+    export BELLWETHER_PAGES_TRIED=1
     mkdir -p "$CARGO_TARGET_DIR"
     [ "$(cat "$claim" 2>/dev/null)" = "$root" ] && return
     rm -rf "$CARGO_TARGET_DIR"/*/.fingerprint/bellwether-*

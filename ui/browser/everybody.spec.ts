@@ -1,0 +1,134 @@
+// The pages work for everybody: on any screen, without a pointer, and whatever resources are called.
+
+import { expect, type Page } from "@playwright/test";
+import axe from "axe-core";
+import { MARKUP, test } from "./scene";
+
+const PAGES = [
+  ...[
+    "",
+    "resources",
+    "resources/database:orders",
+    "resources/host:odd",
+    "topology",
+    "alerts",
+    "incidents/1",
+    "incidents/2",
+  ],
+  ...["uptime", "explore?expr=bellwether_resource_health", "dashboards", "dashboards/system-overview"],
+  ...["kubernetes", "cost", "cluster", "nowhere"],
+];
+
+async function faults(page: Page): Promise<string[]> {
+  await expect(page.getByRole("heading", { level: 1 })).not.toHaveText("Connecting…");
+  await expect(page.locator(".loading")).toHaveCount(0);
+  await page.evaluate(axe.source);
+  const { violations } = await page.evaluate<axe.AxeResults>(
+    "axe.run({ rules: { 'target-size': { enabled: true } } })",
+  );
+  const isTooWide = await page.evaluate("document.documentElement.scrollWidth > innerWidth");
+  return [
+    ...violations.map(({ id, nodes }) => `${id}: ${nodes[0]?.html} ${nodes[0]?.failureSummary}`),
+    ...(isTooWide ? ["it is wider than the screen"] : []),
+    ...((await page.locator("img").count()) > 0 ? ["markup has become an element"] : []),
+  ];
+}
+
+test("axe finds nothing on any page, and markup stays text", async ({ shop, page }) => {
+  test.setTimeout(400_000);
+  await shop.ask("GET", "/api/v1/incidents/2");
+  for (const [colorScheme, width] of [
+    ["light", 1440],
+    ["dark", 360],
+  ] as const) {
+    await page.emulateMedia({ colorScheme });
+    await page.setViewportSize({ width, height: 900 });
+    for (const path of PAGES) {
+      await page.goto(`${shop.url}/ui/${path}`);
+      expect.soft(await faults(page), `/${path}, ${colorScheme}`).toEqual([]);
+    }
+    await page.goto(`${shop.url}/ui/resources/host:odd`);
+    await expect(page.getByText(MARKUP)).toHaveCount(5);
+    for (const name of ["Maintenance…", "Threshold of cpu_usage_percent", "Why?", "Find", "Settings"]) {
+      await page.getByRole("button", { name }).first().click();
+      expect.soft(await faults(page), `${name}, ${colorScheme}`).toEqual([]);
+      await page.keyboard.press("Escape");
+    }
+  }
+});
+
+/** Presses Tab until the focus is on what has this text or label. */
+async function tabTo(page: Page, name: string): Promise<void> {
+  for (let presses = 0; presses < 60; presses++) {
+    await page.keyboard.press("Tab");
+    const said = await page.evaluate(() => document.activeElement?.ariaLabel ?? document.activeElement?.textContent);
+    if (said?.startsWith(name) && said.length < 200) return;
+  }
+  throw new Error(`Tab does not reach ${name}`);
+}
+
+test("the keyboard finds, takes, mutes, undoes and announces work", async ({ shop, page }) => {
+  const [keys, problems] = [page.keyboard, page.getByRole("region", { name: "Problems" })];
+  await page.goto(shop.url);
+  await expect(problems.getByRole("button", { name: "Take database:orders" })).toBeVisible();
+  await tabTo(page, "database:orders");
+  await keys.press("a");
+  await expect(page.getByRole("textbox")).toBeFocused();
+  await keys.type("operator\n");
+  await expect(problems).toContainText("operator is on it");
+  await keys.press("u");
+  await expect(problems).not.toContainText("is on it");
+
+  await keys.press("Control+k");
+  await expect(page.getByRole("textbox")).toBeFocused();
+  await keys.type("alerts\n");
+  await expect(page.getByRole("heading", { name: "2 open incidents" })).toBeVisible();
+  await tabTo(page, "database:orders is CRITICAL");
+  await keys.press("m");
+  await expect(page.getByRole("row", { name: /database:orders is CRITICAL/ })).toContainText("muted");
+
+  await page.goto(`${shop.url}/ui/resources`);
+  await expect(page.getByText("6 resources")).toBeVisible();
+  await keys.press("/");
+  await keys.type("no datab");
+  await expect(page.getByText("2 resources")).toBeVisible();
+  await tabTo(page, "Select pod:cart");
+  await keys.press("Space");
+  await keys.press("ArrowDown");
+  await expect(page.getByRole("link", { name: "pod:shop" })).toBeFocused();
+  await tabTo(page, "Maintenance…");
+  await keys.press("Enter");
+  await expect(page.getByLabel("How long")).toBeFocused();
+  await keys.press("Enter");
+  await expect(page.getByText("Maintenance of pod:cart until")).toBeVisible();
+  expect(await shop.ask("GET", "/api/v1/infrastructure/maintenance")).toMatchObject([{ resource_ids: ["pod:cart"] }]);
+});
+
+test("a stranger's five questions are answered within one click", async ({ shop, page }) => {
+  await page.goto(shop.url);
+  const row = page.getByRole("region", { name: "Problems" }).getByRole("listitem").first();
+  // What, why, what else, where, since when, and who knows.
+  await expect(row).toHaveText(
+    /database:orders.*connection refused.*2 more follow.*region eu-1.*\d+ (s|min).*ops told/,
+  );
+  await expect(page.getByText(/of checks were made/)).toBeVisible();
+  await row.getByRole("link", { name: "database:orders" }).click();
+  await expect(page.getByRole("region", { name: "Summary" })).toHaveText(
+    /Critical.*since \d\d:\d\d.*Last checked.*ago.*ops told/,
+  );
+  await expect(page.getByRole("definition").filter({ hasText: "pod:cart" })).toHaveText("pod:cartpod:shoppod:search");
+});
+
+test("the first load is at most 120 KB, and asks nobody else", async ({ shop, page, context }) => {
+  const files = new Set<string>();
+  context.on("request", (asked) => files.add(asked.url()));
+  await page.goto(shop.url);
+  await expect(page.getByRole("region", { name: "Problems" })).toBeVisible();
+  expect([...files].filter((url) => !url.startsWith(shop.url))).toEqual([]);
+  const bytes = await page.evaluate(() =>
+    performance.getEntries().reduce((sum, entry) => sum + ((entry as PerformanceResourceTiming).transferSize ?? 0), 0),
+  );
+  console.log(`first load: ${bytes} bytes`);
+  expect(bytes).toBeGreaterThan(50_000);
+  expect(bytes).toBeLessThan(120_000);
+});

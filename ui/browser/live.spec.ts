@@ -1,0 +1,135 @@
+// What a page shows while things break: the fleet, a leader, the majority, the node.
+
+import { expect, type Page } from "@playwright/test";
+import { createClient } from "graphql-ws";
+import WebSocket from "ws";
+import { type Node, test } from "./nodes";
+
+const headline = (page: Page) => page.getByRole("heading", { level: 1 });
+
+test("an outage appears as it happens, in more tabs than a browser has connections", async ({
+  start,
+  page,
+  context,
+}) => {
+  const [node] = await start();
+  await node.declare("service:shop");
+  const tabs = [page, ...(await Promise.all(Array.from({ length: 7 }, () => context.newPage())))];
+  for (const tab of tabs) {
+    await tab.goto(node.url);
+    await expect(headline(tab)).toHaveText("All well");
+  }
+  await node.report("service:shop", "critical", "connection refused");
+  for (const tab of tabs) await expect(tab).toHaveTitle(/^1 problem, nobody has taken it/);
+  await expect(page.getByRole("region", { name: "Problems" })).toContainText("connection refused");
+  await node.report("service:shop", "ok");
+  await expect(headline(page)).toHaveText("All well");
+});
+
+test("a wrong clock of the laptop changes no age", async ({ start, page }) => {
+  const [node] = await start();
+  await node.declare("service:shop");
+  await node.report("service:shop", "critical");
+  // Without a shared worker, as on Android: the worker's clock cannot be set.
+  await page.addInitScript("delete window.SharedWorker");
+  await page.clock.setSystemTime(Date.now() + 5 * 3_600_000);
+  await page.goto(node.url);
+  await expect(page.getByRole("region", { name: "Problems" }).locator("time")).toHaveText(/^\d+ s$/);
+});
+
+test("nothing is missed while leaders and the page's own node are killed", async ({ start, page }) => {
+  const [own, ...others] = await start(3);
+  const ids = Array.from({ length: 12 }, (_, n) => `service:s${n}`);
+  for (const id of ids) await own.declare(id);
+  await page.goto(`${own.url}/ui/resources?resource_type=SERVICE`);
+  await expect(page.getByText("12 resources")).toBeVisible();
+  await page.evaluate("window.isSamePage = true");
+  const rounds = Number(process.env.BELLWETHER_ROUNDS ?? 2);
+  test.setTimeout(120_000 + rounds * 60_000);
+  for (let round = 0; round < rounds; round++) {
+    const { nodes } = await own.ask("GET", "/api/v1/cluster");
+    const leads = (node: Node) => nodes.find(({ api }: { api: string }) => api === node.url).leads;
+    const leader = others.toSorted((a, b) => leads(b) - leads(a))[0] as Node;
+    const [victim, survivor] = round % 2 === 0 ? [leader, own] : [own, leader];
+    await victim.kill();
+    const [outcome, health] = round % 2 === 0 ? ["critical", "Critical"] : ["warning", "Warning"];
+    for (const id of ids) await survivor.report(id, outcome, `round ${round}`);
+    victim.start();
+    const rows = page.getByRole("row").filter({ hasText: `round ${round}` });
+    await expect(rows.getByRole("img", { name: health })).toHaveCount(ids.length);
+    await victim.ask("GET", "/readyz");
+  }
+  expect(await page.evaluate("window.isSamePage")).toBe(true);
+});
+
+test("a node without a majority, and one that is gone, cannot tell", async ({ start, page }) => {
+  const [own, ...others] = await start(3);
+  await own.declare("service:shop");
+  await page.goto(own.url);
+  await expect(page.getByRole("link", { name: "3 of 3 nodes" })).toBeVisible();
+  const colour = () =>
+    page
+      .locator(".tiles .HEALTHY")
+      .first()
+      .evaluate((mark) => getComputedStyle(mark).getPropertyValue("--health"));
+  const green = await colour();
+  for (const node of others) await node.kill();
+  await expect(headline(page)).toHaveText(/^Cannot tell since \d\d:\d\d/);
+  await expect(page.getByRole("alert")).toContainText("no majority");
+  expect(await colour()).not.toBe(green);
+  await expect(page.getByRole("alert").getByRole("link", { name: "n2" })).toHaveAttribute(
+    "href",
+    `${others[0]?.url}/ui/`,
+  );
+
+  for (const node of others) node.start();
+  await expect(page.getByRole("alert")).toBeHidden();
+  await own.kill();
+  await expect(page.getByRole("alert")).toContainText("does not answer");
+  await expect(page).toHaveTitle(/^Cannot tell/);
+  expect(await colour()).not.toBe(green);
+});
+
+test("a tab that was frozen shows now when it is back", async ({ start, page, context }) => {
+  const seconds = Number(process.env.BELLWETHER_AWAY_SECONDS ?? 12);
+  test.setTimeout(120_000 + seconds * 1000);
+  const [node] = await start();
+  for (const id of ["service:gone", "service:shop"]) await node.declare(id);
+  await page.goto(`${node.url}/ui/resources`);
+  await expect(page.getByText("2 resources")).toBeVisible();
+  const browser = await context.newCDPSession(page);
+  await browser.send("Page.setWebLifecycleState", { state: "frozen" });
+  await node.report("service:shop", "critical", "while nobody looked");
+  await node.ask("DELETE", "/api/v1/infrastructure/resources/service:gone");
+  // The time away is what is tested: longer than data stays fresh.
+  await new Promise((done) => setTimeout(done, seconds * 1000));
+  await browser.send("Page.setWebLifecycleState", { state: "active" });
+  await expect(page).toHaveTitle(/^1 problem/);
+  await expect(page.getByRole("row")).toHaveText([/Resource/, /service:shop.*while nobody looked/]);
+});
+
+test("the reference client of GraphQL resumes at another node when its own is killed", async ({ start }) => {
+  const [first, second] = (await start(3)) as [Node, Node];
+  await first.declare("service:shop");
+  const asked = await first.ask("POST", "/graphql", { query: "{ resources { cursor } }" });
+  let cursor: string = asked.data.resources.cursor;
+  const query = `subscription ($cursor: String) {
+    watch(cursor: $cursor, filter: { resourceType: ["SERVICE"] }) { kind cursor resource { reason } } }`;
+  type Told = { watch: { kind: string; cursor: string; resource: { reason: string } } };
+  const hear = async (node: Node, amount: number) => {
+    const client = createClient({ url: `${node.url.replace("http", "ws")}/graphql`, webSocketImpl: WebSocket });
+    const reasons: string[] = [];
+    for await (const { data } of client.iterate<Told>({ query, variables: { cursor } })) {
+      cursor = data?.watch.cursor ?? cursor;
+      if (data?.watch.kind === "TRANSITION" && reasons.push(data.watch.resource.reason) === amount) break;
+    }
+    await client.dispose();
+    return reasons;
+  };
+  await first.report("service:shop", "critical", "one");
+  expect(await hear(first, 1)).toEqual(["one"]);
+  await first.kill();
+  await second.report("service:shop", "warning", "two");
+  await second.report("service:shop", "critical", "three");
+  expect(await hear(second, 2)).toEqual(["two", "three"]);
+});

@@ -1,0 +1,141 @@
+// Real nodes on this machine's loopback interface, for as long as a test runs.
+
+import { type ChildProcess, execFileSync, spawn } from "node:child_process";
+import { once } from "node:events";
+import { mkdirSync, mkdtempSync, openSync, rmSync, writeFileSync } from "node:fs";
+import { type AddressInfo, createServer } from "node:net";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { test as base, expect } from "@playwright/test";
+
+const BINARY = process.env.BELLWETHER_BINARY ?? "bellwether";
+const RESOURCES = "/api/v1/infrastructure/resources";
+
+async function freePorts(amount: number): Promise<number[]> {
+  const servers = Array.from({ length: amount }, () => createServer().listen(0, "127.0.0.1"));
+  await Promise.all(servers.map((server) => once(server, "listening")));
+  const ports = servers.map((server) => (server.address() as AddressInfo).port);
+  await Promise.all(servers.map((server) => once(server.close(), "close")));
+  return ports;
+}
+
+export class Node {
+  process?: ChildProcess;
+  token?: string;
+  readonly folder: string;
+  readonly url: string;
+
+  constructor(folder: string, url: string) {
+    [this.folder, this.url] = [folder, url];
+  }
+
+  start(): void {
+    const log = openSync(join(this.folder, "log"), "a");
+    this.process = spawn(BINARY, ["run", "--config", join(this.folder, "node.yaml")], { stdio: ["ignore", log, log] });
+  }
+
+  async kill(): Promise<void> {
+    const running = this.process;
+    if (running?.exitCode === null && running.signalCode === null && running.kill("SIGKILL"))
+      await once(running, "exit");
+  }
+
+  /** A new token, which is made by the node's own socket. */
+  newToken(...options: string[]): string {
+    const server = `unix:${join(this.folder, "data/api.sock")}`;
+    const made = execFileSync(BINARY, ["--server", server, "token", "create", ...options], { stdio: "pipe" });
+    return made.toString().match(/bw_\w+/)?.[0] ?? "";
+  }
+
+  /** Asks until the node succeeds: a shard may be between two leaders. */
+  // biome-ignore lint/suspicious/noExplicitAny: tests say what they expect of it
+  async ask(method: string, path: string, body?: unknown): Promise<any> {
+    let text = "";
+    const headers = {
+      "content-type": "application/json",
+      ...(this.token && { authorization: `Bearer ${this.token}` }),
+    };
+    await expect(async () => {
+      const answer = await fetch(this.url + path, { method, headers, body: JSON.stringify(body) });
+      text = await answer.text();
+      expect(answer.ok, text).toBe(true);
+    }).toPass({ timeout: 60_000, intervals: [200] });
+    return /^[[{]/.test(text) ? JSON.parse(text) : text;
+  }
+
+  /** Declares a resource that others report on, and reports that it is well. */
+  async declare(id: string, more: object = {}): Promise<void> {
+    await this.ask("PUT", `${RESOURCES}/${id}`, { ...pushed(id), ...more });
+    await this.report(id, "ok");
+  }
+
+  report(id: string, outcome: string, message?: string, metrics?: object) {
+    return this.ask("POST", `${RESOURCES}/${id}/observations`, { outcome, message, metrics });
+  }
+}
+
+export const pushed = (name: string) => ({
+  type: "SERVICE",
+  name,
+  failures: 1,
+  successes: 1,
+  flapping: false,
+  check: { push: { ttl: "1d" } },
+});
+
+async function prepare(home: string, amount: number, more: object): Promise<Node[]> {
+  const names = Array.from({ length: amount }, (_, n) => `n${n + 1}`);
+  const places = (await freePorts(2 * amount)).map((port) => `127.0.0.1:${port}`);
+  if (amount > 1) execFileSync(BINARY, ["certs", "--out", join(home, "certs"), ...names], { stdio: "pipe" });
+  return names.map((name, n) => {
+    const [folder, http, peer] = [join(home, name), places[n], places[amount + n]];
+    const tls = { ca_file: "../certs/ca.pem", cert_file: `../certs/${name}.pem`, key_file: `../certs/${name}.key` };
+    const config = {
+      cluster: { name: "home", shards: 4 },
+      node: { name, zone: name, data_dir: "data" },
+      listen: { http, grpc: "127.0.0.1:0", ...(amount > 1 && { peer }) },
+      ...(amount > 1 && { peers: places.slice(amount), tls }),
+      resources: [],
+      ...more,
+    };
+    mkdirSync(folder);
+    writeFileSync(join(folder, "node.yaml"), JSON.stringify(config));
+    return new Node(folder, `http://${http}`);
+  });
+}
+
+interface Fixtures {
+  /** Starts a cluster. `more` goes into the configuration of each node. */
+  start: (amount?: number, more?: object) => Promise<[Node, ...Node[]]>;
+}
+
+export const test = base.extend<Fixtures>({
+  // biome-ignore lint/correctness/noEmptyPattern: Playwright reads from this pattern what a fixture needs
+  start: async ({}, provide) => {
+    const [home, all] = [mkdtempSync(join(tmpdir(), "bellwether-ui-")), [] as Node[]];
+    await provide(async (amount = 1, more = {}) => {
+      all.push(...(await prepare(home, amount, more)));
+      const [first, ...others] = all as [Node, ...Node[]];
+      for (const node of all) node.start();
+      if (amount > 1) {
+        await first.ask("POST", "/api/v1/cluster/init");
+        await expect(async () => {
+          const { meta, shards, moves } = await first.ask("GET", "/api/v1/cluster");
+          expect([moves, [meta, ...shards].filter(({ voters }) => voters.length < amount)]).toEqual([[], []]);
+        }).toPass({ timeout: 90_000, intervals: [300] });
+      }
+      for (const node of all) await node.ask("GET", "/readyz");
+      return [first, ...others];
+    });
+    await Promise.all(all.map((node) => node.kill()));
+    rmSync(home, { recursive: true });
+  },
+  // A page that throws, or that the content security policy stops, fails its test.
+  page: async ({ page }, provide) => {
+    const faults: string[] = [];
+    page.on("pageerror", (error) => faults.push(error.message));
+    page.on("console", (said) => said.text().includes("Content Security Policy") && faults.push(said.text()));
+    await provide(page);
+    expect(faults).toEqual([]);
+  },
+});

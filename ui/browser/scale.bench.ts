@@ -1,0 +1,176 @@
+// 100,000 resources, of which 100 change each second, under 1,000 watching browsers. It prints figures, and is no gate.
+
+import { readFileSync } from "node:fs";
+import { get } from "node:http";
+import { expect, type Page } from "@playwright/test";
+import { type Node, pushed, test } from "./nodes";
+
+const [RESOURCES, BROWSERS, BATCH] = [Number(process.env.RESOURCES ?? 100_000), 1000, 2000];
+const MINUTES = Number(process.env.MINUTES ?? 5);
+const OBSERVATIONS = "/api/v1/infrastructure/observations";
+const id = (n: number) => (n % 50 === 0 ? `host:h${n / 50}` : `pod:app${n % 200}:p${n}`);
+const wait = (millis: number) => new Promise((done) => setTimeout(done, millis));
+const at = (all: number[], share: number) =>
+  Math.round(all.toSorted((a, b) => a - b)[Math.ceil(share * all.length) - 1] ?? 0);
+
+async function fill(node: Node): Promise<void> {
+  for (let first = 0; first < RESOURCES; first += BATCH) {
+    const numbers = Array.from({ length: BATCH }, (_, n) => first + n);
+    const declared = numbers.map((n) => ({
+      ...pushed(id(n)),
+      ...{
+        id: id(n),
+        region: `region-${Math.floor(n / 50) % 4}`,
+        labels: { app: `app${n % 200}`, team: `team${n % 20}` },
+      },
+      ...(n % 50 === 0
+        ? { type: "HOST" }
+        : { type: "CONTAINER", namespace: `ns${n % 40}`, depends_on: [id(n - (n % 50))] }),
+    }));
+    await node.ask("PUT", "/api/v1/infrastructure/resources", declared);
+    for (const half of [numbers.slice(0, BATCH / 2), numbers.slice(BATCH / 2)]) {
+      await node.ask(
+        "POST",
+        OBSERVATIONS,
+        half.map((n) => ({ resource_id: id(n), outcome: "ok" })),
+      );
+    }
+  }
+}
+
+/** Each second 50 resources fall ill and 50 recover, until `stop` is called. */
+function churn(node: Node): () => Promise<void> {
+  let isOn = true;
+  const running = (async () => {
+    for (let round = 0; isOn; round++) {
+      const some = (turn: number, outcome: string) =>
+        Array.from({ length: 50 }, (_, n) => ({ resource_id: id(1 + 50 * n + (turn % 40)), outcome, message: "slow" }));
+      await Promise.all([
+        wait(1000),
+        node.ask("POST", OBSERVATIONS, [...some(round + 1, "warning"), ...some(round, "ok")]),
+      ]);
+    }
+  })();
+  return () => {
+    isOn = false;
+    return running;
+  };
+}
+
+/** The longest time from an input to the next picture, by the browser's own account. It does not tell of less than 16 ms. */
+async function interaction(page: Page, act: () => Promise<unknown>): Promise<number> {
+  await page.evaluate(`window.longest = 16; window.observer ??= new PerformanceObserver((list) => {
+    for (const entry of list.getEntries()) if (entry.interactionId) longest = Math.max(longest, entry.duration);
+  }); observer.observe({ type: "event", durationThreshold: 16 })`);
+  await act();
+  await wait(700);
+  return page.evaluate("longest");
+}
+
+function cpuSeconds(node: Node): number {
+  const fields = readFileSync(`/proc/${node.process?.pid}/stat`, "utf8").split(" ");
+  return (Number(fields[13]) + Number(fields[14])) / 100;
+}
+
+async function browsers(node: Node): Promise<void> {
+  const [waits, sent] = [[] as number[], new Map<string, number>()];
+  let [bytes, open] = [0, 0];
+  const streams = Array.from({ length: BROWSERS }, (_, n) => {
+    const seen = new Set<string>();
+    return get(`${node.url}/api/v1/dashboard/situation/watch`, { agent: false }, (answer) => {
+      open += 1;
+      answer.on("error", () => {});
+      // One in a hundred has stopped reading.
+      if (n % 100 === 0) return;
+      answer.on("data", (piece: Buffer) => {
+        bytes += piece.length;
+        const mark = piece.toString("latin1").match(/fault-[a-z]/)?.[0];
+        if (mark && !seen.has(mark) && seen.add(mark)) waits.push(Date.now() - (sent.get(mark) ?? 0));
+      });
+    });
+  });
+  await expect.poll(() => open).toBe(BROWSERS);
+  const [began, cpu, before] = [Date.now(), cpuSeconds(node), bytes];
+  for (const letter of "abcdefghij") {
+    sent.set(`fault-${letter}`, Date.now());
+    await node.report(id(RESOURCES - 1), "critical", `fault-${letter}`);
+    await wait(3300);
+    await node.report(id(RESOURCES - 1), "ok");
+  }
+  const seconds = (Date.now() - began) / 1000;
+  console.log(`${BROWSERS} browsers: ${waits.length} of ${10 * (BROWSERS - BROWSERS / 100)} faults seen,`);
+  console.log(
+    `  p50 ${at(waits, 0.5)} ms, p99 ${at(waits, 0.99)} ms, ${Math.round((bytes - before) / seconds / BROWSERS)} B/s each,`,
+  );
+  console.log(`  node: ${((cpuSeconds(node) - cpu) / seconds).toFixed(2)} cores`);
+  for (const stream of streams) stream.destroy();
+}
+
+test("a large fleet", async ({ start, page, browser, context }) => {
+  test.setTimeout((MINUTES + 20) * 60_000);
+  const [node] = await start(1, { cluster: { name: "home", shards: 16 } });
+  await fill(node);
+  await node.report(id(RESOURCES - 50), "critical", "no power");
+  const stop = churn(node);
+  await wait(20_000);
+  const [began, cpu] = [Date.now(), cpuSeconds(node)];
+  await wait(15_000);
+  console.log(`nobody watches: node ${((1000 * (cpuSeconds(node) - cpu)) / (Date.now() - began)).toFixed(2)} cores`);
+
+  for (const [path, shown] of [
+    ["", ".causes li"],
+    ["resources", "tbody tr"],
+  ] as const) {
+    const times = [];
+    for (let round = 0; round < 5; round++) {
+      const fresh = await browser.newPage();
+      await fresh.addInitScript(`new MutationObserver(() => { if (document.querySelector("${shown}")) window.shown ??= performance.now() })
+        .observe(document, { childList: true, subtree: true })`);
+      await wait(2000);
+      await fresh.goto(`${node.url}/ui/${path}`);
+      times.push(Number(await (await fresh.waitForFunction("window.shown", null, { polling: 200 })).jsonValue()));
+      await fresh.close();
+    }
+    console.log(`first view of /ui/${path}, cold: median ${at(times, 0.5)} ms, worst ${at(times, 1)} ms`);
+  }
+  await browsers(node);
+
+  await page.goto(`${node.url}/ui/resources`);
+  await page.waitForFunction(`document.querySelector("tbody tr") && !document.querySelector(".loading")`, null, {
+    timeout: 120_000,
+    polling: 100,
+  });
+  console.log(`all rows loaded: ${Math.round(await page.evaluate<number>("performance.now()"))} ms`);
+  const menu = (name: string) => () => page.locator("nav a", { hasText: name }).click();
+  const acts = {
+    typing: () => page.locator("[type=search]").pressSequentially("app17:p1", { delay: 200 }),
+    clearing: () =>
+      page
+        .locator("[type=search]")
+        .selectText()
+        .then(() => page.keyboard.press("Delete")),
+    "health filter": () => page.locator("[aria-pressed]").nth(1).dblclick({ delay: 300 }),
+    selecting: () => page.locator("tbody input").first().click(),
+    scrolling: () => page.locator("tbody a").first().press("End"),
+    finding: () => page.keyboard.press("Control+k").then(() => page.keyboard.type("h199", { delay: 200 })),
+    closing: () => page.keyboard.press("Escape"),
+    topology: menu("Topology"),
+    overview: menu("Overview"),
+    resources: menu("Resources"),
+  };
+  const times = new Map(Object.keys(acts).map((name) => [name, [] as number[]]));
+  for (let round = 0; round < 3; round++) {
+    for (const [name, act] of Object.entries(acts)) times.get(name)?.push(await interaction(page, act));
+  }
+  for (const [name, all] of times) console.log(`${name}: ${all.join(", ")} ms`);
+
+  const tools = await context.newCDPSession(page);
+  for (let minute = 0; minute <= MINUTES; minute++) {
+    await tools.send("HeapProfiler.collectGarbage");
+    const { usedSize } = await tools.send("Runtime.getHeapUsage");
+    if (minute % 5 === 0 || minute === MINUTES)
+      console.log(`heap after ${minute} min: ${(usedSize / 1e6).toFixed(1)} MB, “${await page.title()}”`);
+    if (minute < MINUTES) await wait(60_000);
+  }
+  await stop();
+});

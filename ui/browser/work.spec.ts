@@ -1,0 +1,101 @@
+// What people change on the pages, as far as their role goes.
+
+import { readdirSync, readFileSync } from "node:fs";
+import { expect, type Page } from "@playwright/test";
+import { filledIn } from "../src/api/promql";
+import { imported } from "../src/pages/dashboards/grafana";
+import { TEMPLATES } from "../src/pages/dashboards/templates";
+import { test } from "./scene";
+
+const GRAFANA = "../deploy/grafana/dashboards";
+
+async function signIn(page: Page, token: string): Promise<void> {
+  await page.getByLabel("Token").fill(token);
+  await page.getByRole("button", { name: "Sign in with the token" }).click();
+}
+
+test("people sign in with a token, and are offered what their role may", async ({ start, page }) => {
+  const [node] = await start(1, { auth: {} });
+  node.token = node.newToken("--role", "admin", "root");
+  for (const team of ["shop", "office"]) await node.declare(`service:${team}`, { labels: { team } });
+  await page.goto(`${node.url}/ui/resources/service:shop`);
+  await signIn(page, "bw_wrong");
+  await expect(page.getByText("copy it again")).toBeVisible();
+  await signIn(page, node.newToken("--role", "viewer", "wall"));
+  await expect(page.getByRole("button", { name: "wall" })).toBeVisible();
+  await expect(page.getByRole("region", { name: "Summary" })).toContainText("Healthy");
+  await expect(page.getByRole("button", { name: "Maintenance…" })).toBeHidden();
+  expect(await page.evaluate("document.cookie + JSON.stringify(localStorage)")).not.toContain("bw_");
+
+  await page.getByRole("button", { name: "wall" }).click();
+  await page.getByRole("button", { name: "Sign out" }).click();
+  await signIn(page, node.newToken("--role", "operator", "--selector", "team=shop", "shop"));
+  await expect(page.getByRole("button", { name: "Maintenance…" })).toBeVisible();
+  await expect(page.getByRole("link", { name: "Cost" })).toBeHidden();
+  await page.getByRole("link", { name: "Overview" }).click();
+  await expect(page.getByRole("link", { name: "1 resource" })).toBeVisible();
+
+  const tokens = await node.ask("GET", "/api/v1/tokens");
+  await node.ask("DELETE", `/api/v1/tokens/${tokens.find(({ name }: { name: string }) => name === "shop").id}`);
+  await expect(page).toHaveTitle("Sign in · Bellwether");
+});
+
+test("a threshold shows what it would have done, is saved and undone", async ({ shop, page }) => {
+  const thresholds = async () => (await shop.ask("GET", "/api/v1/infrastructure/resources/host:odd")).thresholds;
+  const before = await thresholds();
+  await page.goto(`${shop.url}/ui/resources/host:odd`);
+  await page.getByRole("button", { name: "Threshold of cpu_usage_percent" }).click();
+  await page.getByRole("spinbutton", { name: "Warning" }).fill("60");
+  await expect(page.getByText(/alarms? here, instead of 0/).first()).toBeVisible();
+  await page.getByRole("button", { name: "Save" }).click();
+  await expect.poll(thresholds).toMatchObject({ cpu_usage_percent: { warning: 60 } });
+  await page.getByRole("button", { name: "Undo" }).click();
+  await expect.poll(thresholds).toEqual(before);
+});
+
+test("a template is changed and restored, and a dashboard of Grafana is imported", async ({ shop, page }) => {
+  const press = (name: string) => page.getByRole("button", { name, exact: true }).click();
+  const panel = (name: string) => page.locator(".card", { has: page.getByRole("heading", { name, exact: true }) });
+  await page.goto(`${shop.url}/ui/dashboards/system-overview`);
+  await expect(panel("Critical").locator(".stat")).toHaveText("3");
+  await press("Edit");
+  await press("Add a panel…");
+  await page.getByRole("dialog").getByLabel("Title").fill("Answer");
+  await page.getByLabel("Kind").selectOption("stat");
+  await page.getByLabel("PromQL").fill("vector(42");
+  await press("Apply");
+  await expect(page.getByRole("dialog").getByRole("status")).toBeVisible();
+  await page.getByLabel("PromQL").fill("vector(42)");
+  await press("Apply");
+  await press("Save");
+  await expect(page.getByText("The dashboard is saved.")).toBeVisible();
+  await page.reload();
+  await expect(panel("Answer").locator(".stat")).toHaveText("42");
+  await press("Edit");
+  await press("Back to the template");
+  await expect(panel("Critical")).toBeVisible();
+  await expect(panel("Answer")).toBeHidden();
+
+  await page.getByRole("navigation").getByRole("link", { name: "Dashboards" }).click();
+  await press("Import…");
+  await page.getByLabel("The JSON of a dashboard").setInputFiles(`${GRAFANA}/fleet.json`);
+  await expect(page.getByText(/has \d+ panels/)).toBeVisible();
+  await press("Import");
+  await expect(panel("Critical").locator(".stat")).toHaveText("3");
+});
+
+test("the node takes every query of the templates and of the dashboards for Grafana", async ({ shop }) => {
+  const files = readdirSync(GRAFANA).map((name) => imported(readFileSync(`${GRAFANA}/${name}`, "utf8")));
+  expect(files.flatMap(({ notes }) => notes.filter((note) => note.includes("left out")))).toEqual([]);
+  const boards = [...Object.values(TEMPLATES), ...files.map(({ board }) => board)];
+  expect(boards).toHaveLength(9);
+  const [own, to] = [await shop.ask("GET", "/metrics"), Date.now()];
+  for (const { expr } of boards.flatMap(({ panels }) => panels).flatMap(({ queries }) => queries)) {
+    const query = filledIn(expr, { from: to - 600_000, to }, 15);
+    const parameters = new URLSearchParams({ query, start: `${to / 1000 - 600}`, end: `${to / 1000}`, step: "15" });
+    expect((await shop.ask("GET", `/api/v1/query_range?${parameters}`)).status).toBe("success");
+    for (const [name] of query.matchAll(/\b(?:bellwether_(?!resource_)|process_)\w+/g)) {
+      expect(own).toContain(`# TYPE ${name.replace(/_(total|bucket)$/, "")} `);
+    }
+  }
+});

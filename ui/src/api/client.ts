@@ -1,0 +1,69 @@
+import { Store } from "../base/store";
+
+/** The path that a proxy shows the node below. The scripts are at `ROOT/ui/…`. */
+export const ROOT = new URL(import.meta.url).pathname.replace(/\/ui\/(assets|src)\/.*$/, "");
+export const INFRASTRUCTURE = "/api/v1/infrastructure";
+const PATIENCE = 30_000;
+
+/** Whether the node has asked for credentials. */
+export const isStranger = new Store(false);
+/** Rises with each write, so that what is shown is read again. */
+export const writes = new Store(0);
+
+/** Why there is no answer, in words for people. The status is 0 if the node said nothing. */
+export class Failure extends Error {
+  readonly status: number;
+
+  constructor(status: number, message: string) {
+    super(message);
+    this.status = status;
+  }
+}
+
+export const why = (error: unknown): string => (error instanceof Error ? error.message : String(error));
+
+/** The node has three forms of errors: its own, Prometheus's and Alertmanager's. */
+async function failure(answer: Response): Promise<Failure> {
+  const said = await answer.json().catch(() => null);
+  const faults = said?.errors?.map((one: Record<string, string>) => `${one.pointer}: ${one.detail}`).join("; ");
+  const words = typeof said === "string" ? said : faults || said?.detail || said?.error;
+  return new Failure(answer.status, words ?? `The node answers with status ${answer.status}.`);
+}
+
+/** Asks the node. Anything but success is thrown. */
+export async function send(path: string, options: RequestInit = {}): Promise<Response> {
+  let answer: Response;
+  try {
+    answer = await fetch(ROOT + path, { signal: AbortSignal.timeout(PATIENCE), cache: "no-store", ...options });
+  } catch {
+    throw new Failure(0, "The node does not answer.");
+  }
+  if (answer.status === 401) isStranger.set(true);
+  if (!answer.ok) throw await failure(answer);
+  return answer;
+}
+
+export const bounded = (signal?: AbortSignal): AbortSignal =>
+  AbortSignal.any([AbortSignal.timeout(PATIENCE), ...(signal ? [signal] : [])]);
+
+export async function get<T>(path: string, signal?: AbortSignal): Promise<T> {
+  return (await send(path, { signal: bounded(signal) })).json();
+}
+
+const JSON_BODY = { "content-type": "application/json" };
+
+export async function write(method: string, path: string, body?: unknown, headers = {}): Promise<Response> {
+  try {
+    return await send(path, { method, headers: { ...JSON_BODY, ...headers }, body: JSON.stringify(body) });
+  } finally {
+    writes.set(writes.get() + 1);
+  }
+}
+
+export async function graphql<T>(query: string, variables: object, signal?: AbortSignal): Promise<T> {
+  const body = JSON.stringify({ query, variables });
+  const answer = await send("/graphql", { method: "POST", headers: JSON_BODY, body, signal: bounded(signal) });
+  const { data, errors } = await answer.json();
+  if (errors) throw new Failure(errors[0].extensions?.status ?? 400, errors[0].message);
+  return data;
+}

@@ -1,0 +1,97 @@
+// Numbers, times and names as people read them.
+
+const whole = new Intl.NumberFormat("en");
+const rounded = new Intl.NumberFormat("en", { maximumSignificantDigits: 3 });
+const clock = new Intl.DateTimeFormat("en-GB", { hour: "2-digit", minute: "2-digit", timeZoneName: "short" });
+const exact = new Intl.DateTimeFormat("en-GB", {
+  ...{ day: "numeric", month: "short", timeZoneName: "short" },
+  ...{ hour: "2-digit", minute: "2-digit", second: "2-digit" },
+});
+
+export const number = (value: number): string => whole.format(value);
+
+export function count(amount: number, one: string, many = `${one}s`): string {
+  return `${number(amount)} ${amount === 1 ? one : many}`;
+}
+
+export const moment = (at: string | number): string => exact.format(new Date(at));
+
+/** The time of day if it was within the last 20 hours, else with the day. */
+export function timeOfDay(at: string | number, now: number): string {
+  const date = new Date(at);
+  return Math.abs(now - date.getTime()) < 20 * 3_600_000 ? clock.format(date) : exact.format(date);
+}
+
+export function duration(millis: number): string {
+  const seconds = Math.max(0, Math.floor(millis / 1000));
+  const [minutes, hours] = [Math.floor(seconds / 60), Math.floor(seconds / 3600)];
+  if (seconds < 60) return `${seconds} s`;
+  if (minutes < 60) return `${minutes} min`;
+  if (hours < 48) return minutes % 60 && hours < 10 ? `${hours} h ${minutes % 60} min` : `${hours} h`;
+  return `${Math.floor(hours / 24)} d`;
+}
+
+const UNITS: Record<string, number> = { ms: 1, s: 1e3, m: 6e4, h: 36e5, d: 864e5 };
+
+/** The milliseconds of such as `1h30m`; none if it is no duration. */
+export function millis(text: string): number | undefined {
+  if (!/^(\d+(ms|s|m|h|d))+$/.test(text)) return undefined;
+  const parts = [...text.matchAll(/(\d+)(ms|s|m|h|d)/g)];
+  return parts.reduce((sum, [, amount, unit]) => sum + Number(amount) * (UNITS[unit ?? ""] ?? 0), 0);
+}
+
+/** It is rounded down: only all is 100 %. */
+export function percent(value: number | null | undefined, digits = 2): string {
+  if (value === null || value === undefined) return "not known";
+  return `${Math.floor(value * 10 ** digits + 1e-6) / 10 ** digits} %`;
+}
+
+function scaled(value: number, step: number, names: string[]): string {
+  const power = Math.max(0, Math.min(names.length - 1, Math.floor(Math.log(Math.abs(value)) / Math.log(step))));
+  return `${rounded.format(value / step ** power)}${names[power]}`;
+}
+
+const BYTES = [" B", " KiB", " MiB", " GiB", " TiB", " PiB"];
+
+/** A measured value. Units go by Grafana's names. */
+export function measure(value: number | null | undefined, unit = ""): string {
+  if (value === null || value === undefined || !Number.isFinite(value)) return "–";
+  switch (unit) {
+    case "percent":
+      return `${rounded.format(value)} %`;
+    case "percentunit":
+      return measure(value * 100, "percent");
+    case "bytes":
+    case "decbytes":
+      return scaled(value, 1024, BYTES);
+    case "Bps":
+    case "binBps":
+      return `${scaled(value, 1024, BYTES)}/s`;
+    case "ms":
+      return measure(value / 1000, "s");
+    case "s":
+      if (Math.abs(value) < 1) return `${rounded.format(value * 1000)} ms`;
+      return value < 600 ? `${rounded.format(value)} s` : duration(value * 1000);
+    case "ops":
+    case "reqps":
+      return `${measure(value)}/s`;
+    default:
+      if (Number.isInteger(value) && Math.abs(value) < 100_000) return number(value);
+      return scaled(value, 1000, ["", " k", " M", " G", " T"]);
+  }
+}
+
+/** The unit that a metric's name tells. */
+export function unitOf(metric: string): string {
+  const name = metric.split(":")[0] ?? "";
+  const endings = { _percent: "percent", _bytes_per_sec: "Bps", _bytes: "bytes", _ms: "ms", _seconds: "s" };
+  return Object.entries(endings).find(([ending]) => name.endsWith(ending))?.[1] ?? "";
+}
+
+/** What a type of resource is called: `KUBERNETES_POD` is a pod. */
+export function typeName(type: string, amount = 1): string {
+  const name = type === "GPU" ? type : type.replace("KUBERNETES_", "").replaceAll("_", " ").toLowerCase();
+  return amount === 1 ? name : `${name}s`;
+}
+
+export const capital = (text: string): string => text.charAt(0).toUpperCase() + text.slice(1).toLowerCase();

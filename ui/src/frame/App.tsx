@@ -1,0 +1,114 @@
+import { Component, lazy, type ReactNode, Suspense, useEffect, useRef } from "react";
+import { Link, Route, Router, Switch, useLocation } from "wouter";
+import { isStranger, ROOT, why } from "../api/client";
+import { CallerContext } from "../api/session";
+import type { Caller } from "../api/types";
+import { useAsk } from "../api/useAsk";
+import { useLetter } from "../base/keys";
+import { useStore } from "../base/store";
+import { connect } from "../live/situation";
+import { Overview } from "../pages/overview/Overview";
+import { Heading, Quiet, Trouble } from "../parts/layout";
+import { Notices, undoLast } from "../parts/notices";
+import { NameDialog } from "../parts/paging";
+import { Header } from "./Header";
+import { Sight } from "./Sight";
+import { SignIn } from "./SignIn";
+
+// The first load has the overview alone.
+const Resources = lazy(() => import("../pages/resources/Resources"));
+const Resource = lazy(() => import("../pages/resource/Resource"));
+const Topology = lazy(() => import("../pages/topology/Topology"));
+const Alerts = lazy(() => import("../pages/alerts/Alerts"));
+const Incident = lazy(() => import("../pages/alerts/Incident"));
+const Uptime = lazy(() => import("../pages/uptime/Uptime"));
+const Explore = lazy(() => import("../pages/explore/Explore"));
+const Dashboards = lazy(() => import("../pages/dashboards/Dashboards"));
+const Dashboard = lazy(() => import("../pages/dashboards/Dashboard"));
+const Kubernetes = lazy(() => import("../pages/kubernetes/Kubernetes"));
+const Cost = lazy(() => import("../pages/cost/Cost"));
+const Cluster = lazy(() => import("../pages/cluster/Cluster"));
+
+connect();
+
+/** A page that fails leaves the header, and with it the state of the fleet. */
+class Boundary extends Component<{ children: ReactNode }, { failure?: string }> {
+  override state: { failure?: string } = {};
+
+  static getDerivedStateFromError(error: unknown) {
+    return { failure: why(error) };
+  }
+
+  override render() {
+    if (!this.state.failure) return this.props.children;
+    return (
+      <>
+        <Heading title="This page cannot be shown" />
+        <Trouble>The node may be gone, or have another version by now. {this.state.failure}</Trouble>
+        <a href={location.href}>Load it again</a>
+      </>
+    );
+  }
+}
+
+/** The router decodes all of a path but characters such as `:`. */
+function decoded(text: string): string {
+  return text.replace(/%3A/gi, ":").replace(/%40/g, "@").replace(/%2F/gi, "/");
+}
+
+function Pages() {
+  const [[path], main, isFirst] = [useLocation(), useRef<HTMLElement>(null), useRef(true)];
+  // biome-ignore lint/correctness/useExhaustiveDependencies: the keyboard goes on at the top of each new page
+  useEffect(() => {
+    if (!isFirst.current) main.current?.focus({ preventScroll: true });
+    isFirst.current = false;
+    scrollTo(0, 0);
+  }, [path]);
+  return (
+    <main id="page" ref={main} tabIndex={-1}>
+      <Sight />
+      <Boundary key={path}>
+        <Suspense fallback={<p className="quiet loading">Loading…</p>}>
+          <Switch>
+            <Route path="/" component={Overview} />
+            <Route path="/resources" component={Resources} />
+            <Route path="/resources/:id">{({ id }) => <Resource id={decoded(id)} />}</Route>
+            <Route path="/topology" component={Topology} />
+            <Route path="/alerts" component={Alerts} />
+            <Route path="/incidents/:id">{({ id }) => <Incident id={id} />}</Route>
+            <Route path="/uptime" component={Uptime} />
+            <Route path="/explore" component={Explore} />
+            <Route path="/dashboards" component={Dashboards} />
+            <Route path="/dashboards/:name">{({ name }) => <Dashboard name={decoded(name)} />}</Route>
+            <Route path="/kubernetes/:id?">{({ id }) => <Kubernetes cluster={id && decoded(id)} />}</Route>
+            <Route path="/cost" component={Cost} />
+            <Route path="/cluster" component={Cluster} />
+            <Route>
+              <Heading title="There is no such page" />
+              <Quiet>
+                Begin at the <Link href="/">overview</Link>.
+              </Quiet>
+            </Route>
+          </Switch>
+        </Suspense>
+      </Boundary>
+    </main>
+  );
+}
+
+function SignedIn() {
+  const caller = useAsk<Caller>("/api/v1/me", 300).data;
+  useLetter("u", undoLast);
+  return (
+    <CallerContext value={caller}>
+      <Header />
+      <Pages />
+      <NameDialog />
+      <Notices />
+    </CallerContext>
+  );
+}
+
+export function App() {
+  return <Router base={`${ROOT}/ui`}>{useStore(isStranger) ? <SignIn /> : <SignedIn />}</Router>;
+}

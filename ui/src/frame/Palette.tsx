@@ -1,0 +1,61 @@
+import { type KeyboardEvent, useState } from "react";
+import { Link, useLocation } from "wouter";
+import type { Health } from "../api/types";
+import { address, resourcePage } from "../base/address";
+import { useFleet } from "../live/fleet";
+import { Mark } from "../parts/health";
+import { Dialog } from "../parts/layout";
+import { SECTIONS } from "./sections";
+
+const SHOWN = 10;
+
+/** Jumps to a page or a resource. */
+export function Palette({ close }: { close: () => void }) {
+  const [[typed, setTyped], [, navigate], { rows }] = [useState(""), useLocation(), useFleet()];
+  const words = typed.toLowerCase().split(/\s+/).filter(Boolean);
+  const fits = (text: string) => words.every((word) => text.includes(word));
+  const found: { path: string; name: string; health?: Health }[] = SECTIONS.filter(({ name }) =>
+    fits(name.toLowerCase()),
+  );
+  if (words.length > 0) {
+    const matches = rows.filter((row) => fits(row.text));
+    // The shortest ids are the nearest to what was typed.
+    const nearest = matches.slice(0, 2000).sort((a, b) => a.text.length - b.text.length);
+    for (const { resource_id: id, health_status: health } of nearest.slice(0, SHOWN)) {
+      found.push({ path: resourcePage(id), name: id, health });
+    }
+    found.push({ path: address("/resources", { q: typed }), name: `All resources with “${typed}”` });
+  }
+  const pressed = (event: KeyboardEvent<HTMLElement>) => {
+    const stops = [...(event.currentTarget.closest("dialog")?.querySelectorAll<HTMLElement>("input, li a") ?? [])];
+    const step = { ArrowDown: 1, ArrowUp: -1 }[event.key];
+    if (step) stops[stops.indexOf(event.currentTarget) + step]?.focus();
+    else if (event.key === "Enter" && event.currentTarget === stops[0] && found[0]) {
+      navigate(found[0].path);
+      close();
+    } else return;
+    event.preventDefault();
+  };
+  return (
+    <Dialog title="Find" close={close}>
+      <input
+        className="whole"
+        aria-label="A page or a resource"
+        placeholder="A page or a resource"
+        value={typed}
+        onChange={(event) => setTyped(event.target.value)}
+        onKeyDown={pressed}
+      />
+      <ul className="found">
+        {found.map(({ path, name, health }) => (
+          <li key={path}>
+            <Link href={path} className="named" onClick={close} onKeyDown={pressed}>
+              {health && <Mark health={health} />}
+              {name}
+            </Link>
+          </li>
+        ))}
+      </ul>
+    </Dialog>
+  );
+}

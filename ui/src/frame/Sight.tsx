@@ -1,0 +1,35 @@
+import { useEffect } from "react";
+import { ROOT } from "../api/client";
+import { useStore } from "../base/store";
+import blind from "../icons/blind.svg";
+import critical from "../icons/critical.svg";
+import warning from "../icons/warning.svg";
+import well from "../icons/well.svg";
+import { heard, useVerdict } from "../live/situation";
+import { pageTitle } from "../parts/layout";
+
+const ICONS = { HEALTHY: well, WARNING: warning, CRITICAL: critical, UNKNOWN: blind, MAINTENANCE: blind };
+
+/** Shows on every page, and on its tab, whether what it shows can be trusted. */
+export function Sight() {
+  const [{ health, headline, blind: cause }, title] = [useVerdict(), useStore(pageTitle)];
+  useEffect(() => {
+    document.title = [headline, title, "Bellwether"].filter(Boolean).join(" · ");
+    document.querySelector("link[rel=icon]")?.setAttribute("href", ICONS[health]);
+    document.documentElement.classList.toggle("blind", cause !== undefined);
+  }, [health, headline, cause, title]);
+  if (cause === undefined) return null;
+  const { situation } = heard.get();
+  const isOther = (api: string) => /^https?:\/\//.test(api) && api !== location.origin;
+  const others = situation?.nodes.filter(({ api }) => isOther(api) && situation.nodes.length > 1) ?? [];
+  return (
+    <p className="blindness" role="alert">
+      <b>{headline}.</b> {cause} {situation && "What you see is how it was then."} {others.length > 0 && "Try "}
+      {others.map(({ name, api }) => (
+        <a key={name} href={api + location.pathname.slice(ROOT.length) + location.search}>
+          {name}
+        </a>
+      ))}
+    </p>
+  );
+}

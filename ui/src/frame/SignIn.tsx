@@ -1,0 +1,60 @@
+import { useEffect } from "react";
+import { ROOT, send } from "../api/client";
+import { useAsk } from "../api/useAsk";
+import { address } from "../base/address";
+import { setting } from "../base/store";
+import blind from "../icons/blind.svg";
+import { Form } from "../parts/notices";
+
+/** When this browser was last sent to the provider; empty if its user has not chosen that. */
+const sent = setting("provider", "");
+
+function toProvider(): void {
+  sent.set(`${Date.now()}`);
+  location.assign(address(`${ROOT}/auth/sign-in`, { to: location.pathname.slice(ROOT.length) + location.search }));
+}
+
+export async function signOut() {
+  sent.set("");
+  await send("/auth/sign-out", { method: "POST" });
+  location.reload();
+  return { text: "Signed out." };
+}
+
+async function withToken(field: (name: string) => string): Promise<void> {
+  const token = field("token").replace(/^Bearer\s+/i, "");
+  if (!/^[!-~]+$/.test(token)) throw new Error("This is no token. One begins with bw_, and has no spaces.");
+  await send("/auth/token", { method: "POST", headers: { authorization: `Bearer ${token}` } });
+  sent.set("");
+  location.reload();
+}
+
+export function SignIn() {
+  const hasProvider = useAsk<{ provider: boolean }>("/auth/methods", 60).data?.provider;
+  useEffect(() => {
+    // The tab must not go on saying that all is well.
+    document.title = "Sign in · Bellwether";
+    document.querySelector("link[rel=icon]")?.setAttribute("href", blind);
+    // A session ends after an hour, and the provider renews it unasked. One that was just tried is not tried again.
+    if (hasProvider && sent.get() && Date.now() - Number(sent.get()) > 600_000) toProvider();
+  }, [hasProvider]);
+  return (
+    <main className="door">
+      <h1>Sign in to Bellwether</h1>
+      {hasProvider && (
+        <button type="button" className="primary" onClick={toProvider}>
+          Sign in with your organisation
+        </button>
+      )}
+      <Form action="Sign in with the token" submit={withToken}>
+        <label>
+          Token
+          <input name="token" type="password" required placeholder="bw_…" autoComplete="current-password" />
+        </label>
+      </Form>
+      <p className="quiet">
+        An administrator makes one with <code>bellwether token create --role viewer NAME</code>.
+      </p>
+    </main>
+  );
+}

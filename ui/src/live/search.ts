@@ -1,0 +1,111 @@
+// Searches the fleet by the parameters that the API has, and by `q`.
+
+import { HEALTHS, type Health, type Labels, noCounts } from "../api/types";
+import { address } from "../base/address";
+import type { Row } from "./fleet";
+
+const PLACES = ["namespace", "region", "cluster_id"] as const;
+/** The parameters that choose resources. */
+export const FILTERS = ["resource_type", ...PLACES, "labels", "name", "depends_on"] as const;
+
+const TEXT = String.raw`"(?:[^"\\]|\\.)*"|[^\s,=!()"]*`;
+const LIST = String.raw`\(((?:"(?:[^"\\]|\\.)*"|[^()"])*)\)`;
+const TERM = String.raw`\s*(!?)\s*(${TEXT})\s*(?:(==?|!=)\s*(${TEXT})|(in|notin)\s*${LIST})?\s*(?:,|$)`;
+const unquoted = (text: string): string => (text.startsWith('"') ? text.slice(1, -1).replace(/\\(.)/g, "$1") : text);
+const quoted = (text: string): string => (/^[\w./-]+$/.test(text) ? text : `"${text.replace(/["\\]/g, "\\$&")}"`);
+
+/** Reads a selector in Kubernetes syntax; none if it is none. */
+export function selector(text: string): ((labels: Labels) => boolean) | undefined {
+  const [tests, term] = [[] as ((labels: Labels) => boolean)[], new RegExp(TERM, "y")];
+  while (term.lastIndex < text.trimEnd().length) {
+    const [, not, name, sign, value, word, list] = term.exec(text) ?? [];
+    if (!name) return undefined;
+    const listed = list?.match(new RegExp(TEXT, "g"))?.filter(Boolean);
+    const [key, values] = [unquoted(name), (sign ? [value ?? ""] : listed)?.map(unquoted)];
+    const isDenied = not === "!" || sign === "!=" || word === "notin";
+    tests.push((labels) => (Object.hasOwn(labels, key) && (values?.includes(labels[key] ?? "") ?? true)) !== isDenied);
+  }
+  return (labels) => tests.every((test) => test(labels));
+}
+
+/** The parameter that chooses what has such as `zone=eu-1b`. */
+export function choosing(pair: string): Record<string, string> {
+  const [key, value] = [pair.slice(0, pair.indexOf("=")), pair.slice(pair.indexOf("=") + 1)];
+  return PLACES.some((place) => place === key) ? { [key]: value } : { labels: `${quoted(key)}=${quoted(value)}` };
+}
+
+export const pageOfPair = (pair: string): string => address("/resources", choosing(pair));
+
+export const namesIn = (parameters: URLSearchParams, name: string): string[] =>
+  parameters.getAll(name).flatMap((given) => given.toUpperCase().split(",").filter(Boolean));
+
+const labelTexts = new WeakMap<Labels, string>();
+
+function labelText(labels: Labels): string {
+  const known = labelTexts.get(labels);
+  if (known !== undefined) return known;
+  const text = Object.entries(labels).reduce((all, [key, value]) => `${all} ${key}=${value}`, "");
+  labelTexts.set(labels, text.toLowerCase());
+  return text.toLowerCase();
+}
+
+function tests(parameters: URLSearchParams): ((row: Row) => boolean)[] {
+  const all: ((row: Row) => boolean)[] = [];
+  const types = namesIn(parameters, "resource_type");
+  if (types.length) all.push((row) => types.includes(row.resource_type));
+  for (const place of PLACES) {
+    const wanted = parameters.getAll(place);
+    if (wanted.length) all.push((row) => wanted.includes(row[place] ?? ""));
+  }
+  const [labels, name, parent] = ["labels", "name", "depends_on"].map((key) => parameters.get(key));
+  const selects = labels ? selector(labels) : undefined;
+  if (labels) all.push((row) => selects?.(row.labels) ?? false);
+  if (name) all.push((row) => row.name.startsWith(name));
+  if (parent) all.push((row) => row.depends_on.includes(parent));
+  for (const word of parameters.get("q")?.toLowerCase().split(/\s+/).filter(Boolean) ?? []) {
+    all.push(
+      (row) =>
+        row.text.includes(word) ||
+        labelText(row.labels).includes(word) ||
+        row.region?.toLowerCase() === word ||
+        row.reason.toLowerCase().includes(word),
+    );
+  }
+  return all;
+}
+
+/** The rows that are chosen, the worst first; and how many there are of each health, whichever is chosen. */
+export function search(rows: Row[], parameters: URLSearchParams) {
+  const [all, counts] = [tests(parameters), noCounts()];
+  const piles: Record<Health, Row[]> = { CRITICAL: [], WARNING: [], UNKNOWN: [], MAINTENANCE: [], HEALTHY: [] };
+  for (const row of rows) if (all.every((test) => test(row))) piles[row.health_status]?.push(row);
+  for (const health of HEALTHS) counts[health] = piles[health].length;
+  const wanted = namesIn(parameters, "health_status");
+  const chosen = HEALTHS.filter((health) => !wanted.length || wanted.includes(health));
+  return { rows: ([] as Row[]).concat(...chosen.map((health) => piles[health])), counts };
+}
+
+const SAMPLE = 2000;
+
+function shares(rows: Row[]): Map<string, number> {
+  const step = Math.ceil(rows.length / SAMPLE);
+  const [sample, found] = [rows.filter((_, place) => place % step === 0), new Map<string, number>()];
+  for (const row of sample) {
+    const pairs = [...PLACES.map((place) => [place, row[place]]), ...Object.entries(row.labels)];
+    for (const pair of new Set(pairs.filter(([, value]) => value).map((pair) => pair.join("=")))) {
+      found.set(pair, (found.get(pair) ?? 0) + 1 / sample.length);
+    }
+  }
+  return found;
+}
+
+/** What sets some rows apart from the others of their types, the clearest first. Shares are from 0 to 1. */
+export function inCommon(some: Row[], all: Row[]): { pair: string; here: number; elsewhere: number }[] {
+  const [ids, types] = [new Set(some.map((row) => row.resource_id)), new Set(some.map((row) => row.resource_type))];
+  const others = shares(all.filter((row) => types.has(row.resource_type) && !ids.has(row.resource_id)));
+  return [...shares(some)]
+    .map(([pair, here]) => ({ pair, here, elsewhere: others.get(pair) ?? 0 }))
+    .filter(({ here, elsewhere }) => here - elsewhere > 0.2)
+    .sort((a, b) => b.here - b.elsewhere - (a.here - a.elsewhere))
+    .slice(0, 5);
+}

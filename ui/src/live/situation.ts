@@ -1,0 +1,48 @@
+import { isStranger } from "../api/client";
+import { second, setClock } from "../base/clock";
+import { Store, useStore } from "../base/store";
+import { follow, type News } from "./follow";
+import { judge, type Verdict } from "./verdict";
+
+/** All that was heard, the latest of each. */
+export const heard = new Store<News>({});
+const opened = Date.now();
+
+function take(news: News): void {
+  if (news.beat) setClock(news.beat.at, news.beat.here);
+  if (news.refusal?.status === 401) isStranger.set(true);
+  heard.set({ ...heard.get(), refusal: undefined, ...news });
+}
+
+/** Without a shared worker each tab has a stream while it is visible. */
+function alone(): void {
+  let stream = new AbortController();
+  const look = () => {
+    stream.abort();
+    stream = new AbortController();
+    if (!document.hidden) void follow(stream.signal, take);
+  };
+  document.addEventListener("visibilitychange", look);
+  look();
+}
+
+/** Begins to follow the situation, for as long as the page is open. */
+export function connect(): void {
+  try {
+    const worker = new SharedWorker(new URL("./worker.ts", import.meta.url), { type: "module" });
+    const join = () => worker.port.postMessage("join");
+    worker.onerror = alone;
+    worker.port.onmessage = ({ data }) => take(data);
+    addEventListener("pagehide", () => worker.port.postMessage("leave"));
+    addEventListener("pageshow", ({ persisted }) => persisted && join());
+    join();
+  } catch {
+    alone();
+  }
+}
+
+/** What can be said now. It changes with time alone, too. */
+export function useVerdict(): Verdict {
+  useStore(second);
+  return judge(useStore(heard), Date.now(), opened);
+}

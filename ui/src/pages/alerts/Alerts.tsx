@@ -1,0 +1,160 @@
+import { Link } from "wouter";
+import { INFRASTRUCTURE, write } from "../../api/client";
+import { useRights } from "../../api/session";
+import type { Incident, Labels, Window } from "../../api/types";
+import { useAsk } from "../../api/useAsk";
+import { useLetter } from "../../base/keys";
+import { count, duration, moment } from "../../base/words";
+import { Age, Mark } from "../../parts/health";
+import { Answer, Card, type Column, Heading, Quiet, Table } from "../../parts/layout";
+import { act } from "../../parts/notices";
+import { healthOf, IncidentActions, usePaging } from "../../parts/paging";
+import { useHold } from "../../parts/useHold";
+import { Windows } from "../../parts/Windows";
+
+const SHOWN = 100;
+
+interface Silence {
+  id: string;
+  matchers: { name: string; value: string; isRegex: boolean; isEqual?: boolean }[];
+  endsAt: string;
+  createdBy: string;
+  comment: string;
+  status: { state: string };
+}
+
+interface Shift {
+  schedule: string;
+  receiver: string;
+  until_local: string;
+  next: string;
+}
+
+const WHAT: Column<Incident> = {
+  name: "Incident",
+  kind: "wide",
+  cell: (incident) => (
+    <span className="named wraps">
+      <Mark health={healthOf(incident)} />
+      <Link href={`/incidents/${incident.id}`}>{incident.title}</Link>
+    </span>
+  ),
+};
+const TOLD: Column<Incident> = { name: "Told", cell: ({ notified }) => notified.join(", ") || "nobody" };
+const TAKEN: Column<Incident> = { name: "Taken by", cell: ({ acknowledged_by }) => acknowledged_by ?? "nobody" };
+
+function Open({ all, muted }: { all: Incident[]; muted: (labels: Labels) => boolean }) {
+  const [paging, { shown, pointer }] = [usePaging(), useHold(all)];
+  const present = (id: number) => all.find((one) => one.id === id);
+  const focused = () => present(Number(document.activeElement?.closest("tr")?.dataset.id));
+  useLetter("a", () => [focused() ?? []].flat().map(({ id }) => paging?.take([id])));
+  useLetter("m", () => [focused() ?? []].flat().map((incident) => paging?.mute(incident)));
+  const isMuted = ({ alerts }: Incident) => alerts.length > 0 && alerts.every(({ labels }) => muted(labels));
+  return (
+    <div {...pointer}>
+      <Table
+        rows={shown.map((held) => present(held.id) ?? { ...held, state: "resolved" as const })}
+        id={({ id }) => id}
+        none="No incident is open."
+        columns={[
+          WHAT,
+          { name: "For", kind: "number", cell: ({ started_at }) => <Age since={started_at} /> },
+          { name: "Alerts", kind: "number", cell: (one) => `${one.firing}${isMuted(one) ? ", muted" : ""}` },
+          TOLD,
+          TAKEN,
+          ...(paging ? [{ name: "Actions", cell: (one: Incident) => <IncidentActions incident={one} /> }] : []),
+        ]}
+      />
+      {all.length >= SHOWN && <Quiet>These are the latest {SHOWN}. The overview has all, by cause.</Quiet>}
+    </div>
+  );
+}
+
+function Silences({ all }: { all: Silence[] }) {
+  const { mayChangeAll } = useRights();
+  const sign = ({ isEqual = true, isRegex }: Silence["matchers"][0]) =>
+    isRegex ? (isEqual ? "=~" : "!~") : isEqual ? "=" : "!=";
+  const end = ({ id }: Silence) => (
+    <button
+      type="button"
+      onClick={() =>
+        act(() => write("DELETE", `/api/v2/silence/${id}`).then(() => ({ text: "The silence has ended." })))
+      }
+    >
+      End now
+    </button>
+  );
+  return (
+    <Table
+      rows={all}
+      id={({ id }) => id}
+      none="Nothing is muted."
+      columns={[
+        {
+          name: "What",
+          kind: "wide",
+          cell: ({ matchers }) => matchers.map((one) => one.name + sign(one) + one.value).join(", "),
+        },
+        { name: "By", cell: ({ createdBy, comment }) => `${createdBy}: ${comment}` },
+        { name: "Until", cell: ({ endsAt }) => moment(endsAt) },
+        ...(mayChangeAll ? [{ name: "Action", cell: end }] : []),
+      ]}
+    />
+  );
+}
+
+export default function Alerts() {
+  const open = useAsk<Incident[]>(`/api/v1/incidents?open=true&limit=${SHOWN}`, 3);
+  const past = useAsk<Incident[]>(`/api/v1/incidents?limit=${SHOWN}`, 30, { news: open.data?.length });
+  const silences = useAsk<Silence[]>("/api/v2/silences", 15);
+  const windows = useAsk<Window[]>(`${INFRASTRUCTURE}/maintenance`, 30);
+  const shifts = useAsk<Shift[]>("/api/v1/on-call", 60).data ?? [];
+  const plain = silences.data?.filter(
+    ({ status, matchers }) => status.state === "active" && matchers.every((one) => !one.isRegex),
+  );
+  const muted = (labels: Labels) =>
+    plain?.some(({ matchers }) =>
+      matchers.every(({ name, value, isEqual = true }) => ((labels[name] ?? "") === value) === isEqual),
+    ) ?? false;
+  const lasted = ({ started_at, ended_at }: Incident) => duration(Date.parse(ended_at ?? "") - Date.parse(started_at));
+  return (
+    <>
+      <Heading title="Alerts">
+        {shifts.map(({ schedule, receiver, until_local, next }) => (
+          <span key={schedule} className="chip" title={`Until ${until_local}, then ${next}`}>
+            On call for {schedule}: <b>{receiver}</b>
+          </span>
+        ))}
+      </Heading>
+      <Card title={open.data?.length ? count(open.data.length, "open incident") : "Open incidents"}>
+        <Answer to={open}>{(all) => <Open all={all} muted={muted} />}</Answer>
+      </Card>
+      <Card title="Silences">
+        <Answer to={silences}>
+          {(all) => <Silences all={all.filter(({ status }) => status.state !== "expired")} />}
+        </Answer>
+      </Card>
+      <Card title="Maintenance">
+        <Answer to={windows}>{(all) => <Windows all={all} />}</Answer>
+      </Card>
+      <Card title="Resolved of late">
+        <Answer to={past}>
+          {(all) => (
+            <Table
+              rows={all.filter(({ state }) => state === "resolved").slice(0, 30)}
+              id={({ id }) => id}
+              none="None."
+              columns={[
+                WHAT,
+                { name: "Began", cell: ({ started_at }) => moment(started_at) },
+                { name: "Lasted", kind: "number", cell: lasted },
+                TOLD,
+                TAKEN,
+              ]}
+            />
+          )}
+        </Answer>
+      </Card>
+    </>
+  );
+}

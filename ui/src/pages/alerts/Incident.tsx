@@ -1,0 +1,110 @@
+import { Link } from "wouter";
+import { ROOT } from "../../api/client";
+import type { Incident as Found, Labels } from "../../api/types";
+import { useAsk } from "../../api/useAsk";
+import { part } from "../../base/address";
+import { useLetter } from "../../base/keys";
+import { capital, duration, moment, number } from "../../base/words";
+import { Age, Mark, ResourceLink } from "../../parts/health";
+import { Answer, Card, Facts, Heading, Table } from "../../parts/layout";
+import { healthOf, IncidentActions, usePaging } from "../../parts/paging";
+
+function Chips({ labels }: { labels: Labels }) {
+  const { resource_id: id, alertname, ...others } = labels;
+  return (
+    <span className="tools">
+      {id ? <ResourceLink id={id} /> : <b>{alertname}</b>}
+      {Object.entries(others).map(([key, value]) => (
+        <span key={key} className="chip">
+          {key}={value}
+        </span>
+      ))}
+    </span>
+  );
+}
+
+function Details({ incident }: { incident: Found }) {
+  const { id, started_at: start, ended_at: end, runbook, impact, affected } = incident;
+  const paging = usePaging();
+  useLetter("a", () => end ?? paging?.take([id]));
+  useLetter("m", () => end ?? paging?.mute(incident));
+  return (
+    <>
+      <p className="figure">{incident.title}</p>
+      <section className="card" aria-label="Summary">
+        <Facts
+          all={[
+            ["State", capital(incident.state), incident.severity && `severity ${incident.severity}`],
+            [
+              end ? "Lasted" : "For",
+              end ? duration(Date.parse(end) - Date.parse(start)) : <Age key="" since={start} />,
+              `from ${moment(start)}`,
+            ],
+            ["Told", incident.notified.join(", ") || "Nobody"],
+            ["Taken by", incident.acknowledged_by ?? "Nobody"],
+          ]}
+        />
+        {/* A runbook comes from labels, and so it may be any text. */}
+        {runbook && <p>Runbook: {/^https?:\/\//i.test(runbook) ? <a href={runbook}>{runbook}</a> : runbook}</p>}
+        {incident.similar.length > 0 && (
+          <p className="tools">
+            The same cause before:
+            {incident.similar.map((other) => (
+              <Link key={other} href={`/incidents/${other}`}>
+                incident {other}
+              </Link>
+            ))}
+          </p>
+        )}
+      </section>
+      {impact > 0 && (
+        <Card title={`What followed from it: ${number(impact)}`}>
+          <p className="tools">
+            {affected.map((other) => (
+              <ResourceLink key={other} id={other} />
+            ))}
+            {impact > affected.length && <span className="quiet">and {number(impact - affected.length)} more</span>}
+          </p>
+        </Card>
+      )}
+      <Card title="What happened">
+        <Table
+          rows={incident.timeline.map((line, place) => ({ ...line, place }))}
+          id={({ place }) => place}
+          none="Nothing yet."
+          columns={[
+            { name: "When", cell: ({ at }) => moment(at) },
+            { name: "What", kind: "wide", cell: ({ text, times }) => (times > 1 ? `${text} (${times} times)` : text) },
+          ]}
+        />
+      </Card>
+      <Card title="Its alerts">
+        <Table
+          rows={incident.alerts}
+          id={({ fingerprint }) => fingerprint}
+          none="None."
+          columns={[
+            { name: "Fired", cell: ({ fired_at }) => moment(fired_at) },
+            { name: "Alert", kind: "wide", cell: ({ labels }) => <Chips labels={labels} /> },
+          ]}
+        />
+      </Card>
+    </>
+  );
+}
+
+export default function Incident({ id }: { id: string }) {
+  const path = `/api/v1/incidents/${part(id)}`;
+  const asked = useAsk<Found>(path, 3);
+  return (
+    <>
+      <Heading title={`Incident ${id}`} mark={asked.data && <Mark health={healthOf(asked.data)} />}>
+        {asked.data && <IncidentActions incident={asked.data} />}
+        <a href={`${ROOT}${path}/report`} download={`incident-${id}.md`}>
+          Report
+        </a>
+      </Heading>
+      <Answer to={asked}>{(incident) => <Details incident={incident} />}</Answer>
+    </>
+  );
+}

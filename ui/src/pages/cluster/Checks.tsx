@@ -1,0 +1,61 @@
+import { useState } from "react";
+import type { Coverage } from "../../api/types";
+import { useAsk } from "../../api/useAsk";
+import { count, number, percent } from "../../base/words";
+import { ResourceLink } from "../../parts/health";
+import { Answer, Card, Table } from "../../parts/layout";
+
+interface Missed {
+  resource_id: string;
+  expected: number;
+  missed: Record<string, number>;
+}
+
+/** How much of the schedule was kept, and who went unwatched for each reason. */
+export function Checks() {
+  const [reason, setReason] = useState<string>();
+  const coverage = useAsk<Coverage>("/api/v1/coverage?since=1h", 60);
+  const missed = useAsk<Missed[]>(reason ? "/api/v1/coverage/missed?since=1h&limit=1000" : null, 60);
+  return (
+    <Card title="Checks of the last hour">
+      <Answer to={coverage}>
+        {({ expected, uptime_ratio, missed }) => (
+          <p className="tools">
+            <span>
+              <b>{percent(uptime_ratio * 100)}</b> of {count(expected, "check")} were made.
+            </span>
+            {Object.entries(missed).map(([name, slots]) => (
+              <button
+                key={name}
+                type="button"
+                aria-pressed={name === reason}
+                onClick={() => setReason(name === reason ? undefined : name)}
+              >
+                {number(slots)} missed: {name.replaceAll("_", " ")}
+              </button>
+            ))}
+          </p>
+        )}
+      </Answer>
+      {reason && (
+        <Answer to={missed}>
+          {(all) => (
+            <Table
+              rows={all.filter((one) => one.missed[reason]).slice(0, 50)}
+              id={({ resource_id }) => resource_id}
+              none="None of those that missed the most."
+              columns={[
+                { name: "Unwatched", kind: "wide", cell: ({ resource_id }) => <ResourceLink id={resource_id} /> },
+                {
+                  name: "Missed",
+                  kind: "number",
+                  cell: (one) => `${number(one.missed[reason] ?? 0)} of ${number(one.expected)}`,
+                },
+              ]}
+            />
+          )}
+        </Answer>
+      )}
+    </Card>
+  );
+}

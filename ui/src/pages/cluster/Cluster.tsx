@@ -1,0 +1,179 @@
+import { INFRASTRUCTURE } from "../../api/client";
+import { type Counts, type Health, noCounts, total } from "../../api/types";
+import { useAsk } from "../../api/useAsk";
+import { count, measure, number } from "../../base/words";
+import { Mark, ResourceLink, Tally } from "../../parts/health";
+import { Answer, Card, Heading, Quiet, Table } from "../../parts/layout";
+import { Checks } from "./Checks";
+
+interface Node {
+  node_id: number;
+  name: string;
+  standing: string;
+  error: string | null;
+  region: string;
+  zone: string;
+  version: string;
+  leads: number;
+  replicas: number;
+  lag: number | null;
+  disk_free: number | null;
+  disk_full: boolean;
+}
+
+interface Group {
+  leader: number | null;
+  voters: number[];
+}
+
+interface Members {
+  name: string;
+  node_id: number;
+  nodes: Node[];
+  meta: Group;
+  shards: (Group & { shard: number; resources: number })[];
+  moves: string[];
+}
+
+interface Sink {
+  name: string;
+  place: string | null;
+  state: string | null;
+  lag_events: number;
+  last_error: string | null;
+}
+
+interface Source {
+  resource_id: string;
+  kind: string;
+  health_status: Health;
+  reason: string;
+  resources: Partial<Counts>;
+}
+
+function Named({ health, name }: { health: Health; name: string }) {
+  return (
+    <span className="named">
+      <Mark health={health} />
+      {name}
+    </span>
+  );
+}
+
+function Nodes({ members: { nodes, node_id: own, meta, shards, moves } }: { members: Members }) {
+  const node = (id: number | null) => nodes.find((one) => one.node_id === id);
+  const group = (name: string, { leader, voters }: Group, more = "") => {
+    const answering = voters.filter((id) => node(id)?.error === null).length;
+    const health = leader === null ? "CRITICAL" : answering < voters.length ? "WARNING" : "HEALTHY";
+    return (
+      <li key={name} className={health}>
+        <Named health={health} name={name} />
+        <span className="quiet">{leader === null ? "no leader" : `led by ${node(leader)?.name ?? leader}`}</span>
+        <span className="quiet">{`${answering} of ${count(voters.length, "voter")}${more}`}</span>
+      </li>
+    );
+  };
+  const health = (one: Node) =>
+    one.error !== null || one.disk_full ? "CRITICAL" : one.standing === "active" ? "HEALTHY" : "MAINTENANCE";
+  return (
+    <>
+      <Card title="Nodes">
+        <Table
+          rows={nodes}
+          id={({ node_id }) => node_id}
+          none="None is known."
+          columns={[
+            {
+              name: "Node",
+              cell: (one) => (
+                <Named health={health(one)} name={one.node_id === own ? `${one.name} (this one)` : one.name} />
+              ),
+            },
+            {
+              name: "State",
+              kind: "wide",
+              cell: (one) => one.error ?? (one.disk_full ? "its disk is full" : one.standing),
+            },
+            { name: "Where", cell: ({ region, zone }) => [region, zone].filter(Boolean).join(" · ") || "–" },
+            { name: "Leads", kind: "number", cell: ({ leads, replicas }) => `${leads} of ${replicas}` },
+            { name: "Behind", kind: "number", cell: ({ lag }) => measure(lag) },
+            { name: "Disk free", kind: "number", cell: ({ disk_free }) => measure(disk_free, "bytes") },
+            { name: "Version", cell: ({ version }) => version },
+          ]}
+        />
+      </Card>
+      <Card title="Shards">
+        <ul className="machines">
+          {group("meta", meta)}
+          {shards.map((one) => group(`shard ${one.shard}`, one, `, holds ${number(one.resources)}`))}
+        </ul>
+        {moves.length > 0 && <Quiet>Under way: {moves.join("; ")}</Quiet>}
+      </Card>
+    </>
+  );
+}
+
+export default function Cluster() {
+  const members = useAsk<Members>("/api/v1/cluster", 3);
+  const sinks = useAsk<Sink[]>("/api/v1/sinks", 10);
+  const sources = useAsk<Source[]>(`${INFRASTRUCTURE}/sources?consistency=stale`, 15);
+  const found = ({ resources }: Source) => {
+    const counts = { ...noCounts(), ...resources };
+    return (
+      <span className="named">
+        {count(total(counts), "resource")} <Tally counts={counts} />
+      </span>
+    );
+  };
+  return (
+    <>
+      <Heading title={`Cluster ${members.data?.name ?? ""}`.trim()} />
+      <Answer to={members}>{(all) => <Nodes members={all} />}</Answer>
+      <Checks />
+      <Card title="Sources">
+        <Answer to={sources}>
+          {(all) => (
+            <Table
+              rows={all}
+              id={({ resource_id }) => resource_id}
+              none="No Kubernetes cluster or cloud is watched."
+              columns={[
+                { name: "Source", cell: (one) => <ResourceLink id={one.resource_id} health={one.health_status} /> },
+                { name: "Kind", cell: ({ kind }) => kind },
+                { name: "State", kind: "wide", cell: (one) => one.reason || one.health_status.toLowerCase() },
+                { name: "Found", cell: found },
+              ]}
+            />
+          )}
+        </Answer>
+      </Card>
+      <Card title="Sinks">
+        <Answer to={sinks}>
+          {(all) => (
+            <Table
+              rows={all}
+              id={({ name }) => name}
+              none="Events go nowhere."
+              columns={[
+                {
+                  name: "Sink",
+                  cell: ({ name, state }) => (
+                    <Named name={name} health={state === "ok" ? "HEALTHY" : state ? "WARNING" : "UNKNOWN"} />
+                  ),
+                },
+                { name: "State", cell: ({ state }) => state ?? "not known" },
+                {
+                  name: "Where",
+                  kind: "wide",
+                  cell: ({ place, state, last_error }) =>
+                    [place, state !== "ok" && last_error].filter(Boolean).join(": "),
+                },
+                { name: "Events waiting", kind: "number", cell: ({ lag_events }) => number(lag_events) },
+              ]}
+            />
+          )}
+        </Answer>
+      </Card>
+    </>
+  );
+}

@@ -1,0 +1,156 @@
+import { useAsk } from "../../api/useAsk";
+import { address, useParameters } from "../../base/address";
+import { now } from "../../base/clock";
+import { capital, count } from "../../base/words";
+import { ResourceLink } from "../../parts/health";
+import { Answer, Card, Choice, Facts, Heading, Quiet, Table, Trouble } from "../../parts/layout";
+
+interface Amount {
+  key: string | null;
+  currency: string;
+  billed_cost: number;
+  effective_cost: number;
+}
+
+interface Spent {
+  from: string;
+  to: string;
+  provisional: boolean;
+  truncated: boolean;
+  rows: Amount[];
+  totals: Amount[];
+  sources: { name: string; last_day: string | null; error: string | null }[];
+}
+
+interface Waste {
+  cost_per_day: Record<string, number>;
+  resources: { resource_id: string; finding: string; reason: string; cost_per_day: Record<string, number> }[];
+}
+
+const GROUPS = { owner: "By owner", service: "By service", account: "By account", resource: "By resource" };
+const SPANS = { "": "This month", 7: "Last 7 days", 30: "Last 30 days", 90: "Last 90 days" };
+const cents = new Intl.NumberFormat("en", { minimumFractionDigits: 2, maximumFractionDigits: 2 });
+const money = (amount: number, currency: string) => `${cents.format(amount)} ${currency}`;
+/** Currencies are never added up. */
+const sums = (all: [string, number][]) => all.map(([currency, amount]) => money(amount, currency)).join(" + ") || "–";
+
+/** Its share of the largest amount in the same currency. */
+function share(row: Amount, all: Amount[]): string {
+  const most = Math.max(...all.filter((one) => one.currency === row.currency).map((one) => one.effective_cost));
+  return `${most > 0 ? Math.max(0, (100 * row.effective_cost) / most) : 0}%`;
+}
+
+function Daily({ spent: { rows, totals } }: { spent: Spent }) {
+  return totals.map(({ currency }) => {
+    const days = rows.filter((row) => row.currency === currency).sort((a, b) => `${a.key}`.localeCompare(`${b.key}`));
+    const most = `up to ${money(Math.max(0, ...days.map((day) => day.effective_cost)), currency)}`;
+    return (
+      <div key={currency}>
+        <div className="spark" role="img" aria-label={`${count(days.length, "day")}, ${most}`}>
+          {days.map((day) => (
+            <span
+              key={day.key}
+              style={{ height: share(day, days) }}
+              title={`${day.key}: ${money(day.effective_cost, currency)}`}
+            />
+          ))}
+        </div>
+        <div className="axis quiet">
+          <span>{days[0]?.key}</span>
+          <span>{most}</span>
+          <span>{days.at(-1)?.key}</span>
+        </div>
+      </div>
+    );
+  });
+}
+
+export default function Cost() {
+  const [parameters, change] = useParameters();
+  const [by, days] = [parameters.get("by") ?? "owner", parameters.get("days") ?? ""];
+  const back = Math.min(93, Number(days));
+  const from = back > 0 ? new Date(now() - (back - 1) * 86_400_000).toISOString().slice(0, 10) : null;
+  const spent = useAsk<Spent>(address("/api/v1/cost", { by, from, partial: "allow" }), 600);
+  const daily = useAsk<Spent>(address("/api/v1/cost", { by: "day", from, limit: "1000", partial: "allow" }), 600);
+  const waste = useAsk<Waste>("/api/v1/cost/waste?partial=allow", 600);
+  const bills = ({ rows, totals, sources, ...period }: Spent) => (
+    <>
+      {sources.map(
+        ({ name, error }) => error && <Trouble key={name}>{`The bill of ${name} may be incomplete: ${error}`}</Trouble>,
+      )}
+      <section className="card" aria-label="Summary">
+        <Facts
+          all={[
+            [
+              "Cost",
+              sums(totals.map((one) => [one.currency, one.effective_cost])),
+              `${period.from} to ${period.to}, commitments spread over their time`,
+            ],
+            [
+              "Billed",
+              sums(totals.map((one) => [one.currency, one.billed_cost])),
+              period.provisional && "the last days may still change",
+            ],
+            ["Wasted a day", sums(Object.entries(waste.data?.cost_per_day ?? {})), "idle, unattached or oversized"],
+          ]}
+        />
+      </section>
+      <Card title="Day by day">
+        <Answer to={daily}>{(found) => <Daily spent={found} />}</Answer>
+      </Card>
+      <Card
+        title="Who spends it"
+        tools={<Choice label="Grouping" value={by} among={GROUPS} choose={(by) => change({ by })} />}
+      >
+        <Table
+          rows={rows}
+          id={({ key, currency }) => `${key} ${currency}`}
+          none="Nothing was spent in these days."
+          columns={[
+            { name: capital(by), cell: ({ key }) => key || `No ${by}` },
+            {
+              name: "Share",
+              kind: "wide",
+              cell: (row) => <span className="amount" style={{ width: share(row, rows) }} />,
+            },
+            { name: "Cost", kind: "number", cell: (row) => money(row.effective_cost, row.currency) },
+          ]}
+        />
+        {period.truncated && <Quiet>These are the largest. The totals have all.</Quiet>}
+      </Card>
+    </>
+  );
+  return (
+    <>
+      <Heading title="Cost">
+        <Choice label="Time" value={days} among={SPANS} choose={(days) => change({ days })} />
+      </Heading>
+      <Answer to={spent}>
+        {(found) =>
+          found.sources.length > 0 ? (
+            bills(found)
+          ) : (
+            <Quiet>No bill is read. Give a source for a cloud its billing export, and it is shown here.</Quiet>
+          )
+        }
+      </Answer>
+      <Card title="Waste">
+        <Answer to={waste}>
+          {({ resources }) => (
+            <Table
+              rows={resources}
+              id={({ resource_id, finding }) => resource_id + finding}
+              none="None was found."
+              columns={[
+                { name: "Resource", cell: ({ resource_id }) => <ResourceLink id={resource_id} /> },
+                { name: "Finding", cell: ({ finding }) => finding },
+                { name: "Why", kind: "wide", cell: ({ reason }) => reason },
+                { name: "A day", kind: "number", cell: ({ cost_per_day }) => sums(Object.entries(cost_per_day)) },
+              ]}
+            />
+          )}
+        </Answer>
+      </Card>
+    </>
+  );
+}

@@ -1,0 +1,158 @@
+import { useEffect, useState } from "react";
+import { useLocation } from "wouter";
+import { bounded, Failure, send, write } from "../../api/client";
+import { useRights } from "../../api/session";
+import { useAsk } from "../../api/useAsk";
+import { Store, useStore } from "../../base/store";
+import { Answer, Heading, Quiet } from "../../parts/layout";
+import { act } from "../../parts/notices";
+import { TimeChoice } from "../../parts/period";
+import { type Board, type Panel, pathOf, save, UNSAVED } from "./board";
+import { PanelDialog } from "./PanelDialog";
+import { PanelView } from "./PanelView";
+import { TEMPLATES } from "./templates";
+
+interface Version {
+  board: Board;
+  tag: string;
+}
+
+const NEW: Panel = { title: "", kind: "line", width: 6, queries: [] };
+/** By name. They outlast a visit to another page, for a query that is tried there. */
+const drafts = new Store<Record<string, Version | undefined>>(Object.create(null));
+
+async function read(name: string, signal: AbortSignal): Promise<Version> {
+  try {
+    const answer = await send(pathOf(name), { signal: bounded(signal) });
+    // A proxy that compresses makes the tag weak.
+    return { board: await answer.json(), tag: answer.headers.get("etag")?.replace("W/", "") ?? UNSAVED };
+  } catch (error) {
+    const template = Object.hasOwn(TEMPLATES, name) ? TEMPLATES[name] : undefined;
+    if (!template || !(error instanceof Failure) || error.status !== 404) throw error;
+    return { board: { title: template.title, panels: template.panels }, tag: UNSAVED };
+  }
+}
+
+function download(name: string, board: Board): void {
+  const href = URL.createObjectURL(new Blob([JSON.stringify(board, null, 2)], { type: "application/json" }));
+  Object.assign(document.createElement("a"), { href, download: `${name}.json` }).click();
+  URL.revokeObjectURL(href);
+}
+
+function Editing({ board, change }: { board: Board; change: (board: Board) => void }) {
+  const [open, setOpen] = useState<number>();
+  const { panels } = board;
+  const set = (changed: Panel[]) => change({ ...board, panels: changed });
+  const move = (from: number, to: number) =>
+    set(panels.toSpliced(from, 1).toSpliced(Math.max(0, to), 0, panels[from] ?? NEW));
+  const tools = (place: number) =>
+    Object.entries({
+      Earlier: () => move(place, place - 1),
+      Later: () => move(place, place + 1),
+      Edit: () => setOpen(place),
+      Remove: () => set(panels.toSpliced(place, 1)),
+    }).map(([name, onClick]) => (
+      <button key={name} type="button" className="plain" onClick={onClick}>
+        {name}
+      </button>
+    ));
+  return (
+    <>
+      <div className="tools">
+        <input
+          aria-label="Title"
+          value={board.title}
+          maxLength={200}
+          onChange={({ target }) => change({ ...board, title: target.value })}
+        />
+        <button type="button" onClick={() => setOpen(panels.length)}>
+          Add a panel…
+        </button>
+      </div>
+      <Panels panels={panels} tools={tools} />
+      {open !== undefined && (
+        <PanelDialog
+          panel={panels[open] ?? NEW}
+          keep={(panel) => set(panels.toSpliced(open, 1, panel))}
+          close={() => setOpen(undefined)}
+        />
+      )}
+    </>
+  );
+}
+
+function Panels({ panels, tools }: { panels: Panel[]; tools?: (place: number) => React.ReactNode }) {
+  if (panels.length === 0) return <Quiet>It has no panel yet.</Quiet>;
+  return (
+    <div className="panels">
+      {panels.map((panel, place) => (
+        // biome-ignore lint/suspicious/noArrayIndexKey: a panel has nothing but its place
+        <div key={place} className={`is-${panel.kind}`} style={{ gridColumnEnd: `span ${panel.width}` }}>
+          <PanelView panel={panel} tools={tools?.(place)} />
+        </div>
+      ))}
+    </div>
+  );
+}
+
+export default function Dashboard({ name }: { name: string }) {
+  const asked = useAsk(pathOf(name), 60, { load: (signal) => read(name, signal) });
+  const [{ mayChangeAll }, [, navigate], draft, saved] = [
+    useRights(),
+    useLocation(),
+    useStore(drafts)[name],
+    asked.data,
+  ];
+  const setDraft = (version?: Version) =>
+    drafts.set(Object.assign(Object.create(null), drafts.get(), { [name]: version }));
+  useEffect(() => {
+    const warn = (event: Event) => draft && event.preventDefault();
+    addEventListener("beforeunload", warn);
+    return () => removeEventListener("beforeunload", warn);
+  }, [draft]);
+  const isTemplate = Object.hasOwn(TEMPLATES, name);
+  const keep = async ({ board, tag }: Version) => {
+    await save(name, board, tag);
+    setDraft(undefined);
+    return { text: "The dashboard is saved." };
+  };
+  const remove = async ({ board }: Version) => {
+    await write("DELETE", pathOf(name));
+    setDraft(undefined);
+    if (!isTemplate) navigate("/dashboards");
+    return {
+      text: isTemplate ? "It is the template again." : "The dashboard is deleted.",
+      undo: () => save(name, board, UNSAVED),
+    };
+  };
+  const buttons: [string, unknown, () => void][] = [
+    ["Export", saved, () => saved && download(name, (draft ?? saved).board)],
+    ["Edit", !draft && saved && mayChangeAll, () => setDraft(saved)],
+    [
+      isTemplate ? "Back to the template" : "Delete",
+      draft && saved?.tag !== UNSAVED,
+      () => saved && act(() => remove(saved)),
+    ],
+    ["Discard", draft, () => setDraft(undefined)],
+    ["Save", draft, () => draft && act(() => keep(draft))],
+  ];
+  return (
+    <>
+      <Heading title={(draft ?? saved)?.board.title || name}>
+        <TimeChoice />
+        {buttons
+          .filter(([, isShown]) => isShown)
+          .map(([label, , onClick]) => (
+            <button key={label} type="button" className={label === "Save" ? "primary" : undefined} onClick={onClick}>
+              {label}
+            </button>
+          ))}
+      </Heading>
+      {draft ? (
+        <Editing board={draft.board} change={(board) => setDraft({ ...draft, board })} />
+      ) : (
+        <Answer to={asked}>{({ board }) => <Panels panels={board.panels} />}</Answer>
+      )}
+    </>
+  );
+}

@@ -1,0 +1,94 @@
+import { useState } from "react";
+import { evaluate } from "../../api/promql";
+import { Choice, Dialog } from "../../parts/layout";
+import { Form } from "../../parts/notices";
+import { useTime } from "../../parts/period";
+import type { Panel } from "./board";
+
+const KINDS = { line: "A chart", stat: "A number", table: "A table", text: "A text" };
+const WIDTHS = { 3: "A quarter wide", 4: "A third wide", 6: "Half wide", 8: "Two thirds wide", 12: "Full width" };
+const UNITS = {
+  "": "No unit",
+  percent: "Percent",
+  percentunit: "Share, 0 to 1",
+  bytes: "Bytes",
+  Bps: "Bytes a second",
+  ms: "Milliseconds",
+  s: "Seconds",
+  ops: "Per second",
+};
+
+export function PanelDialog({ panel, keep, close }: { panel: Panel; keep: (panel: Panel) => void; close: () => void }) {
+  const [[shape, setShape], time] = [useState(panel), useTime()];
+  const [amount, setAmount] = useState(Math.max(1, panel.queries.length));
+  const places = [...Array(amount).keys()];
+  const submit = async (field: (name: string) => string) => {
+    const queries = places
+      .map((n) => ({ expr: field(`expr${n}`), legend: field(`legend${n}`) }))
+      .filter(({ expr }) => expr);
+    // A mistake is told here, where it can be mended.
+    await Promise.all(queries.map(({ expr }) => evaluate(expr, time.period(), 1)));
+    keep({ ...shape, title: field("title"), text: field("text"), queries });
+    close();
+  };
+  return (
+    <Dialog title="Panel" close={close}>
+      <Form action="Apply" submit={submit}>
+        <label>
+          Title
+          <input name="title" defaultValue={panel.title} required maxLength={200} />
+        </label>
+        <div className="tools">
+          <Choice
+            label="Kind"
+            value={shape.kind}
+            among={KINDS}
+            choose={(kind) => setShape({ ...shape, kind: kind as Panel["kind"] })}
+          />
+          <Choice
+            label="Width"
+            value={`${shape.width}`}
+            among={WIDTHS}
+            choose={(width) => setShape({ ...shape, width: Number(width) })}
+          />
+          <Choice label="Unit" value={shape.unit ?? ""} among={UNITS} choose={(unit) => setShape({ ...shape, unit })} />
+        </div>
+        {shape.kind === "text" ? (
+          <label>
+            Text
+            <textarea name="text" rows={5} defaultValue={panel.text} maxLength={8000} />
+          </label>
+        ) : (
+          <>
+            {places.map((n) => (
+              <div key={n} className="form">
+                <label>
+                  PromQL{amount > 1 && ` ${n + 1}`}
+                  <textarea
+                    name={`expr${n}`}
+                    rows={3}
+                    spellCheck={false}
+                    required={n === 0}
+                    defaultValue={panel.queries[n]?.expr}
+                  />
+                </label>
+                <label>
+                  Legend{amount > 1 && ` ${n + 1}`}
+                  <input
+                    name={`legend${n}`}
+                    placeholder="{{name}}"
+                    maxLength={200}
+                    defaultValue={panel.queries[n]?.legend}
+                  />
+                </label>
+              </div>
+            ))}
+            <button type="button" className="plain" onClick={() => setAmount(Math.min(20, amount + 1))}>
+              Another query
+            </button>
+          </>
+        )}
+      </Form>
+    </Dialog>
+  );
+}

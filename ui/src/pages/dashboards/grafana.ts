@@ -1,0 +1,111 @@
+// Reads a dashboard from a file: Grafana's JSON with its common panels, or what these pages export.
+
+import type { Board, Panel } from "./board";
+
+const KINDS = new Map<unknown, Panel["kind"]>([
+  ...["timeseries", "graph", "line"].map((type) => [type, "line"] as const),
+  ...["stat", "singlestat", "gauge"].map((type) => [type, "stat"] as const),
+  ...["table", "table-old", "bargauge", "piechart"].map((type) => [type, "table"] as const),
+  ["text", "text"],
+]);
+const [MOST_PANELS, MOST_QUERIES] = [100, 20];
+
+type Loose = Record<string, unknown>;
+const object = (value: unknown): Loose => (typeof value === "object" && value !== null ? (value as Loose) : {});
+const objects = (value: unknown): Loose[] => (Array.isArray(value) ? value.map(object) : []);
+const text = (value: unknown, most: number): string =>
+  typeof value === "string" ? [...value].slice(0, most).join("") : "";
+
+/** The text of a file as editors save it: UTF-8, UTF-16 with or without its mark, else Windows-1252. */
+export function decoded(bytes: Uint8Array): string {
+  const [first, second] = bytes;
+  if ((first === 0xff && second === 0xfe) || (first !== 0 && second === 0))
+    return new TextDecoder("utf-16le").decode(bytes);
+  if ((first === 0xfe && second === 0xff) || first === 0) return new TextDecoder("utf-16be").decode(bytes);
+  try {
+    return new TextDecoder("utf-8", { fatal: true }).decode(bytes);
+  } catch {
+    return new TextDecoder("windows-1252").decode(bytes);
+  }
+}
+
+/** What each variable is now; none if that is "all", or was never chosen. */
+function variables(file: Loose): Map<string, string[] | undefined> {
+  const all = objects(object(file.templating).list).filter(({ type }) => type !== "datasource");
+  return new Map(
+    all.map((one) => {
+      const values = [object(one.current).value ?? []].flat().map(String);
+      const isChosen = values.length > 0 && !values.some((value) => value === "" || value.startsWith("$__"));
+      return [String(one.name), isChosen ? values : one.type === "interval" ? ["$__rate_interval"] : undefined];
+    }),
+  );
+}
+
+const VARIABLE = /\$(\w+)|\$\{(\w+)(?::\w+)?\}|\[\[(\w+)\]\]/g;
+
+function resolved(expr: string, known: Map<string, string[] | undefined>): string {
+  const isOpen = (value: string) =>
+    [...value.matchAll(VARIABLE)].some(
+      ([, a, b, c]) => known.has(a ?? b ?? c ?? "") && known.get(a ?? b ?? c ?? "")?.length !== 1,
+    );
+  // A variable that stands for several values can only be matched as a pattern.
+  const patterns = expr.replace(/(!?)="([^"]*)"/g, (found, not, value) =>
+    isOpen(value) ? `${not ? "!~" : "=~"}"${value}"` : found,
+  );
+  return patterns.replace(VARIABLE, (found, a, b, c) => {
+    if (!known.has(a ?? b ?? c)) return found;
+    const values = known.get(a ?? b ?? c);
+    return !values ? ".*" : values.length === 1 ? (values[0] ?? "") : `(${values.join("|")})`;
+  });
+}
+
+function parsed(json: string): Loose {
+  try {
+    const file = object(JSON.parse(json));
+    // Grafana's API wraps it.
+    return object(file.dashboard ?? file);
+  } catch (error) {
+    throw new Error(`This is not JSON: ${(error as Error).message}. In Grafana, choose Export, then Export as JSON.`);
+  }
+}
+
+/** The dashboard, and what of the file is not in it. */
+export function imported(json: string): { board: Board; notes: string[] } {
+  const file = parsed(json);
+  const [known, notes, panels] = [variables(file), [] as string[], [] as Panel[]];
+  const all = [...objects(file.panels), ...objects(file.rows).map((row) => ({ ...row, type: "row" }) as Loose)];
+  for (const given of all.flatMap((one) => (one.type === "row" ? objects(one.panels) : [one]))) {
+    const [title, kind] = [text(given.title, 200), KINDS.get(given.type ?? given.kind)];
+    const queries = objects(given.targets ?? given.queries)
+      .filter(({ expr, hide }) => text(expr, 1) && hide !== true)
+      .map(({ expr, legendFormat, legend }) => ({
+        expr: resolved(text(expr, 8000), known),
+        legend: text(legendFormat ?? legend, 200).replace("__auto", ""),
+      }));
+    if (!kind) notes.push(`“${title}” is left out: there is no panel of the type ${text(given.type, 40)}.`);
+    else if (kind !== "text" && queries.length === 0) notes.push(`“${title}” is left out: it has no PromQL.`);
+    else {
+      if (queries.length > MOST_QUERIES) notes.push(`“${title}” keeps its first ${MOST_QUERIES} queries.`);
+      const width = Math.round(Number(object(given.gridPos).w) / 2 || Number(given.span ?? given.width) || 6);
+      const unit =
+        object(object(given.fieldConfig).defaults).unit ??
+        objects(given.yaxes)[0]?.format ??
+        given.format ??
+        given.unit;
+      panels.push({
+        ...{ title, kind, width: Math.min(12, Math.max(2, width)), unit: text(unit, 40) },
+        text: text(object(given.options).content ?? given.content ?? given.text, 8000),
+        queries: queries.slice(0, MOST_QUERIES),
+      });
+    }
+  }
+  if (panels.length === 0 && (notes.length > 0 || !Array.isArray(file.panels))) {
+    throw new Error(
+      `No panel of this file can be shown. ${notes[0] ?? "Export it from Grafana in the classic model."}`,
+    );
+  }
+  if (panels.length > MOST_PANELS) notes.push(`Only the first ${MOST_PANELS} of ${panels.length} panels are kept.`);
+  for (const [name, values] of known)
+    notes.push(`The variable ${name} is fixed to ${values?.join(", ") ?? "all values"}.`);
+  return { board: { title: text(file.title, 200) || "Imported", panels: panels.slice(0, MOST_PANELS) }, notes };
+}

@@ -1,0 +1,113 @@
+// The dashboards that every cluster has. One that is saved under the same name takes the place of its template.
+
+import type { Board, Panel } from "./board";
+
+const of = (metric: string) => `bellwether_resource_${metric}`;
+const HEALTH = of("health");
+const APPLICATIONS = 'resource_type=~"SERVICE|ENDPOINT|DATABASE|LOAD_BALANCER"';
+const having = (health: string, more = "") => `count(${HEALTH}{health_status="${health}"${more && `,${more}`}})`;
+/** Zero if there are resources but none that is so. Without any data it is no data. */
+const counted = (health: string, more = "") => `${having(health, more)} or 0 * count(${HEALTH})`;
+/** The eight that were highest in the time shown: `topk` alone would choose anew at each point. */
+const highest = (metric: string) => {
+  const plain = `${of(metric)}{item=""}`;
+  return `max by (resource_id) (${plain}) and on (resource_id) topk(8, max by (resource_id) (max_over_time(${plain}[$__range] @ end())))`;
+};
+
+function panel(kind: Panel["kind"], width: number) {
+  return (title: string, expr: string, unit = "", legend = ""): Panel => ({
+    title,
+    kind,
+    width,
+    unit,
+    queries: [{ expr, legend }],
+  });
+}
+const [stat, line, table] = [panel("stat", 3), panel("line", 6), panel("table", 6)];
+
+const states = (more = "") => [
+  stat("Healthy", counted("HEALTHY", more)),
+  stat("Warning", counted("WARNING", more)),
+  stat("Critical", counted("CRITICAL", more)),
+  stat("Unknown", counted("UNKNOWN", more)),
+];
+
+export const TEMPLATES: Record<string, Board & { about: string }> = {
+  "system-overview": {
+    title: "System overview",
+    about: "Everything by health and type, and the load of hosts",
+    panels: [
+      ...states(),
+      line("Not healthy", `count by (health_status) (${HEALTH}{health_status!="HEALTHY"})`, "", "{{health_status}}"),
+      table("Resources by type", `count by (resource_type) (${HEALTH})`, "", "{{resource_type}}"),
+      line(
+        "Processors, average",
+        `avg by (resource_type) (${of("cpu_usage_percent")})`,
+        "percent",
+        "{{resource_type}}",
+      ),
+      line("Memory, average", `avg by (resource_type) (${of("memory_usage_percent")})`, "percent", "{{resource_type}}"),
+    ],
+  },
+  "application-health": {
+    title: "Application health",
+    about: "Services, endpoints, databases and load balancers",
+    panels: [
+      ...states(APPLICATIONS),
+      line(
+        "Share that is healthy",
+        `100 * (${counted("HEALTHY", APPLICATIONS)}) / count(${HEALTH}{${APPLICATIONS}})`,
+        "percent",
+        "healthy",
+      ),
+      line("Ready replicas", `sum by (namespace) (${of("ready_replicas")})`, "", "{{namespace}}"),
+      line("Slowest answers", highest("duration_ms"), "ms"),
+      table("Not healthy now", `count by (resource_id) (${HEALTH}{health_status!="HEALTHY",${APPLICATIONS}})`),
+    ],
+  },
+  "resource-utilization": {
+    title: "Resource utilization",
+    about: "The fullest processors, memories, disks and networks",
+    panels: [
+      line("Processors", highest("cpu_usage_percent"), "percent"),
+      line("Memory", highest("memory_usage_percent"), "percent"),
+      line("Disks", highest("disk_usage_percent"), "percent"),
+      line("Network", highest("network_io_bytes_per_sec"), "Bps"),
+      table(
+        "Fullest disks in a week, by the last day",
+        `topk(8, predict_linear(${of("disk_usage_percent")}{item=""}[1d], 7 * 86400))`,
+        "percent",
+      ),
+      table("Most pods", `topk(8, ${of("pod_count")}{resource_type="KUBERNETES_NODE"})`),
+    ],
+  },
+  "performance-metrics": {
+    title: "Performance metrics",
+    about: "How long connections, answers and round trips take",
+    panels: [
+      stat("Answers, median", `quantile(0.5, ${of("duration_ms")})`, "ms"),
+      stat("Answers, 99th percentile", `quantile(0.99, ${of("duration_ms")})`, "ms"),
+      stat("Connections, median", `quantile(0.5, ${of("connect_ms")})`, "ms"),
+      stat("Round trips, median", `quantile(0.5, ${of("rtt_avg_ms")})`, "ms"),
+      line("First byte", highest("first_byte_ms"), "ms"),
+      line("Connection", highest("connect_ms"), "ms"),
+      line("Round trip", highest("rtt_avg_ms"), "ms"),
+      line("Load", highest("load1")),
+    ],
+  },
+  "error-rates": {
+    title: "Error rates",
+    about: "What fails, and how much of the fleet that is",
+    panels: [
+      line("Share that is critical", `100 * (${counted("CRITICAL")}) / count(${HEALTH})`, "percent", "critical"),
+      line(
+        "Warning or critical, by type",
+        `count by (resource_type) (${HEALTH}{health_status=~"WARNING|CRITICAL"})`,
+        "",
+        "{{resource_type}}",
+      ),
+      line("HTTP checks answered with 4xx or 5xx", `100 * avg(${of("status_code")} >= bool 400)`, "percent", "errors"),
+      line("Packet loss", highest("loss_percent"), "percent"),
+    ],
+  },
+};

@@ -1,0 +1,126 @@
+import { type KeyboardEvent, useRef, useState } from "react";
+import { Link } from "wouter";
+import { evaluate } from "../../api/promql";
+import { useAsk } from "../../api/useAsk";
+import { address, useParameters } from "../../base/address";
+import { unitOf } from "../../base/words";
+import { ResourceLink } from "../../parts/health";
+import { Answer, Card, Heading } from "../../parts/layout";
+import { TimeChoice, useTime } from "../../parts/period";
+import { Curves, LastValues, Remarks, type Results } from "../../parts/Result";
+import { Strip, useTimeline } from "../../parts/Strip";
+
+const EXAMPLES = {
+  "Resources by health": "count by (health_status) (bellwether_resource_health)",
+  "The busiest processors": "topk(5, bellwether_resource_cpu_usage_percent)",
+  "The slowest checks": "topk(5, bellwether_resource_duration_ms)",
+};
+const STRIPS = 6;
+
+function Editor({ expr, run }: { expr: string; run: (expr: string) => void }) {
+  const [[text, setText], [caret, setCaret]] = [useState(expr), useState(0)];
+  const field = useRef<HTMLTextAreaElement>(null);
+  const metrics = useAsk<{ data: string[] }>("/api/v1/label/__name__/values?limit=10000", 300).data?.data ?? [];
+  const word = text.slice(0, caret).match(/[\w:]{2,}$/)?.[0];
+  const offered = word ? metrics.filter((name) => name.includes(word) && name !== word).slice(0, 8) : [];
+  const complete = (name: string) => {
+    setText(text.slice(0, caret - (word?.length ?? 0)) + name + text.slice(caret));
+    setCaret(0);
+    field.current?.focus();
+  };
+  const pressed = (event: KeyboardEvent) => {
+    if (event.key !== "Enter" || event.shiftKey) return;
+    event.preventDefault();
+    run(text);
+  };
+  return (
+    <>
+      <div className="editor">
+        <textarea
+          ref={field}
+          aria-label="PromQL"
+          placeholder="PromQL. Type a part of a metric's name; Enter runs it."
+          {...{ rows: 2, spellCheck: false, value: text, onKeyDown: pressed }}
+          onChange={({ target }) => [setText(target.value), setCaret(target.selectionStart)]}
+        />
+        <button type="button" className="primary" onClick={() => run(text)}>
+          Run
+        </button>
+      </div>
+      {offered.length > 0 && (
+        <p className="tools">
+          {offered.map((name) => (
+            <button key={name} type="button" className="chip" onClick={() => complete(name)}>
+              {name}
+            </button>
+          ))}
+        </p>
+      )}
+    </>
+  );
+}
+
+/** The health of a resource under its curve. */
+function Health({ id }: { id: string }) {
+  const { data } = useTimeline(id, useTime());
+  return (
+    data && (
+      <div className="under">
+        <Strip {...data} />
+        <ResourceLink id={id} />
+      </div>
+    )
+  );
+}
+
+export default function Explore() {
+  const [[parameters, change], time, [runs, setRuns]] = [useParameters(), useTime(), useState(0)];
+  const expr = parameters.get("expr") ?? "";
+  const load = async (signal: AbortSignal): Promise<Results> => [await evaluate(expr, time.period(), 400, signal)];
+  const asked = useAsk(expr ? `${expr} ${time.key}` : null, time.every, { load, news: runs });
+  const run = (text: string) => {
+    change({ expr: text.trim() }, true);
+    setRuns(runs + 1);
+  };
+  const series = asked.data?.[0]?.series ?? [];
+  const ids = [...new Set(series.flatMap(({ labels }) => labels.resource_id ?? []))].slice(0, STRIPS);
+  const units = new Set(series.map(({ labels }) => unitOf(labels.__name__ ?? "")));
+  const unit = units.size === 1 ? [...units][0] : "";
+  return (
+    <>
+      <Heading title="Explore">
+        <TimeChoice />
+      </Heading>
+      <Editor key={expr} expr={expr} run={run} />
+      {expr ? (
+        <Answer to={asked}>
+          {(results) => (
+            <>
+              <Card title="Over time">
+                <Curves title="The result" results={results} unit={unit} height={300} />
+                {ids.map((id) => (
+                  <Health key={id} id={id} />
+                ))}
+                <Remarks results={results} />
+              </Card>
+              {series.length > 0 && (
+                <Card title="Last values">
+                  <LastValues results={results} unit={unit} />
+                </Card>
+              )}
+            </>
+          )}
+        </Answer>
+      ) : (
+        <Card title="To begin with">
+          {Object.entries(EXAMPLES).map(([name, example]) => (
+            <p key={name} className="tools">
+              <Link href={address("/explore", { expr: example })}>{name}</Link>
+              <code>{example}</code>
+            </p>
+          ))}
+        </Card>
+      )}
+    </>
+  );
+}

@@ -1,0 +1,38 @@
+import { Link } from "wouter";
+import { type Situation, total } from "../../api/types";
+import { address } from "../../base/address";
+import { number, typeName } from "../../base/words";
+import { Bar, Tally, Tiles } from "../../parts/health";
+import { Card, Quiet } from "../../parts/layout";
+
+/** All resources by region and type: a mark for each in a small fleet, and shares in a large one. */
+export function FleetMap({ cells }: Pick<Situation, "cells">) {
+  const regions = [...new Set(cells.map((cell) => cell.region))];
+  return (
+    <Card title="Where">
+      {cells.length === 0 && (
+        <Quiet>
+          <code>bellwether config init</code> writes a configuration of what listens on this host.
+        </Quiet>
+      )}
+      {regions.map((region) => (
+        <div key={region} className="region">
+          {(region || regions.length > 1) && <h3>{region || "Without a region"}</h3>}
+          <ul className="map">
+            {cells
+              .filter((cell) => cell.region === region)
+              .map(({ resource_type, counts, resources }) => (
+                <li key={resource_type}>
+                  <Link href={address("/resources", { region, resource_type })}>
+                    {number(total(counts))} {typeName(resource_type, total(counts))}
+                  </Link>
+                  {resources.length > 0 ? <Tiles resources={resources} counts={counts} /> : <Bar counts={counts} />}
+                  <Tally counts={counts} />
+                </li>
+              ))}
+          </ul>
+        </div>
+      ))}
+    </Card>
+  );
+}

@@ -1,0 +1,53 @@
+import { Link } from "wouter";
+import { evaluate } from "../../api/promql";
+import { useRights } from "../../api/session";
+import { useAsk } from "../../api/useAsk";
+import { address } from "../../base/address";
+import { now } from "../../base/clock";
+import { count, moment } from "../../base/words";
+import { Answer, Card } from "../../parts/layout";
+
+const BARS = 48;
+const HALF_HOUR = 1_800_000;
+const UNWELL = 'bellwether_resource_health{health_status=~"WARNING|CRITICAL"}';
+const expr = `count(count by (resource_id) (last_over_time(${UNWELL}[30m])))`;
+
+/** Whether today is unusual: how many resources had trouble in each half hour. */
+export function LastDay() {
+  const { seesAll } = useRights();
+  const load = (signal: AbortSignal) => {
+    const to = Math.ceil(now() / HALF_HOUR) * HALF_HOUR;
+    return evaluate(expr, { from: to - BARS * HALF_HOUR, to }, BARS, signal);
+  };
+  const asked = useAsk(seesAll ? "last day" : null, 120, { load });
+  if (!seesAll) return null;
+  return (
+    <Card title="Trouble in the last day" tools={<Link href={address("/explore", { expr, t: "1d" })}>Explore</Link>}>
+      <Answer to={asked}>
+        {({ series, period }) => {
+          const found = new Map(series[0]?.points);
+          const ends = Array.from({ length: BARS }, (_, n) => period.from + (n + 1) * HALF_HOUR);
+          const most = Math.max(0, ...found.values());
+          return (
+            <>
+              <div className="spark" role="img" aria-label={`At most ${count(most, "resource")} in a half hour`}>
+                {ends.map((end) => (
+                  <span
+                    key={end}
+                    title={`${count(found.get(end / 1000) ?? 0, "resource")} from ${moment(end - HALF_HOUR)}`}
+                    style={{ height: `${(100 * (found.get(end / 1000) ?? 0)) / Math.max(most, 3)}%` }}
+                  />
+                ))}
+              </div>
+              <div className="axis quiet">
+                <span>24 h ago</span>
+                <span>{most ? `up to ${count(most, "resource")}` : "none recorded"}</span>
+                <span>now</span>
+              </div>
+            </>
+          );
+        }}
+      </Answer>
+    </Card>
+  );
+}

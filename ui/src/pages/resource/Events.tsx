@@ -1,0 +1,88 @@
+import { useState } from "react";
+import { get, INFRASTRUCTURE } from "../../api/client";
+import type { Health, Resource } from "../../api/types";
+import { useAsk } from "../../api/useAsk";
+import { part } from "../../base/address";
+import { capital, moment } from "../../base/words";
+import { State } from "../../parts/health";
+import { Answer, Card, Dialog, Facts, Table } from "../../parts/layout";
+
+const SHOWN = 20;
+
+interface Happened {
+  id: string;
+  type: string;
+  time: string;
+  data: {
+    infrastructure_status: { health_status: Health; previous_status: Health | null; reason: string };
+    decided_from?: { generation: number; config_version: number; input: { kind: string }; prior: object };
+  };
+}
+
+function what({ type, data: { infrastructure_status: status } }: Happened): string {
+  if (type.endsWith("declared.v1")) return "It was declared.";
+  if (type.endsWith("changed.v1")) return "Its declaration was changed.";
+  return status.reason || (status.previous_status ? `It was ${status.previous_status.toLowerCase()} before.` : "");
+}
+
+/** What a transition was decided from. */
+function Why({ event, resource, close }: { event: Happened; resource: Resource; close: () => void }) {
+  const { infrastructure_status: status, decided_from: from } = event.data;
+  return (
+    <Dialog title={`Why ${status.health_status.toLowerCase()} at ${moment(event.time)}`} close={close}>
+      <div className="form">
+        <Facts
+          all={[
+            ["Before", capital(status.previous_status ?? "nothing")],
+            ["What happened", from?.input.kind.replaceAll("_", " "), status.reason],
+            ["By", from?.generation === resource.generation ? "today's declaration" : "an earlier declaration"],
+          ]}
+        />
+        <h3>What came in</h3>
+        <pre>{JSON.stringify(from?.input, null, 2)}</pre>
+        <details>
+          <summary>The state before</summary>
+          <pre>{JSON.stringify(from?.prior, null, 2)}</pre>
+        </details>
+      </div>
+    </Dialog>
+  );
+}
+
+export function Events({ resource }: { resource: Resource }) {
+  const [open, setOpen] = useState<Happened>();
+  const path = `${INFRASTRUCTURE}/resources/${part(resource.resource_id)}/events?decided_from=true&consistency=stale`;
+  const asked = useAsk<Happened[]>(path, 60, {
+    news: resource.sequence,
+    load: (signal) => get(`${path}&after=${Math.max(0, resource.sequence - SHOWN)}`, signal),
+  });
+  const told = (event: Happened) => (
+    <>
+      {what(event)}{" "}
+      {event.data.decided_from && (
+        <button type="button" className="plain" onClick={() => setOpen(event)}>
+          Why?
+        </button>
+      )}
+    </>
+  );
+  return (
+    <Card title="Last events">
+      <Answer to={asked}>
+        {(events) => (
+          <Table
+            rows={events.toReversed()}
+            id={({ id }) => id}
+            none="None is kept."
+            columns={[
+              { name: "When", cell: ({ time }) => moment(time) },
+              { name: "Health", cell: ({ data }) => <State health={data.infrastructure_status.health_status} /> },
+              { name: "What", kind: "wide", cell: told },
+            ]}
+          />
+        )}
+      </Answer>
+      {open && <Why event={open} resource={resource} close={() => setOpen(undefined)} />}
+    </Card>
+  );
+}

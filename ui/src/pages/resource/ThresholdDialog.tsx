@@ -1,0 +1,94 @@
+import { type ComponentProps, useState } from "react";
+import { INFRASTRUCTURE, write } from "../../api/client";
+import type { Resource, Threshold } from "../../api/types";
+import { part } from "../../base/address";
+import { capital, count } from "../../base/words";
+import { Chart } from "../../parts/Chart";
+import { Choice, Dialog, Quiet } from "../../parts/layout";
+import { Form, say } from "../../parts/notices";
+import { alarms } from "./alarms";
+
+interface Props {
+  resource: Resource;
+  chart: ComponentProps<typeof Chart>;
+  close: () => void;
+}
+
+/** Moves the thresholds of a metric, and shows what they would have done with its past. */
+export function ThresholdDialog({ resource: present, chart, close }: Props) {
+  // As it was when the dialog opened: if somebody else changes it meanwhile, the node refuses.
+  const [resource] = useState(present);
+  const [metric, points] = [chart.title, chart.lines[0]?.points ?? []];
+  const before: Threshold = resource.thresholds[metric] ?? {};
+  const [limit, setLimit] = useState(before);
+  const highest = points.reduce(
+    (most, [, value]) => Math.max(most, value),
+    Math.max(before.warning ?? 0, before.critical ?? 0),
+  );
+  const top = chart.unit === "percent" && highest <= 100 ? 100 : Number((1.5 * highest || 1).toPrecision(2));
+  const save = async () => {
+    const { [metric]: _, ...others } = resource.thresholds;
+    const isSet = [limit.warning, limit.critical].some((level) => typeof level === "number");
+    const thresholds = isSet ? { ...others, [metric]: limit } : others;
+    const path = `${INFRASTRUCTURE}/resources/${part(resource.resource_id)}`;
+    const tag = `"g${resource.generation}.r${resource.revision}"`;
+    const saved = await write("PUT", path, { ...resource, thresholds }, { "if-match": tag });
+    const undo = () => write("PUT", path, resource, { "if-match": saved.headers.get("etag") });
+    say({ text: `The threshold of ${metric} is saved.`, undo });
+    close();
+  };
+  const levels = (["warning", "critical"] as const).map((name) => {
+    const set = (text: string) => setLimit({ ...limit, [name]: text === "" ? undefined : Number(text) });
+    const value = limit[name] ?? "";
+    return (
+      <div key={name} className="level">
+        <label>
+          {capital(name)}
+          <input
+            type="number"
+            step="any"
+            placeholder="none"
+            value={value}
+            onChange={({ target }) => set(target.value)}
+          />
+        </label>
+        <input
+          type="range"
+          aria-label={`Move ${name}`}
+          {...{ min: 0, max: top, step: top / 100, value: value === "" ? top : value }}
+          onChange={({ target }) => set(target.value)}
+        />
+        <output>
+          {count(alarms(points, limit[name], limit), "alarm")} here, instead of {alarms(points, before[name], before)}
+        </output>
+      </div>
+    );
+  });
+  const fields = (
+    <>
+      <Chart {...chart} height={160} limits={{ WARNING: limit.warning, CRITICAL: limit.critical }} />
+      <Choice
+        label="Direction"
+        value={limit.direction ?? "above"}
+        among={{ above: "Alarm above the level", below: "Alarm below the level" }}
+        choose={(side) => setLimit({ ...limit, direction: side === "below" ? "below" : "above" })}
+      />
+      {levels}
+    </>
+  );
+  return (
+    <Dialog title={`Threshold of ${metric}`} close={close}>
+      {resource.managed_by === "api" ? (
+        <Form action="Save" submit={save}>
+          {fields}
+        </Form>
+      ) : (
+        <div className="form">
+          {fields}
+          <Quiet>It is declared by {resource.managed_by}, and so it is changed there:</Quiet>
+          <pre>{`thresholds:\n  ${JSON.stringify(metric)}: ${JSON.stringify(limit, null, 1).replace(/\s+/g, " ")}`}</pre>
+        </div>
+      )}
+    </Dialog>
+  );
+}

@@ -1,0 +1,16 @@
+import type { Threshold } from "../../api/types";
+import { millis } from "../../base/words";
+
+/** How often these values would have gone beyond a level for long enough. It is a preview: the node decides by each check. */
+export function alarms(points: [number, number][], level: number | null | undefined, limit: Threshold): number {
+  if (level === null || level === undefined) return 0;
+  const [sign, lasts] = [limit.direction === "below" ? -1 : 1, (millis(limit.for ?? "") ?? 0) / 1000];
+  let [found, isOn, since] = [0, false, undefined as number | undefined];
+  for (const [at, value] of points) {
+    const beyond = sign * (value - level);
+    since = beyond > 0 ? (since ?? at) : undefined;
+    if (isOn) isOn = beyond > -(limit.hysteresis ?? 0);
+    else if (since !== undefined && at - since >= lasts) [found, isOn] = [found + 1, true];
+  }
+  return found;
+}

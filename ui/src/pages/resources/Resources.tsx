@@ -1,0 +1,11 @@
+import { Heading } from "../../parts/layout";
+import { ResourceList } from "./ResourceList";
+
+export default function Resources() {
+  return (
+    <>
+      <Heading title="Resources" />
+      <ResourceList />
+    </>
+  );
+}

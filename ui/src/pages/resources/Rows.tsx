@@ -1,0 +1,122 @@
+import { useVirtualizer } from "@tanstack/react-virtual";
+import { type KeyboardEvent, useEffect, useRef } from "react";
+import { number, typeName } from "../../base/words";
+import type { Row } from "../../live/fleet";
+import { Age, ResourceLink } from "../../parts/health";
+import { useHold } from "../../parts/useHold";
+
+/** The most resources that one maintenance window names. */
+const MOST_CHOSEN = 10_000;
+
+interface Props {
+  rows: Row[];
+  byId: ReadonlyMap<string, Row>;
+  /** Another for other filters. */
+  question: string;
+  chosen: ReadonlySet<string>;
+  /** Absent if nothing can be done with a selection. */
+  choose?: (ids: ReadonlySet<string>) => void;
+}
+
+/** The arrow keys go from row to row. */
+function move(event: KeyboardEvent): void {
+  const row = (event.target as HTMLElement).closest("tr");
+  const next = { ArrowDown: row?.nextElementSibling, ArrowUp: row?.previousElementSibling }[event.key];
+  if (!next) return;
+  event.preventDefault();
+  next.querySelector("a")?.focus();
+}
+
+/** A table of any length: only what is in view is in the page. */
+export function Rows({ rows: fresh, byId, question, chosen, choose }: Props) {
+  const { shown: rows, release, pointer } = useHold(fresh, question);
+  const scroller = useRef<HTMLDivElement>(null);
+  const virtual = useVirtualizer({
+    count: rows.length,
+    getScrollElement: () => scroller.current,
+    estimateSize: () => 30,
+    overscan: 8,
+  });
+  // biome-ignore lint/correctness/useExhaustiveDependencies: another question begins at the top
+  useEffect(() => void scroller.current?.scrollTo(0, 0), [question]);
+  const items = virtual.getVirtualItems();
+  const flip = (id: string) =>
+    choose?.(new Set(chosen.has(id) ? [...chosen].filter((one) => one !== id) : [...chosen, id]));
+  const isAll = chosen.size > 0;
+  return (
+    <div className="card rows" {...pointer}>
+      {rows !== fresh && (
+        <button type="button" className="primary news" onClick={release}>
+          {fresh.length > rows.length ? `${number(fresh.length - rows.length)} new` : "Sort again"}
+        </button>
+      )}
+      <div ref={scroller} className="scroller">
+        <table aria-rowcount={rows.length + 1} className={choose ? "choosable" : undefined}>
+          <thead>
+            <tr aria-rowindex={1}>
+              {choose && (
+                <th scope="col">
+                  <label>
+                    <span className="unseen">Select all, up to {number(MOST_CHOSEN)}</span>
+                    <input
+                      type="checkbox"
+                      checked={isAll}
+                      onChange={() =>
+                        choose(new Set(isAll ? [] : rows.slice(0, MOST_CHOSEN).map((row) => row.resource_id)))
+                      }
+                    />
+                  </label>
+                </th>
+              )}
+              <th scope="col" className="what">
+                Resource
+              </th>
+              <th scope="col" className="type">
+                Type
+              </th>
+              <th scope="col" className="where">
+                Where
+              </th>
+              <th scope="col" className="when">
+                For
+              </th>
+              <th scope="col" className="why">
+                Why
+              </th>
+            </tr>
+          </thead>
+          <tbody style={{ height: virtual.getTotalSize(), paddingTop: items[0]?.start }} onKeyDown={move}>
+            {items.map(({ index }) => {
+              // The order may be held, but never the health.
+              const held = rows[index] as Row;
+              const [id, row] = [held.resource_id, byId.get(held.resource_id)];
+              return (
+                <tr key={id} ref={virtual.measureElement} data-index={index} aria-rowindex={index + 2}>
+                  {choose && (
+                    <td>
+                      <input
+                        type="checkbox"
+                        aria-label={`Select ${id}`}
+                        checked={chosen.has(id)}
+                        onChange={() => flip(id)}
+                      />
+                    </td>
+                  )}
+                  <td className="what" title={held.name}>
+                    <ResourceLink id={id} health={row?.health_status} />
+                  </td>
+                  <td className="type">{typeName(held.resource_type)}</td>
+                  <td className="where">{[held.region, held.namespace].filter(Boolean).join(" · ")}</td>
+                  <td className="when">{row && <Age since={row.health_since} />}</td>
+                  <td className="why" title={row?.reason}>
+                    {row?.reason ?? "It was removed."}
+                  </td>
+                </tr>
+              );
+            })}
+          </tbody>
+        </table>
+      </div>
+    </div>
+  );
+}

@@ -1,0 +1,28 @@
+import { expect, test } from "vitest";
+import type { Health, Listed } from "../../api/types";
+import { boxes, childrenOf } from "./graph";
+
+const row = (resource_id: string, depends_on: string[], health_status: Health = "HEALTHY") =>
+  ({ resource_id, resource_type: resource_id.split(":")[0], depends_on, health_status }) as Listed;
+
+function drawn(rows: Listed[], root: string | null) {
+  const fleet = { rows, byId: new Map(rows.map((one) => [one.resource_id, one])), children: childrenOf(rows) };
+  return boxes(fleet, root, new Set()).map(
+    (box) => `${box.column} ${box.siblings ? `${box.siblings} ${box.type}` : box.key}`,
+  );
+}
+
+test("the way to trouble is drawn, and healthy siblings are one box", () => {
+  const rows = [row("switch:a", []), row("alone:a", [])];
+  for (let n = 0; n < 50; n++) {
+    rows.push(row(`host:${n}`, ["switch:a"]));
+    for (let pod = 0; pod < 20; pod++)
+      rows.push(row(`pod:${n}-${pod}`, [`host:${n}`], n + pod === 0 ? "WARNING" : "HEALTHY"));
+  }
+  expect(drawn(rows, null)).toEqual(["0 switch:a", "1 host:0", "1 49 host", "2 pod:0-0", "2 19 pod"]);
+  expect(drawn(rows, "pod:7-1")).toEqual(["0 switch:a", "1 host:7", "2 pod:7-1"]);
+});
+
+test("a circle and a parent that is not there end the way", () => {
+  expect(drawn([row("a:1", ["a:2", "gone:1"]), row("a:2", ["a:1"])], "a:1")).toHaveLength(2);
+});

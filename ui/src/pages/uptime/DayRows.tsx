@@ -1,0 +1,56 @@
+import { HEALTHS, type Timeline, total } from "../../api/types";
+import { useAsk } from "../../api/useAsk";
+import { address, part } from "../../base/address";
+import { now } from "../../base/clock";
+import { duration, millis, percent } from "../../base/words";
+import { inWords, ResourceLink, State } from "../../parts/health";
+import { days } from "./days";
+
+const lasted = (seconds: number) => duration(seconds * 1000);
+
+function Row({ id, since }: { id: string; since: string }) {
+  const { data, failure } = useAsk<Timeline>(address(`/api/v1/uptime/${part(id)}/timeline`, { since }), 120);
+  const amount = Math.min(93, Math.ceil((millis(since) ?? 0) / 86_400_000));
+  return (
+    <li>
+      <ResourceLink id={id} />
+      {data ? (
+        <span className="days" role="img" aria-label={inWords(data.seconds, lasted) || "Nothing is known"}>
+          {days(data.timeline, amount, now()).map(({ start, seconds }) => (
+            <span key={start} title={`${new Date(start).toDateString()}: ${inWords(seconds, lasted) || "not watched"}`}>
+              {HEALTHS.filter((health) => seconds[health] > 0).map((health) => (
+                <span
+                  key={health}
+                  className={`fill ${health}`}
+                  style={{ flexGrow: (1000 * seconds[health]) / total(seconds) }}
+                />
+              ))}
+            </span>
+          ))}
+        </span>
+      ) : (
+        <span className="quiet">{failure?.message ?? "…"}</span>
+      )}
+      <span className="number">{data && percent(data.uptime_percent, 3)}</span>
+    </li>
+  );
+}
+
+/** Each day of some resources, split into up, down and not checked. */
+export function DayRows({ ids, since }: { ids: string[]; since: string }) {
+  return (
+    <>
+      <ul className="map daily">
+        {ids.map((id) => (
+          <Row key={id} id={id} since={since} />
+        ))}
+      </ul>
+      <p className="tools quiet">
+        {HEALTHS.toReversed().map((health) => (
+          <State key={health} health={health} />
+        ))}
+        <span>Unknown is time without checks. An empty day was not watched.</span>
+      </p>
+    </>
+  );
+}

@@ -1,0 +1,142 @@
+import { INFRASTRUCTURE, ROOT } from "../../api/client";
+import type { Brief, Span, Uptime as Sums } from "../../api/types";
+import { useAsk } from "../../api/useAsk";
+import { address, useParameters } from "../../base/address";
+import { capital, count, duration, moment, number, percent, typeName } from "../../base/words";
+import { Bar, Mark, ResourceLink } from "../../parts/health";
+import { Answer, Card, Choice, Facts, Heading, Table } from "../../parts/layout";
+import { DayRows } from "./DayRows";
+
+interface Objective {
+  name: string;
+  target_percent: number;
+  resources: number;
+  budget_seconds: number;
+  budget_left_seconds: number;
+  uptime: Sums;
+}
+
+interface Summary {
+  overall: Sums;
+  by_type: Record<string, Sums>;
+  sla_compliance_percent: number | null;
+  incident_count: number;
+  incidents: Span[];
+  objectives: Objective[];
+}
+
+const ROWS = 8;
+const SPANS = { "1d": "Last day", "7d": "Last 7 days", "30d": "Last 30 days", "90d": "Last 90 days" };
+const TARGETS = Object.fromEntries(["99", "99.5", "99.9", "99.95", "99.99"].map((one) => [one, `Target ${one} %`]));
+const lasted = (seconds: number) => duration(seconds * 1000);
+
+function Budget({ objective: { budget_seconds: all, budget_left_seconds: left } }: { objective: Objective }) {
+  return (
+    <span className="named">
+      <Mark health={left < 0 ? "CRITICAL" : left < all / 4 ? "WARNING" : "HEALTHY"} />
+      {left < 0 ? `overspent by ${lasted(-left)}` : `${lasted(left)} of ${lasted(all)} left`}
+    </span>
+  );
+}
+
+function Details({
+  summary,
+  since,
+  target,
+  labels,
+}: {
+  summary: Summary;
+  since: string;
+  target: string;
+  labels: string | null;
+}) {
+  const first = address(`${INFRASTRUCTURE}/resources`, { limit: `${ROWS}`, fields: "health_status", labels });
+  const others = useAsk<Brief[]>(first, 300).data ?? [];
+  const ids = [...new Set([...summary.incidents, ...others].map((one) => one.resource_id))].slice(0, ROWS);
+  return (
+    <>
+      <section className="card" aria-label="Summary">
+        <Facts
+          all={[
+            ["Uptime", percent(summary.overall.uptime_percent, 3), "of the time that is known"],
+            ["Checked", percent(summary.overall.coverage_percent), "the rest counts as neither up nor down"],
+            ["Resources on target", percent(summary.sla_compliance_percent, 1), `up for ${target} % or more`],
+            ["Outages", number(summary.incident_count), "spans in critical health"],
+          ]}
+        />
+      </section>
+      <Card title="Objectives">
+        <Table
+          rows={summary.objectives}
+          id={({ name }) => name}
+          none="None is set. They go into the section alerts of the configuration."
+          columns={[
+            {
+              name: "Objective",
+              kind: "wide",
+              cell: ({ name, resources }) => `${name}, ${count(resources, "resource")}`,
+            },
+            { name: "Target", kind: "number", cell: ({ target_percent }) => `${target_percent} %` },
+            { name: "Uptime", kind: "number", cell: ({ uptime }) => percent(uptime.uptime_percent, 3) },
+            { name: "Error budget", cell: (objective) => <Budget objective={objective} /> },
+          ]}
+        />
+      </Card>
+      <Card title="Day by day, the longest outages first">
+        <DayRows ids={ids} since={since} />
+      </Card>
+      <Card title="By type">
+        <Table
+          rows={Object.entries(summary.by_type)}
+          id={([type]) => type}
+          none="Nothing is watched."
+          columns={[
+            { name: "Type", cell: ([type]) => capital(typeName(type, 2)) },
+            { name: "Time", kind: "wide", cell: ([, { seconds }]) => <Bar counts={seconds} show={lasted} /> },
+            { name: "Uptime", kind: "number", cell: ([, sums]) => percent(sums.uptime_percent, 3) },
+            { name: "Checked", kind: "number", cell: ([, sums]) => percent(sums.coverage_percent) },
+          ]}
+        />
+      </Card>
+      <Card title="The longest outages">
+        <Table
+          rows={summary.incidents.slice(0, 20)}
+          id={({ resource_id, from }) => resource_id + from}
+          none="There was none."
+          columns={[
+            { name: "Resource", cell: ({ resource_id }) => <ResourceLink id={resource_id} /> },
+            { name: "Began", cell: ({ from }) => moment(from) },
+            { name: "Lasted", kind: "number", cell: ({ duration_seconds }) => lasted(duration_seconds) },
+            { name: "Why", kind: "wide", cell: ({ reason }) => reason },
+          ]}
+        />
+      </Card>
+    </>
+  );
+}
+
+export default function Uptime() {
+  const [parameters, change] = useParameters();
+  const [since, target] = [parameters.get("since") ?? "30d", parameters.get("target_percent") ?? "99.9"];
+  const labels = parameters.get("labels");
+  const asked = useAsk<Summary>(address("/api/v1/uptime/summary", { since, labels, target_percent: target }), 120);
+  const report = (format: string) => address(`${ROOT}/api/v1/uptime/report`, { since, labels, format });
+  return (
+    <>
+      <Heading title="Uptime">
+        <input
+          aria-label="Only resources with these labels; Enter applies it"
+          placeholder="Labels, such as team=shop"
+          key={labels}
+          defaultValue={labels ?? ""}
+          onKeyDown={({ key, currentTarget }) => key === "Enter" && change({ labels: currentTarget.value.trim() })}
+        />
+        <Choice label="Time" value={since} among={SPANS} choose={(since) => change({ since })} />
+        <Choice label="Target" value={target} among={TARGETS} choose={(target_percent) => change({ target_percent })} />
+        <a href={report("html")}>Report</a>
+        <a href={report("csv")}>CSV</a>
+      </Heading>
+      <Answer to={asked}>{(summary) => <Details {...{ summary, since, target, labels }} />}</Answer>
+    </>
+  );
+}

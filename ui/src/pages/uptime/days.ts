@@ -1,0 +1,24 @@
+import { type Counts, noCounts, type Span } from "../../api/types";
+
+export interface Day {
+  start: number;
+  /** In each health. They are fewer than a day has if the resource was not there for all of it. */
+  seconds: Counts;
+}
+
+/** The last so many days of this browser's calendar, up to `now`. */
+export function days(timeline: Span[], amount: number, now: number): Day[] {
+  const today = new Date(now);
+  const midnight = (back: number) => new Date(today.getFullYear(), today.getMonth(), today.getDate() - back).getTime();
+  const spans = timeline.map((span) => ({
+    health: span.health_status,
+    from: Date.parse(span.from),
+    to: Date.parse(span.to),
+  }));
+  return Array.from({ length: amount }, (_, place) => {
+    const [start, end, seconds] = [midnight(amount - 1 - place), midnight(amount - 2 - place), noCounts()];
+    for (const { health, from, to } of spans)
+      seconds[health] += Math.max(0, Math.min(to, end) - Math.max(from, start)) / 1000;
+    return { start, seconds };
+  });
+}

@@ -1,0 +1,128 @@
+import { useEffect, useEffectEvent, useMemo, useRef, useState } from "react";
+import Plot from "uplot";
+import "uplot/dist/uPlot.min.css";
+import type { Period } from "../api/promql";
+import { useStore } from "../base/store";
+import { shade } from "../base/theme";
+import { measure, moment, number } from "../base/words";
+import { aligned, type Line } from "./lines";
+
+/** None of them is a colour of health. */
+const COLOURS = ["#2f7ed8", "#d9730d", "#0f9bb3", "#c2509b", "#7c8a1e", "#7b6fe0", "#a8714f", "#7d8794"];
+const NAMED = 12;
+const colour = (place: number) => COLOURS[place % COLOURS.length];
+
+interface Props {
+  title: string;
+  lines: Line[];
+  period: Period;
+  unit?: string;
+  height?: number;
+  /** Thresholds, by the health that they lead to. */
+  limits?: { WARNING?: number | null; CRITICAL?: number | null };
+  zoom?: (period: Period) => void;
+}
+
+const two = (value: number) => String(value).padStart(2, "0");
+
+function tick(seconds: number, step: number): string {
+  const date = new Date(seconds * 1000);
+  const time = `${two(date.getHours())}:${two(date.getMinutes())}`;
+  if (step < 60) return `${time}:${two(date.getSeconds())}`;
+  return step >= 86_400 || time === "00:00"
+    ? date.toLocaleDateString("en-GB", { day: "numeric", month: "short" })
+    : time;
+}
+
+/** Curves over time. Dragging across it zooms in. */
+export function Chart({ title, lines, period, unit = "", height = 180, limits, zoom }: Props) {
+  const [place, plot] = [useRef<HTMLDivElement>(null), useRef<Plot>(undefined)];
+  const [pointed, setPointed] = useState<number | null>(null);
+  const data = useMemo(() => aligned(lines), [lines]);
+  const scheme = useStore(shade);
+  const present = useEffectEvent(() => ({ period, zoom, limits: Object.entries(limits ?? {}) }));
+  const amount = lines.length;
+
+  // biome-ignore lint/correctness/useExhaustiveDependencies: a canvas keeps its colours, so it is made anew with the scheme
+  useEffect(() => {
+    const element = place.current;
+    if (!element) return;
+    const paint = (name: string) => {
+      element.style.color = `var(--${name})`;
+      return getComputedStyle(element).color;
+    };
+    const inks: Record<string, string> = { WARNING: paint("WARNING"), CRITICAL: paint("CRITICAL") };
+    const axis = { stroke: paint("quiet"), grid: { stroke: paint("line"), width: 1 }, ticks: { show: false } };
+    const levels = () => present().limits.flatMap(([, level]) => level ?? []);
+    const drawLimits = ({ ctx, bbox, valToPos }: Plot) => {
+      for (const [health, level] of present().limits) {
+        if (level === null || level === undefined) continue;
+        ctx.fillStyle = inks[health] ?? "";
+        const y = Math.round(valToPos(level, "y", true));
+        for (let x = 0; x < bbox.width - 6; x += 10) ctx.fillRect(bbox.left + x, y, 6, 1.5 * devicePixelRatio);
+      }
+    };
+    const zoomIn = (self: Plot) => {
+      const { left, width } = self.select;
+      const [from = 0, to = 0] = [left, left + width].map((x) => self.posToVal(x, "x") * 1000);
+      if (width > 8 && to - from > 5000) present().zoom?.({ from, to });
+      self.setSelect({ left: 0, top: 0, width: 0, height: 0 }, false);
+    };
+    const options: Plot.Options = {
+      width: element.clientWidth,
+      height,
+      padding: [8, 0, 0, 0],
+      legend: { show: false },
+      cursor: { y: false, drag: { setScale: false } },
+      scales: {
+        x: { range: () => [present().period.from / 1000, present().period.to / 1000] },
+        y: {
+          range: (_, least, most) => {
+            const [low, high] = [Math.min(0, least ?? 0, ...levels()), Math.max(0, most ?? 1, ...levels())];
+            return [low * 1.05, high > low ? high * 1.05 : 1];
+          },
+        },
+      },
+      axes: [
+        { ...axis, size: 26, space: 70, values: (_, all, __, ___, step) => all.map((at) => tick(at, step)) },
+        { ...axis, size: 72, values: (_, all) => all.map((value) => measure(value, unit)) },
+      ],
+      series: [
+        {},
+        ...Array.from({ length: amount }, (_, n) => ({ stroke: colour(n), width: 1.5, points: { size: 3 } })),
+      ],
+      hooks: { draw: [drawLimits], setSelect: [zoomIn], setCursor: [({ cursor }) => setPointed(cursor.idx ?? null)] },
+    };
+    const made = new Plot(options, data, element);
+    const resized = new ResizeObserver(() => made.setSize({ width: element.clientWidth, height }));
+    resized.observe(element);
+    plot.current = made;
+    return () => {
+      resized.disconnect();
+      made.destroy();
+    };
+  }, [amount, height, unit, scheme]);
+
+  // biome-ignore lint/correctness/useExhaustiveDependencies: the plot reads the period and the limits as it draws
+  useEffect(() => plot.current?.setData(data), [data, period.from, period.to, limits?.WARNING, limits?.CRITICAL]);
+
+  const at = pointed === null ? undefined : data[0][pointed];
+  const value = (n: number) => (pointed === null ? lines[n]?.points.at(-1)?.[1] : data[n + 1]?.[pointed]);
+  return (
+    <figure className="chart">
+      <div ref={place} role="img" aria-label={`${title} over time`} style={{ height }} />
+      {at !== undefined && <span className="pointed quiet">{moment(at * 1000)}</span>}
+      <figcaption>
+        {lines.slice(0, NAMED).map(({ name }, n) => (
+          // biome-ignore lint/suspicious/noArrayIndexKey: names can repeat, and the place gives the colour
+          <span key={n}>
+            <i style={{ background: colour(n) }} />
+            <span title={name}>{name}</span>
+            <b>{measure(value(n), unit)}</b>
+          </span>
+        ))}
+        {amount > NAMED && <span className="quiet">and {number(amount - NAMED)} more</span>}
+      </figcaption>
+    </figure>
+  );
+}

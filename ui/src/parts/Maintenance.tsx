@@ -1,0 +1,48 @@
+import { useState } from "react";
+import { INFRASTRUCTURE, write } from "../api/client";
+import { useRights } from "../api/session";
+import { now } from "../base/clock";
+import { count, millis, timeOfDay } from "../base/words";
+import { Dialog } from "./layout";
+import { Form, say } from "./notices";
+
+/** Announces work on some resources. It shows nothing to a caller who may not. */
+export function MaintenanceButton({ ids, done }: { ids: string[]; done?: () => void }) {
+  const [name, setName] = useState<string>();
+  if (!useRights().mayChange) return null;
+  const what = ids.length === 1 ? ids[0] : count(ids.length, "resource");
+  const submit = async (field: (name: string) => string) => {
+    const lasts = millis(field("for").replaceAll(" ", "").toLowerCase());
+    if (!lasts) throw new Error("Say how long, such as 30m, 2h or 1d.");
+    const [path, ends] = [`${INFRASTRUCTURE}/maintenance/${name}`, now() + lasts];
+    await write("PUT", path, { resource_ids: ids, ends_at: new Date(ends), reason: field("reason") || undefined });
+    say({ text: `Maintenance of ${what} until ${timeOfDay(ends, now())}.`, undo: () => write("DELETE", path) });
+    setName(undefined);
+    done?.();
+  };
+  // The name is made once, so that a second try sets the same window.
+  const begin = () =>
+    setName(`${new Date(now()).toISOString().slice(0, 16)}-${Math.random().toString(36).slice(2, 6)}`);
+  return (
+    <>
+      <button type="button" onClick={begin}>
+        Maintenance…
+      </button>
+      {name && (
+        <Dialog title={`Maintenance of ${what}`} close={() => setName(undefined)}>
+          <Form action="Begin now" submit={submit}>
+            <p className="quiet">Nobody is paged for it meanwhile, and the time does not count against uptime.</p>
+            <label>
+              How long
+              <input name="for" defaultValue="1h" required />
+            </label>
+            <label>
+              Why
+              <input name="reason" maxLength={200} />
+            </label>
+          </Form>
+        </Dialog>
+      )}
+    </>
+  );
+}

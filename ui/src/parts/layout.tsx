@@ -1,0 +1,163 @@
+import { type ReactNode, useEffect, useId, useRef } from "react";
+import type { Asked } from "../api/useAsk";
+import { Store } from "../base/store";
+
+/** What the tab is called after the state of the fleet. */
+export const pageTitle = new Store("");
+
+export function useTitle(title: string): void {
+  useEffect(() => pageTitle.set(title), [title]);
+}
+
+/** A page's name, and what can be done with all of it. */
+export function Heading({ title, mark, children }: { title: string; mark?: ReactNode; children?: ReactNode }) {
+  useTitle(title);
+  return (
+    <div className="heading">
+      <h1>
+        {mark}
+        <span>{title}</span>
+      </h1>
+      <div className="tools">{children}</div>
+    </div>
+  );
+}
+
+export function Card({ title, tools, children }: { title: string; tools?: ReactNode; children: ReactNode }) {
+  return (
+    <section className="card">
+      <header>
+        <h2>{title}</h2>
+        {tools && <div className="tools">{tools}</div>}
+      </header>
+      {children}
+    </section>
+  );
+}
+
+export function Trouble({ children }: { children: ReactNode }) {
+  return (
+    <p className="trouble" role="status">
+      {children}
+    </p>
+  );
+}
+
+export const Quiet = ({ children }: { children: ReactNode }) => <p className="quiet">{children}</p>;
+
+/** An answer once there is one. No answer never looks like an empty one. */
+export function Answer<T>({ to, children }: { to: Asked<T>; children: (data: T) => ReactNode }) {
+  const { data, failure } = to;
+  return (
+    <>
+      {failure && (
+        <Trouble>
+          {data === undefined ? "" : "This is out of date. "}
+          {failure.message.replace(/^./, (first) => first.toUpperCase())}
+        </Trouble>
+      )}
+      {data === undefined ? !failure && <p className="quiet loading">Loading…</p> : children(data)}
+    </>
+  );
+}
+
+/** Named values side by side. */
+export function Facts({ all }: { all: [string, ReactNode, ReactNode?][] }) {
+  return (
+    <dl className="facts">
+      {all.map(([name, value, note]) => (
+        <div key={name}>
+          <dt>{name}</dt>
+          <dd className="figure">{value}</dd>
+          {note && <dd className="quiet">{note}</dd>}
+        </div>
+      ))}
+    </dl>
+  );
+}
+
+export interface Column<T> {
+  name: string;
+  cell: (row: T) => ReactNode;
+  /** Numbers stand at the right, and a wide column takes the room that is left. */
+  kind?: "number" | "wide";
+}
+
+interface TableProps<T> {
+  rows: T[];
+  columns: Column<T>[];
+  id: (row: T) => string | number;
+  /** What is said instead of an empty table. */
+  none: ReactNode;
+}
+
+/** A short table. On a narrow screen each row is a block. */
+export function Table<T>({ rows, columns, id, none }: TableProps<T>) {
+  if (rows.length === 0) return <Quiet>{none}</Quiet>;
+  return (
+    <table className={columns.length > 3 ? "table stacks" : "table"}>
+      <thead>
+        <tr>
+          {columns.map(({ name, kind }) => (
+            <th key={name} className={kind} scope="col">
+              {name}
+            </th>
+          ))}
+        </tr>
+      </thead>
+      <tbody>
+        {rows.map((row) => (
+          <tr key={id(row)} data-id={id(row)}>
+            {columns.map(({ name, kind, cell }) => (
+              <td key={name} className={kind} data-name={name}>
+                {cell(row)}
+              </td>
+            ))}
+          </tr>
+        ))}
+      </tbody>
+    </table>
+  );
+}
+
+/** It is open while it is rendered. The browser keeps the focus in it, and gives it back. */
+export function Dialog({ title, close, children }: { title: string; close: () => void; children: ReactNode }) {
+  const [dialog, id] = [useRef<HTMLDialogElement>(null), useId()];
+  useEffect(() => {
+    const before = document.activeElement;
+    dialog.current?.showModal();
+    dialog.current?.querySelector<HTMLElement>("input, textarea, select")?.focus();
+    return () => (before instanceof HTMLElement ? before.focus() : undefined);
+  }, [dialog]);
+  return (
+    <dialog ref={dialog} aria-labelledby={id} onClose={close}>
+      <div className="heading">
+        <h2 id={id}>{title}</h2>
+        <button type="button" className="plain" onClick={close}>
+          Close
+        </button>
+      </div>
+      {children}
+    </dialog>
+  );
+}
+
+interface ChoiceProps {
+  label: string;
+  value: string;
+  /** Values, and what they are called. */
+  among: Record<string, string>;
+  choose: (value: string) => void;
+}
+
+export function Choice({ label, value, among, choose }: ChoiceProps) {
+  return (
+    <select aria-label={label} value={value} onChange={(event) => choose(event.target.value)}>
+      {Object.entries(Object.hasOwn(among, value) ? among : { [value]: value, ...among }).map(([key, name]) => (
+        <option key={key} value={key}>
+          {name}
+        </option>
+      ))}
+    </select>
+  );
+}

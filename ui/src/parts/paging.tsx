@@ -1,0 +1,91 @@
+// Taking and muting incidents, wherever they are shown.
+
+import { write } from "../api/client";
+import { ownName, useRights } from "../api/session";
+import type { Health, Incident } from "../api/types";
+import { now } from "../base/clock";
+import { Store, useStore } from "../base/store";
+import { Dialog } from "./layout";
+import { act, Form } from "./notices";
+
+/** What waits until its user has said who they are. */
+const unnamed = new Store<(() => void) | undefined>(undefined);
+
+export const healthOf = ({ severity, state }: Incident): Health =>
+  state === "resolved"
+    ? "HEALTHY"
+    : severity === "critical"
+      ? "CRITICAL"
+      : severity === "unknown"
+        ? "UNKNOWN"
+        : "WARNING";
+
+async function each(ids: number[], method: string, body?: object): Promise<void> {
+  for (const id of ids) await write(method, `/api/v1/incidents/${id}/acknowledgement`, body);
+}
+
+async function silence({ alerts, id }: Incident, createdBy: string) {
+  // What all of its alerts share, so that nothing else is muted.
+  const shared = Object.entries(alerts[0]?.labels ?? {}).filter(([name, value]) =>
+    alerts.every(({ labels }) => labels[name] === value),
+  );
+  const matchers = shared.map(([name, value]) => ({ name, value, isRegex: false }));
+  const [startsAt, endsAt] = [now(), now() + 3_600_000].map((at) => new Date(at).toISOString());
+  const wanted = { matchers, startsAt, endsAt, createdBy, comment: `incident ${id}` };
+  const { silenceID } = await (await write("POST", "/api/v2/silences", wanted)).json();
+  return { text: `Incident ${id} is muted for an hour.`, undo: () => write("DELETE", `/api/v2/silence/${silenceID}`) };
+}
+
+/** None if the caller may not. */
+export function usePaging() {
+  const { caller, mayChangeAll } = useRights();
+  if (!mayChangeAll) return undefined;
+  const name = () => caller?.name || ownName.get();
+  const named = (action: Parameters<typeof act>[0]) => (name() ? act(action) : unnamed.set(() => act(action)));
+  return {
+    take: (ids: number[]) =>
+      named(async () => {
+        await each(ids, "PUT", { by: name() });
+        return { text: "It is yours: it is not repeated or escalated.", undo: () => each(ids, "DELETE") };
+      }),
+    release: (id: number) => act(() => each([id], "DELETE").then(() => ({ text: "All are told of it again." }))),
+    mute: (incident: Incident) => named(() => silence(incident, name())),
+  };
+}
+
+export function IncidentActions({ incident }: { incident: Incident }) {
+  const paging = usePaging();
+  if (!paging || incident.state === "resolved") return null;
+  const isTaken = incident.acknowledged_by !== null;
+  return (
+    <span className="tools">
+      <button type="button" onClick={() => (isTaken ? paging.release(incident.id) : paging.take([incident.id]))}>
+        {isTaken ? "Give back" : "Take"}
+      </button>
+      <button type="button" onClick={() => paging.mute(incident)}>
+        Mute 1 h
+      </button>
+    </span>
+  );
+}
+
+/** Asks once who is there, if the node knows nobody. */
+export function NameDialog() {
+  const waiting = useStore(unnamed);
+  if (!waiting) return null;
+  const submit = async (field: (name: string) => string) => {
+    ownName.set(field("name"));
+    unnamed.set(undefined);
+    waiting();
+  };
+  return (
+    <Dialog title="Who are you?" close={() => unnamed.set(undefined)}>
+      <Form action="Go on" submit={submit}>
+        <label>
+          Your name, so that others see who is on it
+          <input name="name" required pattern=".*\S.*" maxLength={100} autoComplete="name" />
+        </label>
+      </Form>
+    </Dialog>
+  );
+}

@@ -1,0 +1,68 @@
+// Which time a page shows: `t=1h` moves with the clock, `from` and `to` stand still.
+
+import type { Period } from "../api/promql";
+import { useParameters } from "../base/address";
+import { now } from "../base/clock";
+import { millis, moment } from "../base/words";
+import { Choice } from "./layout";
+import { say } from "./notices";
+
+const SPANS = {
+  "15m": "Last 15 minutes",
+  "1h": "Last hour",
+  "6h": "Last 6 hours",
+  "1d": "Last day",
+  "7d": "Last 7 days",
+  "30d": "Last 30 days",
+};
+
+export interface Time {
+  /** Another for another choice. */
+  key: string;
+  /** Seconds after which it is worth asking again. */
+  every: number;
+  isFixed: boolean;
+  period: () => Period;
+  fix: (period: Period) => void;
+}
+
+export function useTime(): Time {
+  const [parameters, change] = useParameters();
+  const [from = 0, to = 0] = ["from", "to"].map((name) => Date.parse(parameters.get(name) ?? ""));
+  const [isFixed, span] = [from < to, millis(parameters.get("t") ?? "") || 3_600_000];
+  const text = (at: number) => new Date(at).toISOString();
+  return {
+    key: isFixed ? `${from}-${to}` : `${span}`,
+    every: isFixed ? Number.POSITIVE_INFINITY : Math.min(300, Math.max(10, span / 240_000)),
+    isFixed,
+    period: () => (isFixed ? { from, to } : { from: now() - span, to: now() }),
+    fix: (period) => change({ t: null, from: text(period.from), to: text(period.to) }, true),
+  };
+}
+
+export function TimeChoice() {
+  const [[parameters, change], time] = [useParameters(), useTime()];
+  const { from, to } = time.period();
+  const share = async () => {
+    time.fix(time.period());
+    try {
+      await navigator.clipboard.writeText(location.href);
+      say({ text: "A link to exactly this time is on the clipboard." });
+    } catch {
+      say({ text: "The address of this page now leads to exactly this time." });
+    }
+  };
+  return (
+    <>
+      <Choice
+        label="Time"
+        value={time.isFixed ? `${moment(from)} – ${moment(to)}` : (parameters.get("t") ?? "1h")}
+        among={SPANS}
+        choose={(t) => change({ t, from: null, to: null }, true)}
+      />
+      <button type="button" onClick={share}>
+        Share
+      </button>
+    </>
+  );
+}
