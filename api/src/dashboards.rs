@@ -75,7 +75,7 @@ pub(crate) async fn get_dashboard(
     put, path = "/api/v1/dashboards/{name}", tag = "dashboards", operation_id = "putDashboard",
     params(
         ("name" = String, Path, description = "Its name", max_length = 200, pattern = "^[A-Za-z0-9._:@-]{1,200}$"),
-        ("If-Match" = Option<String>, Header, description = "The ETag that was read, or `\"none\"` if there was no dashboard. Of two saves at the same moment one wins"),
+        ("If-Match" = Option<String>, Header, description = "The ETag that was read, or `\"none\"` if there was no dashboard. Saves at two nodes at the same moment can both succeed, and the later one stays"),
     ),
     request_body = Dashboard,
     responses(
@@ -96,6 +96,7 @@ pub(crate) async fn put_dashboard(
         let detail = format!("a dashboard has at most {LARGEST} bytes; split it");
         return Err(ApiError::new(Kind::Unprocessable, detail));
     }
+    let _turn = api.dashboards().acquire().await;
     api.shards().meta_barrier().await?;
     let before = page(&api, &name);
     if headers.get(IF_MATCH).is_some_and(|wanted| *wanted != tag(before.as_deref())) {

@@ -43,6 +43,8 @@ struct Inner {
     large_writes: Arc<Semaphore>,
     backups: Arc<Semaphore>,
     configurations: Arc<Semaphore>,
+    dashboards: Semaphore,
+    greetings: Arc<Semaphore>,
     pushes: Semaphore,
     connections: Arc<Semaphore>,
     watches: Arc<Semaphore>,
@@ -215,6 +217,8 @@ impl ApiState {
             large_writes: Arc::new(Semaphore::new(hooks.limits.large_writes)),
             backups: Arc::new(Semaphore::new(1)),
             configurations: Arc::new(Semaphore::new(1)),
+            dashboards: Semaphore::new(1),
+            greetings: Arc::new(Semaphore::new((hooks.limits.in_flight / 4).max(1))),
             pushes: Semaphore::new((hooks.limits.in_flight / 4).max(1)),
             connections: Arc::new(Semaphore::new(hooks.limits.connections)),
             watches: Arc::new(Semaphore::new(hooks.limits.watches)),
@@ -297,6 +301,16 @@ impl ApiState {
     /// Configurations that may yet be applied.
     pub(crate) fn configurations(&self) -> &Arc<Semaphore> {
         &self.0.configurations
+    }
+
+    /// Dashboards are saved one after the other.
+    pub(crate) fn dashboards(&self) -> &Semaphore {
+        &self.0.dashboards
+    }
+
+    /// Sockets that may yet be open without having said who they are.
+    pub(crate) fn greetings(&self) -> &Arc<Semaphore> {
+        &self.0.greetings
     }
 
     /// Observations that came on streams and are worked on: they wait for each other, and not for others.

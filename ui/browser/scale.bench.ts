@@ -128,7 +128,11 @@ test("a large fleet", async ({ start, page, browser, context }) => {
         .observe(document, { childList: true, subtree: true })`);
       await wait(2000);
       await fresh.goto(`${node.url}/ui/${path}`);
-      times.push(Number(await (await fresh.waitForFunction("window.shown", null, { polling: 200 })).jsonValue()));
+      times.push(
+        Number(
+          await (await fresh.waitForFunction(() => Reflect.get(window, "shown"), null, { polling: 200 })).jsonValue(),
+        ),
+      );
       await fresh.close();
     }
     console.log(`first view of /ui/${path}, cold: median ${at(times, 0.5)} ms, worst ${at(times, 1)} ms`);
@@ -136,7 +140,7 @@ test("a large fleet", async ({ start, page, browser, context }) => {
   await browsers(node);
 
   await page.goto(`${node.url}/ui/resources`);
-  await page.waitForFunction(`document.querySelector("tbody tr") && !document.querySelector(".loading")`, null, {
+  await page.waitForFunction(() => !!document.querySelector("tbody tr") && !document.querySelector(".loading"), null, {
     timeout: 120_000,
     polling: 100,
   });

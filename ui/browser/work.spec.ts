@@ -89,6 +89,16 @@ test("the node takes every query of the templates and of the dashboards for Graf
   expect(files.flatMap(({ notes }) => notes.filter((note) => note.includes("left out")))).toEqual([]);
   const boards = [...Object.values(TEMPLATES), ...files.map(({ board }) => board)];
   expect(boards).toHaveLength(9);
+  // Some metrics are there only once a check was made.
+  const checked = {
+    type: "ENDPOINT",
+    name: "self",
+    interval: "1s",
+    timeout: "1s",
+    check: { http: { url: `${shop.url}/livez` } },
+  };
+  await shop.ask("PUT", "/api/v1/infrastructure/resources/endpoint:self", checked);
+  await expect.poll(() => shop.ask("GET", "/metrics")).toContain("bellwether_checks_total");
   const [own, to] = [await shop.ask("GET", "/metrics"), Date.now()];
   for (const { expr } of boards.flatMap(({ panels }) => panels).flatMap(({ queries }) => queries)) {
     const query = filledIn(expr, { from: to - 600_000, to }, 15);

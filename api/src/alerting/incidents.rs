@@ -244,6 +244,9 @@ pub(crate) async fn why_not(
     remarks.extend((!is_led).then(|| {
         "this node has no word of a leader; without one nobody is told of anything".to_owned()
     }));
+    // An incident names only its first alerts.
+    let of_it = desk.alerts().filter(|(_, alert)| alert.label("resource_id") == id);
+    let joined: Vec<u64> = of_it.map(|(_, alert)| alert.incident).collect();
     let is_meant = move |incident: &Incident| {
         let is_it = |one: &alerts::Member| {
             one.fingerprint.to_string() == id
@@ -251,6 +254,7 @@ pub(crate) async fn why_not(
                 || one.labels.get("resource_id") == Some(&id)
         };
         id.parse() == Ok(incident.id)
+            || joined.contains(&incident.id)
             || incident.affected.contains(&id)
             || incident.alerts.iter().any(is_it)
     };

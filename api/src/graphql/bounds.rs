@@ -1,7 +1,7 @@
 //! How much a document may ask.
 
 use async_graphql::{
-    Request, ServerError,
+    Positioned, Request, ServerError,
     parser::types::{ExecutableDocument, OperationType, Selection},
 };
 
@@ -18,6 +18,8 @@ const BYTES: usize = 32 * 1024;
 const BRACKETS: usize = 256;
 /// With every fragment written out.
 const SELECTIONS: usize = 4_000;
+/// The library counts no cost for `__typename`: here it counts for so many fields.
+const TYPENAME: usize = 60;
 
 /// The cost of a list. No sum of such costs overflows.
 pub(super) fn list(first: i32, each: usize) -> usize {
@@ -40,10 +42,16 @@ pub(super) fn check(request: &mut Request) -> Result<bool, ServerError> {
             format!("with its fragments written out, a document has at most {SELECTIONS} fields");
         return Err(refused(why));
     }
-    Ok(document.operations.iter().any(|(name, operation)| {
+    let subscription = document.operations.iter().find(|(name, operation)| {
         operation.node.ty == OperationType::Subscription
             && wanted.as_deref().is_none_or(|wanted| name.is_some_and(|name| name == wanted))
-    }))
+    });
+    match subscription.map(|(_, one)| &one.node.selection_set.node.items[..]) {
+        None => Ok(false),
+        Some([Positioned { node: Selection::Field(_), .. }]) => Ok(true),
+        // The library would pass a fragment over, and end as if there were nothing to tell.
+        Some(_) => Err(ServerError::new("a subscription begins with exactly one field", None)),
+    }
 }
 
 /// Thirty fragments that each name the next twice are a thousand million fields.
@@ -52,7 +60,13 @@ fn is_small(document: &ExecutableDocument) -> bool {
     let fragments = document.fragments.values().map(|one| &one.node.selection_set);
     let (mut open, mut count) = (operations.chain(fragments).collect::<Vec<_>>(), 0);
     while let Some(set) = open.pop() {
-        count += set.node.items.len();
+        let weight = |item: &Positioned<Selection>| match &item.node {
+            Selection::Field(field) if field.node.name.node == "__typename" => {
+                if field.node.alias.is_some() { SELECTIONS / 4 } else { TYPENAME }
+            }
+            _ => 1,
+        };
+        count += set.node.items.iter().map(weight).sum::<usize>();
         if count > SELECTIONS {
             return false;
         }

@@ -1,6 +1,6 @@
 //! A resource, and what can be reached from it.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, sync::Arc};
 
 use async_graphql::{Context, Json, Object, Result, SimpleObject};
 use model::{ResourceId, event::Event};
@@ -64,12 +64,10 @@ async fn related(api: &ApiState, ids: impl Iterator<Item = &ResourceId>) -> Vec<
 }
 
 impl Resource {
-    /// The ids of its dependents, the unwell first.
-    fn children(&self, api: &ApiState) -> Vec<ResourceId> {
+    fn children(&self, api: &ApiState) -> Vec<Arc<model::Resource>> {
         let mut all = api.shards().dependents_here(self.0.resource.id());
         all.retain(|row| api.caller().reach().includes(&row.spec.labels));
-        all.sort_by_key(|row| (row.status() == model::HealthStatus::Healthy, row.id().clone()));
-        all.iter().map(|row| row.id().clone()).collect()
+        all
     }
 }
 
@@ -170,19 +168,27 @@ impl Resource {
     }
 
     /// What depends on it directly, the unwell first.
-    #[graphql(complexity = "READ + list(first, child_complexity)")]
+    #[graphql(complexity = "5 * READ + list(first, child_complexity)")]
     async fn dependents(
         &self,
         context: &Context<'_>,
         #[graphql(default = 20, validator(minimum = 1, maximum = 1_000))] first: i32,
     ) -> Result<Vec<Self>> {
         let api = asked(context, Call::ListResources)?;
-        let ids = self.children(api);
-        Ok(related(api, ids.iter().take(usize::try_from(first)?)).await)
+        let (all, first) = (self.children(api), usize::try_from(first)?);
+        let ranked = all.iter().map(|row| (row.status() == model::HealthStatus::Healthy, row.id()));
+        let mut ranked: Vec<_> = ranked.collect();
+        if ranked.len() > first {
+            ranked.select_nth_unstable(first);
+            ranked.truncate(first);
+        }
+        ranked.sort_unstable();
+        let ids: Vec<ResourceId> = ranked.into_iter().map(|(_, id)| id.clone()).collect();
+        Ok(related(api, ids.iter()).await)
     }
 
     /// How many those are.
-    #[graphql(complexity = "READ")]
+    #[graphql(complexity = "5 * READ")]
     async fn dependent_count(&self, context: &Context<'_>) -> Result<usize> {
         Ok(self.children(asked(context, Call::ListResources)?).len())
     }

@@ -1,7 +1,7 @@
 //! The protocol `graphql-transport-ws`. The library's own loop bounds nothing, and closes with other codes than the
 //! protocol's, by which clients decide whether to come back.
 
-use std::{collections::HashMap, time::Duration};
+use std::{collections::HashMap, sync::Arc, time::Duration};
 
 use async_graphql::{Pos, Request, ServerError};
 use axum::{
@@ -22,7 +22,11 @@ use futures_util::{
 };
 use serde::Deserialize;
 use serde_json::{Value, json};
-use tokio::time::{Instant, interval_at, timeout};
+use tokio::{
+    sync::OwnedSemaphorePermit,
+    time::{Instant, interval_at, timeout},
+};
+use tokio_util::task::AbortOnDropHandle;
 
 use super::{SCHEMA, bounds};
 use crate::{
@@ -79,14 +83,15 @@ pub(super) async fn open(Asked(api): Asked, call: Call) -> Result<Response, ApiE
     if upgrade.selected_protocol().is_none() {
         return Err(ApiError::invalid_at("Sec-WebSocket-Protocol", format!("expected {PROTOCOL}")));
     }
-    // A socket is no connection any more, and so it counts as a watch.
-    let room = crate::watch::admit(&api)?;
+    let busy = |_| {
+        ApiError::new(Kind::TooMany, "too many sockets have not said yet who they are; try again")
+    };
+    let door = Arc::clone(api.greetings()).try_acquire_owned().map_err(busy)?;
     Ok(upgrade.read_buffer_size(4 * 1024).on_upgrade(async move |mut socket| {
-        let Err(Closed(code, why)) = serve(&mut socket, api, parts).await;
+        let Err(Closed(code, why)) = serve(&mut socket, api, parts, door).await;
         // A frame has room for 123 bytes of it.
         let reason = why[..why.floor_char_boundary(123)].into();
         let _ = socket.send(Message::Close(Some(CloseFrame { code, reason }))).await;
-        drop(room);
     }))
 }
 
@@ -97,9 +102,15 @@ async fn serve(
     socket: &mut WebSocket,
     api: ApiState,
     parts: Parts,
+    door: OwnedSemaphorePermit,
 ) -> Result<std::convert::Infallible, Closed> {
     let greeted = timeout(GREETING, greet(socket, &api, parts)).await;
     let api = greeted.unwrap_or_else(|_| closed(4408, "Connection initialisation timeout"))?;
+    // A socket is no connection any more, and so it counts as a watch.
+    let _room =
+        crate::watch::admit(&api).map_err(|error| Closed(1013, error.detail().to_owned()))?;
+    drop(door);
+    send(socket, json!({"type": "connection_ack"})).await?;
     let (mut answers, mut open) = (Answers::new(), HashMap::<String, AbortHandle>::new());
     let every = api.limits().heartbeat;
     let mut beat = interval_at(Instant::now() + every, every);
@@ -161,7 +172,6 @@ async fn greet(
     }
     let caller = access::admit(api, access::Call::AskGraphql, &parts.headers, &parts.extensions);
     let caller = caller.await.map_err(|error| Closed(4403, error.detail().to_owned()))?;
-    send(socket, json!({"type": "connection_ack"})).await?;
     Ok(api.asked_by(caller))
 }
 
@@ -187,8 +197,11 @@ fn begin(api: &ApiState, mut request: Request, open: usize) -> Result<Results, S
         layer::spared(&api, 0).map_err(error)?;
         return Ok(SCHEMA.execute_stream(request).boxed());
     }
+    // In a task of its own: it may hold what others wait for, while this socket waits for its client.
+    let asked = AbortOnDropHandle::new(tokio::spawn(async move { answer(&api, request).await }));
     let answer = async move {
-        let answer = answer(&api, request).await;
+        let failed = |_| Err(ApiError::new(Kind::Internal, "the node failed to answer"));
+        let answer = asked.await.unwrap_or_else(failed);
         answer.unwrap_or_else(|why| async_graphql::Response::from_errors(vec![error(why)]))
     };
     Ok(stream::once(answer).boxed())

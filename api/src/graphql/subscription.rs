@@ -5,7 +5,7 @@ use futures_util::{Stream, StreamExt, stream};
 use model::{Millis, cursor::Cursor};
 use raft::Row;
 
-use super::{asked, query::ResourceFilter, resource::Resource};
+use super::{asked, bounds::list, query::ResourceFilter, resource::Resource};
 use crate::{
     access::Call,
     error::{ApiError, Kind},
@@ -114,6 +114,8 @@ pub(super) struct Subscription;
 #[Subscriptions]
 impl Subscription {
     /// Changes of resources after a cursor; without one, all resources first. Nothing is missed or repeated.
+    /// Its fields count 500 times, and so none can be asked for that reads from disk.
+    #[graphql(complexity = "list(500, child_complexity)")]
     async fn watch(
         &self,
         context: &Context<'_>,

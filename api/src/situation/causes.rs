@@ -53,6 +53,7 @@ impl<'a> Paging<'a> {
 pub(super) struct Causes {
     pub(super) problems: usize,
     pub(super) unowned: usize,
+    pub(super) worst: HealthStatus,
     pub(super) first: Vec<Cause>,
 }
 
@@ -89,6 +90,11 @@ pub(super) fn of(rows: &[Arc<Resource>], paging: &Paging<'_>) -> Causes {
     all.sort_by_cached_key(|one| (one.owner(paging).is_some(), rank(one.status()), one.since()));
     Causes {
         problems: all.len(),
+        worst: all
+            .iter()
+            .map(Trouble::status)
+            .min_by_key(|one| rank(*one))
+            .unwrap_or(HealthStatus::Healthy),
         unowned: all.iter().filter(|one| one.owner(paging).is_none()).count(),
         first: all.iter().take(SHOWN).map(|one| one.shown(rows, paging)).collect(),
     }

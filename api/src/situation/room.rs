@@ -14,7 +14,7 @@ use tokio::{
 use super::{
     causes::{self, Paging},
     map,
-    slow::Slow,
+    slow::{Rhythm, Slow},
     view::{Facts, Node, SituationView, Transition},
 };
 use crate::{
@@ -31,6 +31,17 @@ const LONGEST: Duration = Duration::from_secs(4);
 const COVERAGE: Millis = Millis::from_secs(300);
 const CHANGES: usize = 8;
 
+const fn rhythm(every: u64, grace: u64, first: u64) -> Rhythm {
+    let (every, grace) = (Duration::from_millis(every), Duration::from_millis(grace));
+    Rhythm { every, grace, first: Duration::from_millis(first) }
+}
+
+/// Without alerts, problems would be missing: they are waited for longest.
+const OF_ALERTS: Rhythm = rhythm(500, 5_000, 1_500);
+const OF_NODES: Rhythm = rhythm(3_000, 30_000, 200);
+const OF_COVERAGE: Rhythm = rhythm(20_000, 60_000, 200);
+const OF_CHANGES: Rhythm = rhythm(500, 30_000, 200);
+
 /// A room for each selector that is in use.
 pub(crate) struct Rooms {
     rooms: parking_lot::Mutex<HashMap<String, Arc<Room>>>,
@@ -42,7 +53,7 @@ pub(crate) struct Rooms {
 
 #[derive(Default)]
 struct Room {
-    picture: Arc<Mutex<Option<Arc<Picture>>>>,
+    picture: Mutex<Option<Arc<Picture>>>,
     coverage: Slow<f64>,
     changes: Slow<Vec<Transition>>,
 }
@@ -98,15 +109,19 @@ impl Room {
 /// The caller's picture, which is drawn anew if it is too old.
 pub(super) async fn picture(api: &ApiState) -> Result<Arc<Picture>, ApiError> {
     let room = api.rooms().of(api.caller().reach());
-    let mut last = Arc::clone(&room.picture).lock_owned().await;
-    if let Some(picture) = last.as_ref().filter(|picture| Instant::now() < picture.good_until) {
-        return Ok(Arc::clone(picture));
+    let good =
+        |last: &Option<Arc<Picture>>| last.clone().filter(|last| Instant::now() < last.good_until);
+    if let Some(picture) = room.picture.try_lock().ok().and_then(|last| good(&last)) {
+        return Ok(picture);
     }
     let api = api.clone();
-    // It is finished for the others even if this caller goes.
+    // In a task of its own: a caller that goes, or that waits for a slow client, holds up nobody.
     let drawing = tokio::spawn(async move {
-        let picture = Arc::new(draw(&api, &room).await?);
-        Some(Arc::clone(last.insert(picture)))
+        let mut last = room.picture.lock().await;
+        if let Some(picture) = good(&last) {
+            return Some(picture);
+        }
+        Some(Arc::clone(last.insert(Arc::new(draw(&api, &room).await?))))
     });
     let failed = || ApiError::new(Kind::Internal, "the situation cannot be worked out");
     drawing.await.ok().flatten().ok_or_else(failed)
@@ -116,10 +131,10 @@ async fn draw(api: &ApiState, room: &Room) -> Option<Picture> {
     let rooms = api.rooms();
     let began = Instant::now();
     let (desk, answering, coverage, changes) = tokio::join!(
-        rooms.desk.get(BEAT / 2, desk(api.clone())),
-        rooms.answering.get(3 * BEAT, answering(api.shards().clone())),
-        room.coverage.get(20 * BEAT, coverage(api.clone())),
-        room.changes.get(BEAT / 2, changes(api.clone())),
+        rooms.desk.get(OF_ALERTS, desk(api.clone())),
+        rooms.answering.get(OF_NODES, answering(api.shards().clone())),
+        room.coverage.get(OF_COVERAGE, coverage(api.clone())),
+        room.changes.get(OF_CHANGES, changes(api.clone())),
     );
     let (turn, api) = (Arc::clone(&rooms.easel).acquire_owned().await.ok()?, api.clone());
     let drawing = tokio::task::spawn_blocking(move || {
@@ -134,6 +149,8 @@ async fn draw(api: &ApiState, room: &Room) -> Option<Picture> {
             counts,
             problems: found.problems,
             unowned: found.unowned,
+            worst: found.worst.into(),
+            alerts_known: desk.is_some() || api.hooks().pager.is_none(),
             causes: found.first,
             cells,
             changes: changes.unwrap_or_default(),
@@ -157,7 +174,9 @@ async fn answering(shards: Shards) -> Option<Vec<NodeId>> {
 
 async fn coverage(api: ApiState) -> Option<f64> {
     let read = api.shards().coverage_within(COVERAGE, api.caller().reach().selector()).await;
-    let ratio = read.ok()?.value.map_or(1.0, |report| report.coverage.uptime_ratio());
+    // If an account is further behind than the time asked about, nothing is known of that time.
+    let report = read.ok()?.value.filter(|report| report.from < report.to)?;
+    let ratio = report.coverage.uptime_ratio();
     // Digits that nobody reads would have the whole situation sent again.
     Some((ratio * 1e4).floor() / 1e4)
 }

@@ -34,6 +34,10 @@ pub(crate) struct Facts {
     pub(super) problems: usize,
     /// How many of them nobody has taken.
     pub(super) unowned: usize,
+    /// The health of the worst of them; HEALTHY if there is none.
+    pub(super) worst: Health,
+    /// False while the alerts cannot be read: then problems and their owners may be missing.
+    pub(super) alerts_known: bool,
     /// The twelve that matter most.
     pub(super) causes: Vec<Cause>,
     /// By region and type; at most 400, those with trouble first.

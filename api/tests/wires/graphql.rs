@@ -72,6 +72,11 @@ async fn what_asks_too_much_is_refused_at_once() {
             format!("{{ resource(id: {}1{}) {{ id }} }}", "[".repeat(250), "]".repeat(250)),
             "nvalid value",
         ),
+        (format!("{{ {} }}", "a: __typename ".repeat(5)), "written out"),
+        (
+            "subscription { ...a } fragment a on Subscription { watch { kind } }".to_owned(),
+            "one field",
+        ),
         (format!("{{ {} }}", "__typename ".repeat(4_000)), "bytes"),
     ] {
         let answer = ask(&app, &query).await;

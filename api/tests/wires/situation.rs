@@ -93,6 +93,7 @@ async fn twelve_causes_are_shown_and_all_are_counted() {
         assert!(app.json("POST", &path, &[], &said).await.status.is_success());
     }
     let found = until(&app, |now| now["problems"] == 20).await;
+    assert_eq!(found["worst"], "CRITICAL");
     assert_eq!(found["causes"].as_array().unwrap().len(), 12);
     assert_eq!(found["causes"][0]["subject"], "t", "the worst comes first, though it is the last");
 }

@@ -34,6 +34,8 @@ export interface Situation {
   counts: Counts;
   problems: number;
   unowned: number;
+  worst: Health;
+  alerts_known: boolean;
   causes: Cause[];
   cells: { region: string; resource_type: string; counts: Counts; resources: Brief[] }[];
   changes: (Brief & { at: string; reason: string })[];
@@ -126,6 +128,7 @@ export interface Window {
   name: string;
   selector: string | null;
   resource_ids: string[];
+  starts_at: string;
   ends_at: string;
   reason: string;
   covers: number;

@@ -26,12 +26,18 @@ export function useStore<T>(store: Store<T>): T {
   return useSyncExternalStore(store.subscribe, store.get);
 }
 
-/** A choice that the browser remembers, if it is allowed to. */
-export function setting(name: string, usual: string): Store<string> {
+/** A text that the browser remembers, if it is allowed to: for all tabs, or for this one. */
+export function setting(
+  name: string,
+  usual: string,
+  place: "localStorage" | "sessionStorage" = "localStorage",
+): Store<string> {
   const [key, store] = [`bellwether.${name}`, new Store(usual)];
   try {
-    store.set(localStorage.getItem(key) ?? usual);
-    store.subscribe(() => localStorage.setItem(key, store.get()));
+    const read = () => store.set(window[place].getItem(key) ?? usual);
+    read();
+    store.subscribe(() => window[place].setItem(key, store.get()));
+    addEventListener("storage", (event) => event.key === key && read());
   } catch {
     // It then holds until the page is loaded again.
   }

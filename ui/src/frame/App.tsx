@@ -86,7 +86,7 @@ function Pages() {
             <Route>
               <Heading title="There is no such page" />
               <Quiet>
-                Begin at the <Link href="/">overview</Link>.
+                <Link href="/">Go to the overview</Link>
               </Quiet>
             </Route>
           </Switch>

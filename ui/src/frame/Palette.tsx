@@ -11,7 +11,7 @@ const SHOWN = 10;
 
 /** Jumps to a page or a resource. */
 export function Palette({ close }: { close: () => void }) {
-  const [[typed, setTyped], [, navigate], { rows }] = [useState(""), useLocation(), useFleet()];
+  const [[typed, setTyped], [, navigate], { rows, trouble }] = [useState(""), useLocation(), useFleet()];
   const words = typed.toLowerCase().split(/\s+/).filter(Boolean);
   const fits = (text: string) => words.every((word) => text.includes(word));
   const found: { path: string; name: string; health?: Health }[] = SECTIONS.filter(({ name }) =>
@@ -22,7 +22,7 @@ export function Palette({ close }: { close: () => void }) {
     // The shortest ids are the nearest to what was typed.
     const nearest = matches.slice(0, 2000).sort((a, b) => a.text.length - b.text.length);
     for (const { resource_id: id, health_status: health } of nearest.slice(0, SHOWN)) {
-      found.push({ path: resourcePage(id), name: id, health });
+      found.push({ path: resourcePage(id), name: id, health: trouble ? undefined : health });
     }
     found.push({ path: address("/resources", { q: typed }), name: `All resources with “${typed}”` });
   }

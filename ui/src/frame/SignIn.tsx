@@ -4,6 +4,7 @@ import { useAsk } from "../api/useAsk";
 import { address } from "../base/address";
 import { setting } from "../base/store";
 import blind from "../icons/blind.svg";
+import { heard } from "../live/situation";
 import { Form } from "../parts/notices";
 
 /** When this browser was last sent to the provider; empty if its user has not chosen that. */
@@ -38,6 +39,8 @@ export function SignIn() {
     // A session ends after an hour, and the provider renews it unasked. One that was just tried is not tried again.
     if (hasProvider && sent.get() && Date.now() - Number(sent.get()) > 600_000) toProvider();
   }, [hasProvider]);
+  // The node speaks again once another tab has signed in.
+  useEffect(() => heard.subscribe(() => heard.get().refusal ?? location.reload()), []);
   return (
     <main className="door">
       <h1>Sign in to Bellwether</h1>

@@ -12,6 +12,8 @@ const PATIENCE = 35_000;
 /** The first page is for the first view. */
 const [FIRST_PAGE, PAGE] = [500, 5000];
 
+const CATCHING_UP = "It is catching up.";
+
 export interface Row extends Listed {
   /** The id and the name, in lower case. */
   text: string;
@@ -30,6 +32,7 @@ const fleet = new Store<Fleet>({ rows: [], byId: new Map(), isWhole: false });
 let byId = new Map<string, Row>();
 let cursor: string | undefined;
 let trouble: string | undefined;
+let wasWhole = false;
 let isSorted = true;
 let timer: ReturnType<typeof setTimeout> | undefined;
 
@@ -38,7 +41,7 @@ function publish(): void {
   timer = undefined;
   if (!isSorted) byId = new Map([...byId].sort(([a], [b]) => (a < b ? -1 : 1)));
   isSorted = true;
-  fleet.set({ rows: [...byId.values()], byId, isWhole: cursor !== undefined, trouble });
+  fleet.set({ rows: [...byId.values()], byId, isWhole: wasWhole, trouble });
 }
 
 /** Changes come in bursts, and each showing searches all rows. */
@@ -59,7 +62,7 @@ function rowOf(listed: Listed, known?: Map<string, Labels>): Row {
 async function list(stop: AbortSignal): Promise<void> {
   const [fresh, known] = [new Map<string, Row>(), new Map<string, Labels>()];
   // A first list is shown as it comes. A later one replaces the former as a whole.
-  if (!fleet.get().isWhole) byId = fresh;
+  if (!wasWhole) byId = fresh;
   for (let next = `limit=${FIRST_PAGE}`; ; ) {
     const path = `${INFRASTRUCTURE}/resources?fields=${FIELDS}&consistency=stale&${next}`;
     const answer = await send(path, { signal: bounded(stop) });
@@ -69,6 +72,7 @@ async function list(stop: AbortSignal): Promise<void> {
     const token = answer.headers.get("link")?.match(/continue=([\w-]+)/)?.[1];
     if (!token) {
       [byId, cursor, trouble] = [fresh, answer.headers.get("bellwether-cursor") ?? undefined, undefined];
+      wasWhole = true;
       return publish();
     }
     if (byId === fresh) (fresh.size <= FIRST_PAGE ? publish : publishSoon)();
@@ -88,14 +92,18 @@ async function keep(stop: AbortSignal): Promise<void> {
           if (name === "removed") byId.delete(listed.resource_id);
           else byId.set(listed.resource_id, rowOf(listed as Listed));
         }
-        if (listed.resource_id !== undefined || trouble) publishSoon();
-        [cursor, failures, trouble] = [id ?? cursor, 0, undefined];
+        // A bookmark says that all up to now was told.
+        if (name === "bookmark") [failures, trouble] = [0, undefined];
+        if (listed.resource_id !== undefined || trouble !== fleet.get().trouble) publishSoon();
+        if (name === "overflow") trouble = CATCHING_UP;
+        cursor = id ?? cursor;
       });
     } catch (error) {
       if (stop.aborted) return;
       // The cursor is too old.
       if (error instanceof Failure && error.status === 410) cursor = undefined;
-      else if (failures > 0) [trouble] = [why(error), publishSoon()];
+      trouble = cursor !== undefined && failures > 0 ? why(error) : CATCHING_UP;
+      publishSoon();
     }
   }
 }
@@ -109,9 +117,12 @@ function look(): void {
   if (isWanted && !keeping) {
     keeping = new AbortController();
     void keep(keeping.signal);
-  } else if (!isWanted) {
-    keeping?.abort();
+  } else if (!isWanted && keeping) {
+    keeping.abort();
     keeping = undefined;
+    // So that it is not taken for now when it is shown again.
+    if (cursor !== undefined) trouble = CATCHING_UP;
+    publish();
   }
 }
 

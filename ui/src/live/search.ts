@@ -53,9 +53,10 @@ function tests(parameters: URLSearchParams): ((row: Row) => boolean)[] {
   const all: ((row: Row) => boolean)[] = [];
   const types = namesIn(parameters, "resource_type");
   if (types.length) all.push((row) => types.includes(row.resource_type));
+  // A label of the same name stands in for a field that is not set.
   for (const place of PLACES) {
     const wanted = parameters.getAll(place);
-    if (wanted.length) all.push((row) => wanted.includes(row[place] ?? ""));
+    if (wanted.length) all.push((row) => wanted.includes(row[place] ?? row.labels[place] ?? ""));
   }
   const [labels, name, parent] = ["labels", "name", "depends_on"].map((key) => parameters.get(key));
   const selects = labels ? selector(labels) : undefined;

@@ -4,7 +4,7 @@ import { judge } from "./verdict";
 
 const well: Situation = {
   ...{ cluster: "home", counts: { ...noCounts(), HEALTHY: 3 }, problems: 0, unowned: 0, coverage: 1 },
-  ...{ causes: [], cells: [], changes: [], nodes: [] },
+  ...{ worst: "HEALTHY", alerts_known: true, causes: [], cells: [], changes: [], nodes: [] },
 };
 const HERE = 1_000_000;
 const said = (situation: Situation, age: number, silence: number) =>
@@ -18,5 +18,7 @@ test("all is well only with fresh data of checks that were made", () => {
   expect(said(well, 0, -60_000).health, "the laptop's clock was set back").toBe("UNKNOWN");
   expect(said({ ...well, coverage: 0.989 }, 0, 0).headline).toBe("Cannot tell: only 98 % of checks were made");
   expect(said({ ...well, counts: noCounts() }, 0, 0).health).toBe("UNKNOWN");
+  expect(said({ ...well, coverage: null }, 0, 0).health).toBe("UNKNOWN");
+  expect(said({ ...well, alerts_known: false }, 0, 0).health).toBe("UNKNOWN");
   expect(judge({}, HERE, 0).headline).toBe("Cannot tell");
 });

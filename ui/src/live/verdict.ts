@@ -31,16 +31,16 @@ export function judge({ situation, beat, refusal }: News, here: number, opened: 
     const headline = `Cannot tell since ${timeOfDay(beat.at - beat.age, beat.at + silence)}`;
     return { health: "UNKNOWN", headline, blind: refusal?.message ?? cause, age };
   }
-  const { problems, unowned, causes, counts, coverage } = situation;
+  const { problems, unowned, worst, alerts_known, counts, coverage } = situation;
   if (problems > 0) {
-    const has = (health: Health) => causes.some((cause) => cause.health_status === health);
-    const health = has("CRITICAL") ? "CRITICAL" : has("WARNING") ? "WARNING" : "UNKNOWN";
     const some = problems === 1 ? "nobody has taken it" : `${number(unowned)} without an owner`;
     const owners = unowned > 0 ? some : problems === 1 ? "taken" : "all taken";
-    return { health, headline: `${count(problems, "problem")}, ${owners}`, age };
+    return { health: worst, headline: `${count(problems, "problem")}, ${owners}`, age };
   }
   if (total(counts) === 0) return { health: "UNKNOWN", headline: "Nothing is watched yet", age };
-  if (coverage !== null && coverage < ENOUGH_CHECKS) {
+  if (!alerts_known) return { health: "UNKNOWN", headline: "Cannot tell: the alerts cannot be read", age };
+  if (coverage === null) return { health: "UNKNOWN", headline: "No problem seen; counting the checks…", age };
+  if (coverage < ENOUGH_CHECKS) {
     return { health: "UNKNOWN", headline: `Cannot tell: only ${percent(coverage * 100, 0)} of checks were made`, age };
   }
   return { health: "HEALTHY", headline: "All well", age };

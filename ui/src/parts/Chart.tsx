@@ -2,15 +2,17 @@ import { useEffect, useEffectEvent, useMemo, useRef, useState } from "react";
 import Plot from "uplot";
 import "uplot/dist/uPlot.min.css";
 import type { Period } from "../api/promql";
+import { HEALTHS } from "../api/types";
 import { useStore } from "../base/store";
 import { shade } from "../base/theme";
 import { measure, moment, number } from "../base/words";
 import { aligned, type Line } from "./lines";
 
-/** None of them is a colour of health. */
+/** None of them is a colour of health: those are for curves that are named after one. */
 const COLOURS = ["#2f7ed8", "#d9730d", "#0f9bb3", "#c2509b", "#7c8a1e", "#7b6fe0", "#a8714f", "#7d8794"];
 const NAMED = 12;
-const colour = (place: number) => COLOURS[place % COLOURS.length];
+const colour = (name: string, place: number) =>
+  HEALTHS.some((health) => health === name) ? `var(--${name})` : (COLOURS[place % COLOURS.length] ?? "");
 
 interface Props {
   title: string;
@@ -42,17 +44,22 @@ export function Chart({ title, lines, period, unit = "", height = 180, limits, z
   const scheme = useStore(shade);
   const present = useEffectEvent(() => ({ period, zoom, limits: Object.entries(limits ?? {}) }));
   const amount = lines.length;
+  const colours = lines.map(({ name }, n) => colour(name, n)).join(" ");
 
   // biome-ignore lint/correctness/useExhaustiveDependencies: a canvas keeps its colours, so it is made anew with the scheme
   useEffect(() => {
     const element = place.current;
     if (!element) return;
-    const paint = (name: string) => {
-      element.style.color = `var(--${name})`;
+    const paint = (css: string) => {
+      element.style.color = css;
       return getComputedStyle(element).color;
     };
-    const inks: Record<string, string> = { WARNING: paint("WARNING"), CRITICAL: paint("CRITICAL") };
-    const axis = { stroke: paint("quiet"), grid: { stroke: paint("line"), width: 1 }, ticks: { show: false } };
+    const inks: Record<string, string> = { WARNING: paint("var(--WARNING)"), CRITICAL: paint("var(--CRITICAL)") };
+    const axis = {
+      stroke: paint("var(--quiet)"),
+      grid: { stroke: paint("var(--line)"), width: 1 },
+      ticks: { show: false },
+    };
     const levels = () => present().limits.flatMap(([, level]) => level ?? []);
     const drawLimits = ({ ctx, bbox, valToPos }: Plot) => {
       for (const [health, level] of present().limits) {
@@ -87,10 +94,7 @@ export function Chart({ title, lines, period, unit = "", height = 180, limits, z
         { ...axis, size: 26, space: 70, values: (_, all, __, ___, step) => all.map((at) => tick(at, step)) },
         { ...axis, size: 72, values: (_, all) => all.map((value) => measure(value, unit)) },
       ],
-      series: [
-        {},
-        ...Array.from({ length: amount }, (_, n) => ({ stroke: colour(n), width: 1.5, points: { size: 3 } })),
-      ],
+      series: [{}, ...colours.split(" ").map((css) => ({ stroke: paint(css), width: 1.5, points: { size: 3 } }))],
       hooks: { draw: [drawLimits], setSelect: [zoomIn], setCursor: [({ cursor }) => setPointed(cursor.idx ?? null)] },
     };
     const made = new Plot(options, data, element);
@@ -101,24 +105,25 @@ export function Chart({ title, lines, period, unit = "", height = 180, limits, z
       resized.disconnect();
       made.destroy();
     };
-  }, [amount, height, unit, scheme]);
+  }, [colours, height, unit, scheme]);
 
   // biome-ignore lint/correctness/useExhaustiveDependencies: the plot reads the period and the limits as it draws
   useEffect(() => plot.current?.setData(data), [data, period.from, period.to, limits?.WARNING, limits?.CRITICAL]);
 
   const at = pointed === null ? undefined : data[0][pointed];
-  const value = (n: number) => (pointed === null ? lines[n]?.points.at(-1)?.[1] : data[n + 1]?.[pointed]);
+  const last = ({ points, reach }: Line) =>
+    points.slice(-1).find(([time]) => period.to / 1000 - time <= 2 * reach)?.[1];
   return (
     <figure className="chart">
       <div ref={place} role="img" aria-label={`${title} over time`} style={{ height }} />
       {at !== undefined && <span className="pointed quiet">{moment(at * 1000)}</span>}
       <figcaption>
-        {lines.slice(0, NAMED).map(({ name }, n) => (
+        {lines.slice(0, NAMED).map((line, n) => (
           // biome-ignore lint/suspicious/noArrayIndexKey: names can repeat, and the place gives the colour
           <span key={n}>
-            <i style={{ background: colour(n) }} />
-            <span title={name}>{name}</span>
-            <b>{measure(value(n), unit)}</b>
+            <i style={{ background: colour(line.name, n) }} />
+            <span title={line.name}>{line.name}</span>
+            <b>{measure(pointed === null ? last(line) : data[n + 1]?.[pointed], unit)}</b>
           </span>
         ))}
         {amount > NAMED && <span className="quiet">and {number(amount - NAMED)} more</span>}

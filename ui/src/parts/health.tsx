@@ -58,11 +58,11 @@ export function Bar({ counts, show }: { counts: Counts; show?: (amount: number) 
 }
 
 /** A mark for each resource. They are for the pointer: the keyboard takes the link beside them to their list. */
-export function Tiles({ resources, counts }: { resources: Brief[]; counts: Counts }) {
+export function Tiles({ resources }: { resources: Brief[] }) {
   return (
-    <span className="tiles" role="img" aria-label={inWords(counts)}>
+    <span className="tiles" aria-hidden>
       {resources.map(({ resource_id: id, health_status: health }) => (
-        <Link key={id} href={resourcePage(id)} title={`${id}: ${capital(health)}`} tabIndex={-1} aria-hidden>
+        <Link key={id} href={resourcePage(id)} title={`${id}: ${capital(health)}`} tabIndex={-1}>
           <span className={`mark ${health}`} />
         </Link>
       ))}

@@ -1,6 +1,6 @@
 // Taking and muting incidents, wherever they are shown.
 
-import { write } from "../api/client";
+import { type Failure, write } from "../api/client";
 import { ownName, useRights } from "../api/session";
 import type { Health, Incident } from "../api/types";
 import { now } from "../base/clock";
@@ -20,20 +20,29 @@ export const healthOf = ({ severity, state }: Incident): Health =>
         ? "UNKNOWN"
         : "WARNING";
 
+/** An incident that was resolved meanwhile is passed over. */
 async function each(ids: number[], method: string, body?: object): Promise<void> {
-  for (const id of ids) await write(method, `/api/v1/incidents/${id}/acknowledgement`, body);
+  for (const id of ids) {
+    await write(method, `/api/v1/incidents/${id}/acknowledgement`, body).catch((error: Failure) => {
+      if (error.status !== 409 || ids.length === 1) throw error;
+    });
+  }
 }
 
-async function silence({ alerts, id }: Incident, createdBy: string) {
-  // What all of its alerts share, so that nothing else is muted.
-  const shared = Object.entries(alerts[0]?.labels ?? {}).filter(([name, value]) =>
-    alerts.every(({ labels }) => labels[name] === value),
+/** Mutes the alerts of one resource, else what has all the labels that the incident's alerts share. */
+async function silence({ alerts, id, firing }: Incident, createdBy: string, only?: string) {
+  if (!only && firing > alerts.length) {
+    throw new Error(`Incident ${id} has too many alerts to be muted here. Take it, or use amtool silence add.`);
+  }
+  const shared = Object.entries(only ? { resource_id: only } : (alerts[0]?.labels ?? {})).filter(
+    ([name, value]) => only || alerts.every(({ labels }) => labels[name] === value),
   );
   const matchers = shared.map(([name, value]) => ({ name, value, isRegex: false }));
+  const what = Object.fromEntries(shared).resource_id ?? `All with ${shared.map((pair) => pair.join("=")).join(", ")}`;
   const [startsAt, endsAt] = [now(), now() + 3_600_000].map((at) => new Date(at).toISOString());
   const wanted = { matchers, startsAt, endsAt, createdBy, comment: `incident ${id}` };
   const { silenceID } = await (await write("POST", "/api/v2/silences", wanted)).json();
-  return { text: `Incident ${id} is muted for an hour.`, undo: () => write("DELETE", `/api/v2/silence/${silenceID}`) };
+  return { text: `${what} is muted for an hour.`, undo: () => write("DELETE", `/api/v2/silence/${silenceID}`) };
 }
 
 /** None if the caller may not. */
@@ -49,11 +58,11 @@ export function usePaging() {
         return { text: "It is yours: it is not repeated or escalated.", undo: () => each(ids, "DELETE") };
       }),
     release: (id: number) => act(() => each([id], "DELETE").then(() => ({ text: "All are told of it again." }))),
-    mute: (incident: Incident) => named(() => silence(incident, name())),
+    mute: (incident: Incident, only?: string) => named(() => silence(incident, name(), only)),
   };
 }
 
-export function IncidentActions({ incident }: { incident: Incident }) {
+export function IncidentActions({ incident, only }: { incident: Incident; only?: string }) {
   const paging = usePaging();
   if (!paging || incident.state === "resolved") return null;
   const isTaken = incident.acknowledged_by !== null;
@@ -62,7 +71,7 @@ export function IncidentActions({ incident }: { incident: Incident }) {
       <button type="button" onClick={() => (isTaken ? paging.release(incident.id) : paging.take([incident.id]))}>
         {isTaken ? "Give back" : "Take"}
       </button>
-      <button type="button" onClick={() => paging.mute(incident)}>
+      <button type="button" onClick={() => paging.mute(incident, only)}>
         Mute 1 h
       </button>
     </span>

@@ -106,7 +106,11 @@ async fn a_socket_keeps_to_the_protocol() {
     socket.subscribe("1", "{ __typename }").await;
     assert_eq!(socket.hear().await["payload"], json!({"data": {"__typename": "Query"}}));
     assert_eq!(socket.hear().await, json!({"type": "complete", "id": "1"}));
-    for wrong in ["{ nothing }", r#"subscription { watch(cursor: "x") { kind } }"#] {
+    for wrong in [
+        "{ nothing }",
+        "subscription { watch { resource { coverage { ok } } } }",
+        r#"subscription { watch(cursor: "x") { kind } }"#,
+    ] {
         socket.subscribe("1", wrong).await;
         assert_eq!(socket.hear().await["type"], "error", "{wrong}");
     }

@@ -44,16 +44,24 @@ const TOLD: Column<Incident> = { name: "Told", cell: ({ notified }) => notified.
 const TAKEN: Column<Incident> = { name: "Taken by", cell: ({ acknowledged_by }) => acknowledged_by ?? "nobody" };
 
 function Open({ all, muted }: { all: Incident[]; muted: (labels: Labels) => boolean }) {
-  const [paging, { shown, pointer }] = [usePaging(), useHold(all)];
+  const [paging, { shown, release, pointer }] = [usePaging(), useHold(all)];
   const present = (id: number) => all.find((one) => one.id === id);
   const focused = () => present(Number(document.activeElement?.closest("tr")?.dataset.id));
-  useLetter("a", () => [focused() ?? []].flat().map(({ id }) => paging?.take([id])));
+  useLetter("a", () =>
+    [focused() ?? []].flat().map(({ id, acknowledged_by }) => acknowledged_by ?? paging?.take([id])),
+  );
   useLetter("m", () => [focused() ?? []].flat().map((incident) => paging?.mute(incident)));
-  const isMuted = ({ alerts }: Incident) => alerts.length > 0 && alerts.every(({ labels }) => muted(labels));
+  const isMuted = ({ alerts, firing }: Incident) =>
+    alerts.length >= Math.max(1, firing) && alerts.every(({ labels }) => muted(labels));
   return (
     <div {...pointer}>
+      {`${shown.map(({ id }) => id)}` !== `${all.map(({ id }) => id)}` && (
+        <button type="button" className="primary news" onClick={release}>
+          Show changes
+        </button>
+      )}
       <Table
-        rows={shown.map((held) => present(held.id) ?? { ...held, state: "resolved" as const })}
+        rows={shown.map((held) => present(held.id) ?? held)}
         id={({ id }) => id}
         none="No incident is open."
         columns={[

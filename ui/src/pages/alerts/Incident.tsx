@@ -26,7 +26,7 @@ function Chips({ labels }: { labels: Labels }) {
 function Details({ incident }: { incident: Found }) {
   const { id, started_at: start, ended_at: end, runbook, impact, affected } = incident;
   const paging = usePaging();
-  useLetter("a", () => end ?? paging?.take([id]));
+  useLetter("a", () => end ?? incident.acknowledged_by ?? paging?.take([id]));
   useLetter("m", () => end ?? paging?.mute(incident));
   return (
     <>
@@ -59,7 +59,7 @@ function Details({ incident }: { incident: Found }) {
       </section>
       {impact > 0 && (
         <Card title={`What followed from it: ${number(impact)}`}>
-          <p className="tools">
+          <p className="tools apart">
             {affected.map((other) => (
               <ResourceLink key={other} id={other} />
             ))}

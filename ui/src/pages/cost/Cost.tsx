@@ -23,6 +23,7 @@ interface Spent {
 }
 
 interface Waste {
+  sources: Spent["sources"];
   cost_per_day: Record<string, number>;
   resources: { resource_id: string; finding: string; reason: string; cost_per_day: Record<string, number> }[];
 }
@@ -39,6 +40,11 @@ function share(row: Amount, all: Amount[]): string {
   const most = Math.max(...all.filter((one) => one.currency === row.currency).map((one) => one.effective_cost));
   return `${most > 0 ? Math.max(0, (100 * row.effective_cost) / most) : 0}%`;
 }
+
+const incomplete = (sources: Spent["sources"]) =>
+  sources.map(
+    ({ name, error }) => error && <Trouble key={name}>{`This may lack a part of ${name}: ${error}`}</Trouble>,
+  );
 
 function Daily({ spent: { rows, totals } }: { spent: Spent }) {
   return totals.map(({ currency }) => {
@@ -75,16 +81,14 @@ export default function Cost() {
   const waste = useAsk<Waste>("/api/v1/cost/waste?partial=allow", 600);
   const bills = ({ rows, totals, sources, ...period }: Spent) => (
     <>
-      {sources.map(
-        ({ name, error }) => error && <Trouble key={name}>{`The bill of ${name} may be incomplete: ${error}`}</Trouble>,
-      )}
+      {incomplete(sources)}
       <section className="card" aria-label="Summary">
         <Facts
           all={[
             [
               "Cost",
               sums(totals.map((one) => [one.currency, one.effective_cost])),
-              `${period.from} to ${period.to}, commitments spread over their time`,
+              `${period.from} to ${period.to}, amortized`,
             ],
             [
               "Billed",
@@ -136,18 +140,21 @@ export default function Cost() {
       </Answer>
       <Card title="Waste">
         <Answer to={waste}>
-          {({ resources }) => (
-            <Table
-              rows={resources}
-              id={({ resource_id, finding }) => resource_id + finding}
-              none="None was found."
-              columns={[
-                { name: "Resource", cell: ({ resource_id }) => <ResourceLink id={resource_id} /> },
-                { name: "Finding", cell: ({ finding }) => finding },
-                { name: "Why", kind: "wide", cell: ({ reason }) => reason },
-                { name: "A day", kind: "number", cell: ({ cost_per_day }) => sums(Object.entries(cost_per_day)) },
-              ]}
-            />
+          {({ resources, sources }) => (
+            <>
+              {incomplete(sources)}
+              <Table
+                rows={resources}
+                id={({ resource_id, finding }) => resource_id + finding}
+                none="None was found."
+                columns={[
+                  { name: "Resource", cell: ({ resource_id }) => <ResourceLink id={resource_id} /> },
+                  { name: "Finding", cell: ({ finding }) => finding },
+                  { name: "Why", kind: "wide", cell: ({ reason }) => reason },
+                  { name: "A day", kind: "number", cell: ({ cost_per_day }) => sums(Object.entries(cost_per_day)) },
+                ]}
+              />
+            </>
           )}
         </Answer>
       </Card>

@@ -1,10 +1,10 @@
-import { useEffect, useState } from "react";
+import { useMemo, useState } from "react";
 import { useLocation } from "wouter";
 import { bounded, Failure, send, write } from "../../api/client";
 import { useRights } from "../../api/session";
 import { useAsk } from "../../api/useAsk";
-import { Store, useStore } from "../../base/store";
-import { Answer, Heading, Quiet } from "../../parts/layout";
+import { setting, useStore } from "../../base/store";
+import { Answer, Heading, Quiet, Trouble } from "../../parts/layout";
 import { act } from "../../parts/notices";
 import { TimeChoice } from "../../parts/period";
 import { type Board, type Panel, pathOf, save, UNSAVED } from "./board";
@@ -17,15 +17,16 @@ interface Version {
   tag: string;
 }
 
+/** Drafts by path, as JSON. They outlast a visit to another page, and to the provider for a new session. */
+const drafts = setting("drafts", "{}", "sessionStorage");
 const NEW: Panel = { title: "", kind: "line", width: 6, queries: [] };
-/** By name. They outlast a visit to another page, for a query that is tried there. */
-const drafts = new Store<Record<string, Version | undefined>>(Object.create(null));
+/** A proxy that compresses makes the tag weak. */
+const tagOf = (answer: Response) => answer.headers.get("etag")?.replace("W/", "") ?? UNSAVED;
 
 async function read(name: string, signal: AbortSignal): Promise<Version> {
   try {
     const answer = await send(pathOf(name), { signal: bounded(signal) });
-    // A proxy that compresses makes the tag weak.
-    return { board: await answer.json(), tag: answer.headers.get("etag")?.replace("W/", "") ?? UNSAVED };
+    return { board: await answer.json(), tag: tagOf(answer) };
   } catch (error) {
     const template = Object.hasOwn(TEMPLATES, name) ? TEMPLATES[name] : undefined;
     if (!template || !(error instanceof Failure) || error.status !== 404) throw error;
@@ -97,23 +98,18 @@ function Panels({ panels, tools }: { panels: Panel[]; tools?: (place: number) =>
 
 export default function Dashboard({ name }: { name: string }) {
   const asked = useAsk(pathOf(name), 60, { load: (signal) => read(name, signal) });
-  const [{ mayChangeAll }, [, navigate], draft, saved] = [
-    useRights(),
-    useLocation(),
-    useStore(drafts)[name],
-    asked.data,
-  ];
+  const [{ mayChangeAll }, [, navigate], kept, saved] = [useRights(), useLocation(), useStore(drafts), asked.data];
+  const draft: Version | undefined = useMemo(() => JSON.parse(kept)[pathOf(name)], [kept, name]);
   const setDraft = (version?: Version) =>
-    drafts.set(Object.assign(Object.create(null), drafts.get(), { [name]: version }));
-  useEffect(() => {
-    const warn = (event: Event) => draft && event.preventDefault();
-    addEventListener("beforeunload", warn);
-    return () => removeEventListener("beforeunload", warn);
-  }, [draft]);
+    drafts.set(JSON.stringify({ ...JSON.parse(drafts.get()), [pathOf(name)]: version }));
+  const isOvertaken = draft && saved && draft.tag !== saved.tag;
   const isTemplate = Object.hasOwn(TEMPLATES, name);
   const keep = async ({ board, tag }: Version) => {
-    await save(name, board, tag);
-    setDraft(undefined);
+    const answer = await save(name, board, tag);
+    const since: Version | undefined = JSON.parse(drafts.get())[pathOf(name)];
+    // What was changed while it was on its way stays a draft.
+    const isSame = !since || JSON.stringify(since.board) === JSON.stringify(board);
+    setDraft(isSame ? undefined : { board: since.board, tag: tagOf(answer) });
     return { text: "The dashboard is saved." };
   };
   const remove = async ({ board }: Version) => {
@@ -134,7 +130,8 @@ export default function Dashboard({ name }: { name: string }) {
       () => saved && act(() => remove(saved)),
     ],
     ["Discard", draft, () => setDraft(undefined)],
-    ["Save", draft, () => draft && act(() => keep(draft))],
+    ["Save", draft && !isOvertaken, () => draft && act(() => keep(draft))],
+    ["Save over it", isOvertaken, () => isOvertaken && act(() => keep({ ...draft, tag: saved.tag }))],
   ];
   return (
     <>
@@ -148,6 +145,7 @@ export default function Dashboard({ name }: { name: string }) {
             </button>
           ))}
       </Heading>
+      {isOvertaken && <Trouble>Somebody has saved this dashboard since you began to edit it.</Trouble>}
       {draft ? (
         <Editing board={draft.board} change={(board) => setDraft({ ...draft, board })} />
       ) : (

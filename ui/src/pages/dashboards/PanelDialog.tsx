@@ -22,6 +22,7 @@ export function PanelDialog({ panel, keep, close }: { panel: Panel; keep: (panel
   const [[shape, setShape], time] = [useState(panel), useTime()];
   const [amount, setAmount] = useState(Math.max(1, panel.queries.length));
   const places = [...Array(amount).keys()];
+  const isText = shape.kind === "text";
   const submit = async (field: (name: string) => string) => {
     const queries = places
       .map((n) => ({ expr: field(`expr${n}`), legend: field(`legend${n}`) }))
@@ -53,41 +54,40 @@ export function PanelDialog({ panel, keep, close }: { panel: Panel; keep: (panel
           />
           <Choice label="Unit" value={shape.unit ?? ""} among={UNITS} choose={(unit) => setShape({ ...shape, unit })} />
         </div>
-        {shape.kind === "text" ? (
+        <fieldset className="form" hidden={!isText} disabled={!isText}>
           <label>
             Text
             <textarea name="text" rows={5} defaultValue={panel.text} maxLength={8000} />
           </label>
-        ) : (
-          <>
-            {places.map((n) => (
-              <div key={n} className="form">
-                <label>
-                  PromQL{amount > 1 && ` ${n + 1}`}
-                  <textarea
-                    name={`expr${n}`}
-                    rows={3}
-                    spellCheck={false}
-                    required={n === 0}
-                    defaultValue={panel.queries[n]?.expr}
-                  />
-                </label>
-                <label>
-                  Legend{amount > 1 && ` ${n + 1}`}
-                  <input
-                    name={`legend${n}`}
-                    placeholder="{{name}}"
-                    maxLength={200}
-                    defaultValue={panel.queries[n]?.legend}
-                  />
-                </label>
-              </div>
-            ))}
-            <button type="button" className="plain" onClick={() => setAmount(Math.min(20, amount + 1))}>
-              Another query
-            </button>
-          </>
-        )}
+        </fieldset>
+        <fieldset className="form" hidden={isText} disabled={isText}>
+          {places.map((n) => (
+            <div key={n} className="form">
+              <label>
+                PromQL{amount > 1 && ` ${n + 1}`}
+                <textarea
+                  name={`expr${n}`}
+                  rows={3}
+                  spellCheck={false}
+                  required={n === 0}
+                  defaultValue={panel.queries[n]?.expr}
+                />
+              </label>
+              <label>
+                Legend{amount > 1 && ` ${n + 1}`}
+                <input
+                  name={`legend${n}`}
+                  placeholder="{{name}}"
+                  maxLength={200}
+                  defaultValue={panel.queries[n]?.legend}
+                />
+              </label>
+            </div>
+          ))}
+          <button type="button" className="plain" onClick={() => setAmount(Math.min(20, amount + 1))}>
+            Another query
+          </button>
+        </fieldset>
       </Form>
     </Dialog>
   );

@@ -12,7 +12,13 @@ import type { Panel } from "./board";
 function Shown({ panel: { kind, title, unit }, results }: { panel: Panel; results: Results }) {
   if (kind === "line") return <Curves title={title} results={results} unit={unit} />;
   const all = named(results);
-  if (kind === "table" || all.length > 1) return <LastValues results={results} unit={unit} />;
+  if (kind === "table" || all.length > 1)
+    return (
+      // biome-ignore lint/a11y/noNoninteractiveTabindex: the keyboard scrolls it
+      <div className="short" tabIndex={0}>
+        <LastValues results={results} unit={unit} />
+      </div>
+    );
   return all[0] ? <p className="stat">{measure(all[0].points.at(-1)?.[1], unit)}</p> : <p className="quiet">No data</p>;
 }
 

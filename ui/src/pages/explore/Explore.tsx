@@ -1,4 +1,4 @@
-import { type KeyboardEvent, useRef, useState } from "react";
+import { type KeyboardEvent, useEffect, useRef, useState } from "react";
 import { Link } from "wouter";
 import { evaluate } from "../../api/promql";
 import { useAsk } from "../../api/useAsk";
@@ -18,7 +18,9 @@ const EXAMPLES = {
 const STRIPS = 6;
 
 function Editor({ expr, run }: { expr: string; run: (expr: string) => void }) {
-  const [[text, setText], [caret, setCaret]] = [useState(expr), useState(0)];
+  const [text, setText] = useState(expr);
+  const [caret, setCaret] = useState(0);
+  useEffect(() => setText(expr), [expr]);
   const field = useRef<HTMLTextAreaElement>(null);
   const metrics = useAsk<{ data: string[] }>("/api/v1/label/__name__/values?limit=10000", 300).data?.data ?? [];
   const word = text.slice(0, caret).match(/[\w:]{2,}$/)?.[0];
@@ -66,8 +68,8 @@ function Health({ id }: { id: string }) {
   return (
     data && (
       <div className="under">
-        <Strip {...data} />
         <ResourceLink id={id} />
+        <Strip {...data} />
       </div>
     )
   );
@@ -91,7 +93,7 @@ export default function Explore() {
       <Heading title="Explore">
         <TimeChoice />
       </Heading>
-      <Editor key={expr} expr={expr} run={run} />
+      <Editor expr={expr} run={run} />
       {expr ? (
         <Answer to={asked}>
           {(results) => (

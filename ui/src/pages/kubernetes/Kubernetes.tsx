@@ -5,7 +5,7 @@ import { address, part, resourcePage } from "../../base/address";
 import { count, number } from "../../base/words";
 import { type Row, useFleet } from "../../live/fleet";
 import { Bar, Mark, State, Tally, Tiles } from "../../parts/health";
-import { Card, Facts, Heading, Quiet } from "../../parts/layout";
+import { Card, Facts, Heading, Quiet, Trouble } from "../../parts/layout";
 import { ResourceList } from "../resources/ResourceList";
 
 /** A cluster with more pods has shares instead of marks; and of its nodes and namespaces the worst are drawn. */
@@ -41,8 +41,7 @@ function Maps({ cluster, all }: { cluster: string; all: Row[] }) {
     const counts = counted(rows);
     return [name, `${number(counts.HEALTHY)} of ${number(rows.length)} healthy`, <Tally key="" counts={counts} />];
   };
-  const marks = (rows: Row[]) =>
-    pods.length > MARKED ? <Bar counts={counted(rows)} /> : <Tiles resources={rows} counts={counted(rows)} />;
+  const marks = (rows: Row[]) => (pods.length > MARKED ? <Bar counts={counted(rows)} /> : <Tiles resources={rows} />);
   const more = (amount: number) =>
     amount > GROUPS && <Quiet>and {number(amount - GROUPS)} more, in the list below</Quiet>;
   return (
@@ -88,12 +87,13 @@ function Maps({ cluster, all }: { cluster: string; all: Row[] }) {
 }
 
 export default function Kubernetes({ cluster: wanted }: { cluster?: string }) {
-  const { rows, isWhole } = useFleet();
+  const { rows, isWhole, trouble } = useFleet();
   const clusters = useMemo(() => {
     const all = grouped(rows, (row) => (row.cluster_id ? [row.cluster_id] : []));
     return [...all].filter(([, parts]) => parts.some((row) => row.resource_type.startsWith("KUBERNETES_")));
   }, [rows]);
   const [cluster, all] = clusters.find(([id]) => id === wanted || (!wanted && isWhole && clusters.length === 1)) ?? [];
+  const doubt = trouble && <Trouble>This may be out of date. {trouble}</Trouble>;
   if (cluster && all) {
     return (
       <>
@@ -101,6 +101,7 @@ export default function Kubernetes({ cluster: wanted }: { cluster?: string }) {
           {!isWhole && <span className="quiet loading">Not all is loaded yet…</span>}
           {clusters.length > 1 && <Link href="/kubernetes">All clusters</Link>}
         </Heading>
+        {doubt}
         <Maps cluster={cluster} all={all} />
         <ResourceList cluster={cluster} />
       </>
@@ -109,6 +110,7 @@ export default function Kubernetes({ cluster: wanted }: { cluster?: string }) {
   return (
     <>
       <Heading title="Kubernetes" />
+      {doubt}
       {!isWhole && <p className="quiet loading">Loading…</p>}
       {isWhole && (wanted || clusters.length === 0) && (
         <Quiet>

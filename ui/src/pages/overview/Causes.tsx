@@ -78,7 +78,7 @@ export function Causes({ situation: { causes, problems } }: { situation: Situati
   const waiting = causes.filter((cause) => !shown.some((other) => key(other) === key(cause))).length;
   useLetter("a", () => {
     const cause = present.get(document.activeElement?.closest<HTMLElement>("[data-cause]")?.dataset.cause ?? "");
-    if (cause?.incidents.length) paging?.take(cause.incidents);
+    if (cause?.incidents.length && !cause.acknowledged_by) paging?.take(cause.incidents);
   });
   if (shown.length === 0 && waiting === 0) return null;
   return (

@@ -7,7 +7,8 @@ import { Card, Quiet } from "../../parts/layout";
 
 /** All resources by region and type: a mark for each in a small fleet, and shares in a large one. */
 export function FleetMap({ cells }: Pick<Situation, "cells">) {
-  const regions = [...new Set(cells.map((cell) => cell.region))];
+  const isUnwell = ({ counts }: (typeof cells)[0]) => counts.CRITICAL + counts.WARNING + counts.UNKNOWN > 0;
+  const regions = [...new Set([...cells.filter(isUnwell), ...cells].map((cell) => cell.region))];
   return (
     <Card title="Where">
       {cells.length === 0 && (
@@ -26,7 +27,7 @@ export function FleetMap({ cells }: Pick<Situation, "cells">) {
                   <Link href={address("/resources", { region, resource_type })}>
                     {number(total(counts))} {typeName(resource_type, total(counts))}
                   </Link>
-                  {resources.length > 0 ? <Tiles resources={resources} counts={counts} /> : <Bar counts={counts} />}
+                  {resources.length > 0 ? <Tiles resources={resources} /> : <Bar counts={counts} />}
                   <Tally counts={counts} />
                 </li>
               ))}

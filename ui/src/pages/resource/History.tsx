@@ -16,6 +16,7 @@ import { ThresholdDialog } from "./ThresholdDialog";
 
 /** Charts that are drawn before somebody asks for all. */
 const FIRST = 6;
+const MAIN = /^((cpu|memory|disk)_usage_percent|network_io_bytes_per_sec|load1|duration_ms)$/;
 
 interface Measured {
   series: Record<string, [number, number][]>;
@@ -60,7 +61,8 @@ export function History({ resource }: { resource: Resource }) {
       return { ...(await get<Measured>(path, signal)), period, step };
     },
   });
-  const weight = (name: string) => (name in resource.thresholds ? 0 : name.includes(":") ? 3 : unitOf(name) ? 1 : 2);
+  const weight = (name: string) =>
+    name in resource.thresholds || MAIN.test(name) ? 0 : name.includes(":") ? 3 : unitOf(name) ? 1 : 2;
   return (
     <>
       <Card title="Health over time">

@@ -34,6 +34,16 @@ function Checked({ resource }: { resource: Found }) {
   return `${percent(data.uptime_ratio * 100)} of ${count(data.expected, "check")} made in the last hour${missed.join("")}`;
 }
 
+/** What a source reports on is as well watched as that source is. */
+function Source({ id }: { id: string }) {
+  const { data, failure } = useAsk<Found>(`${INFRASTRUCTURE}/resources/${part(id)}?consistency=stale`, 5);
+  return (
+    <span className="named">
+      watched by <ResourceLink id={id} health={failure ? undefined : data?.health_status} />
+    </span>
+  );
+}
+
 function Summary({ resource }: { resource: Found }) {
   const { resource_id: id, health_status: health, health_since: since, suppressed_by: cause } = resource;
   const { seesAll } = useRights();
@@ -43,6 +53,7 @@ function Summary({ resource }: { resource: Found }) {
   const incident = told?.incidents.find(({ state }) => state !== "resolved");
   const receivers = incident?.notified.length ? `${incident.notified.join(", ")} told` : "Nobody was told";
   const who = incident?.acknowledged_by ? `${incident.acknowledged_by} is on it` : receivers;
+  const isWatched = "source" in resource.check;
   const reasons = [...new Set(told?.alerts.flatMap((alert) => alert.reasons))];
   return (
     <section className="card" aria-label="Summary">
@@ -62,11 +73,11 @@ function Summary({ resource }: { resource: Found }) {
           ],
           ["For", <Age key="" since={since} />, `since ${timeOfDay(since, now())}`],
           [
-            `Last checked (${Object.keys(resource.check)[0]})`,
+            isWatched ? "Last news" : `Last checked (${Object.keys(resource.check)[0]})`,
             <>
               <Age since={resource.last_updated} /> ago
             </>,
-            <Checked key="" resource={resource} />,
+            isWatched ? <Source key="" id={resource.managed_by} /> : <Checked key="" resource={resource} />,
           ],
           [
             "Who knows",
@@ -74,7 +85,7 @@ function Summary({ resource }: { resource: Found }) {
             incident ? (
               <span key="" className="tools">
                 <Link href={`/incidents/${incident.id}`}>Incident {incident.id}</Link>
-                <IncidentActions incident={incident} />
+                <IncidentActions incident={incident} only={about} />
               </span>
             ) : (
               (failure?.message ?? reasons.join("; "))
@@ -83,8 +94,8 @@ function Summary({ resource }: { resource: Found }) {
         ]}
       />
       {resource.pending?.map(({ health_status, at, reason }) => (
-        <p key={reason + health_status} className="named">
-          <Mark health={health_status} /> {capital(health_status)} at {timeOfDay(at, now())} if this lasts: {reason}
+        <p key={reason + health_status}>
+          It will be <b>{health_status.toLowerCase()}</b> at {timeOfDay(at, now())} if this lasts: {reason}
         </p>
       ))}
     </section>
@@ -93,13 +104,18 @@ function Summary({ resource }: { resource: Found }) {
 
 function Details({ resource }: { resource: Found }) {
   const { resource_id: id, name, namespace, region, cluster_id, labels, description } = resource;
-  const pairs = Object.entries({ namespace, region, cluster_id, ...labels }).filter(([, value]) => value !== null);
+  const pairs = Object.entries({
+    ...labels,
+    ...Object.fromEntries(Object.entries({ namespace, region, cluster_id }).filter(([, value]) => value)),
+  });
   const windows = useAsk<Window[]>(
     resource.health_status === "MAINTENANCE" ? `${INFRASTRUCTURE}/maintenance` : null,
     30,
   );
   const covering = windows.data?.filter(
-    (one) => one.resource_ids.includes(id) || (one.selector !== null && selector(one.selector)?.(labels)),
+    (one) =>
+      Date.parse(one.starts_at) <= now() &&
+      (one.resource_ids.includes(id) || (one.selector !== null && selector(one.selector)?.(labels))),
   );
   return (
     <>

@@ -7,7 +7,7 @@ import { Mark } from "../../parts/health";
 import { Heading, Quiet, Trouble } from "../../parts/layout";
 import { type Box, boxes, childrenOf, MOST, reached } from "./graph";
 
-const [WIDTH, GAP, HEIGHT, PITCH] = [270, 56, 30, 38];
+const [WIDTH, GAP, HEIGHT, PITCH] = [340, 56, 30, 38];
 const left = (box: Box) => box.column * (WIDTH + GAP);
 const top = (box: Box) => box.line * PITCH;
 
@@ -74,7 +74,7 @@ export default function Topology() {
             </svg>
             {all.map((box) =>
               box.siblings ? (
-                opened.has(box.key) || box.parents[0] === root ? (
+                opened.has(box.key) ? (
                   <Link
                     key={box.key}
                     href={address("/resources", {

@@ -1,6 +1,6 @@
 // Which resources are drawn, and where. Like siblings are one box, so that a fleet of any size fits on a screen.
 
-import type { Health, Listed } from "../../api/types";
+import { HEALTHS, type Health, type Listed } from "../../api/types";
 
 /** More siblings of one type and health are one box; more are let be if there is trouble in them or below them. */
 const [ALIKE, ALIKE_IN_TROUBLE] = [3, 8];
@@ -52,16 +52,22 @@ export function boxes({ rows, byId, children }: Fleet, root: string | null, open
     const box = { key, health: row.health_status, type: row.resource_type, parents: [], column: 0, line: 0, ...more };
     if (found.size < MOST) found.set(key, box);
   };
-  const one = (row: Listed) => add(row.resource_id, row, { parents: row.depends_on });
+  // A pod needs its node and its cluster, and the node needs that cluster: the pod is drawn behind the node alone.
+  const isDirect = ({ depends_on: needs }: Listed, parent: string) =>
+    needs.length < 2 || !needs.some((other) => byId.get(other)?.depends_on.includes(parent));
+  const one = (row: Listed) => add(row.resource_id, row, { parents: row.depends_on.filter((id) => isDirect(row, id)) });
   const place = (parent: string, all: Listed[]) => {
     const groups = new Map<string, Listed[]>();
-    for (const row of all.filter(({ resource_id }) => !found.has(resource_id))) {
-      const key = `${troubled.has(row.resource_id) ? "!" : "~"} ${row.health_status} ${row.resource_type} ${parent}`;
+    for (const row of all.filter((row) => !found.has(row.resource_id) && isDirect(row, parent))) {
+      const key = `${troubled.has(row.resource_id) ? "!" : "~"}${HEALTHS.indexOf(row.health_status)} ${row.resource_type} ${parent}`;
       groups.get(key)?.push(row) ?? groups.set(key, [row]);
     }
     for (const [key, group] of [...groups].sort(([a], [b]) => (a < b ? -1 : 1))) {
       const isFew = group.length <= (key.startsWith("!") ? ALIKE_IN_TROUBLE : ALIKE);
-      const shown = group.slice(0, isFew || opened.has(key) || parent === root ? OPENED : 0);
+      const shown = group.slice(
+        0,
+        isFew || opened.has(key) || (parent === root && group.length <= OPENED / 3) ? OPENED : 0,
+      );
       shown.forEach(one);
       open.push(...shown.map((row) => row.resource_id));
       const rest = group[shown.length];
@@ -82,7 +88,7 @@ export function boxes({ rows, byId, children }: Fleet, root: string | null, open
   return arranged(found);
 }
 
-/** Columns by the longest path, and each box as near to its parents as there is room: the same places every time. */
+/** Columns by the longest path, and lines as in a tree of each box's nearest parent: the same places every time. */
 function arranged(found: Map<string, Box>): Box[] {
   const [all, done] = [[...found.values()], new Set<Box>()];
   const parents = (box: Box) => box.parents.flatMap((key) => found.get(key) ?? []);
@@ -92,14 +98,14 @@ function arranged(found: Map<string, Box>): Box[] {
     return box.column;
   };
   all.forEach(column);
-  const wanted = (box: Box) => Math.max(0, ...parents(box).map(({ line }) => line));
-  const last = Math.max(0, ...all.map((box) => box.column));
-  for (let at = 0; at <= last; at++) {
-    let free = 0;
-    for (const box of all.filter((one) => one.column === at).sort((a, b) => wanted(a) - wanted(b))) {
-      box.line = Math.max(free, wanted(box));
-      free = box.line + 1;
-    }
-  }
+  const nearest = new Map(all.map((box) => [box, parents(box).find((parent) => parent.column === box.column - 1)]));
+  const lay = (box: Box, line: number): number => {
+    box.line = line;
+    return Math.max(
+      line + 1,
+      all.filter((child) => nearest.get(child) === box).reduce((free, child) => lay(child, free), line),
+    );
+  };
+  all.filter((box) => !nearest.get(box)).reduce((free, box) => lay(box, free), 0);
   return all.sort((a, b) => a.column - b.column || a.line - b.line);
 }

@@ -30,11 +30,18 @@ const SPANS = { "1d": "Last day", "7d": "Last 7 days", "30d": "Last 30 days", "9
 const TARGETS = Object.fromEntries(["99", "99.5", "99.9", "99.95", "99.99"].map((one) => [one, `Target ${one} %`]));
 const lasted = (seconds: number) => duration(seconds * 1000);
 
-function Budget({ objective: { budget_seconds: all, budget_left_seconds: left } }: { objective: Objective }) {
+function Budget({ objective }: { objective: Objective }) {
+  const { budget_seconds: all, budget_left_seconds: left, uptime } = objective;
+  // Time without checks spends nothing, and so it must not look like success.
+  const isKnown = (uptime.coverage_percent ?? 0) >= 90 && all > 0;
   return (
     <span className="named">
-      <Mark health={left < 0 ? "CRITICAL" : left < all / 4 ? "WARNING" : "HEALTHY"} />
-      {left < 0 ? `overspent by ${lasted(-left)}` : `${lasted(left)} of ${lasted(all)} left`}
+      <Mark health={left < 0 ? "CRITICAL" : !isKnown ? "UNKNOWN" : left < all / 4 ? "WARNING" : "HEALTHY"} />
+      {left < 0
+        ? `overspent by ${lasted(-left)}`
+        : isKnown
+          ? `${percent((100 * left) / all, 0)} left`
+          : "too little was checked"}
     </span>
   );
 }
@@ -52,7 +59,8 @@ function Details({
 }) {
   const first = address(`${INFRASTRUCTURE}/resources`, { limit: `${ROWS}`, fields: "health_status", labels });
   const others = useAsk<Brief[]>(first, 300).data ?? [];
-  const ids = [...new Set([...summary.incidents, ...others].map((one) => one.resource_id))].slice(0, ROWS);
+  const longest = summary.incidents.toSorted((a, b) => b.duration_seconds - a.duration_seconds);
+  const ids = [...new Set([...longest, ...others].map((one) => one.resource_id))].slice(0, ROWS);
   return (
     <>
       <section className="card" aria-label="Summary">
@@ -100,7 +108,7 @@ function Details({
       </Card>
       <Card title="The longest outages">
         <Table
-          rows={summary.incidents.slice(0, 20)}
+          rows={longest.slice(0, 20)}
           id={({ resource_id, from }) => resource_id + from}
           none="There was none."
           columns={[
@@ -126,8 +134,7 @@ export default function Uptime() {
       <Heading title="Uptime">
         <input
           aria-label="Only resources with these labels; Enter applies it"
-          placeholder="Labels, such as team=shop"
-          key={labels}
+          placeholder="Labels: team=shop"
           defaultValue={labels ?? ""}
           onKeyDown={({ key, currentTarget }) => key === "Enter" && change({ labels: currentTarget.value.trim() })}
         />
