@@ -93,9 +93,9 @@ async function browsers(node: Node): Promise<void> {
   const [began, cpu, before] = [Date.now(), cpuSeconds(node), bytes];
   for (const letter of "abcdefghij") {
     sent.set(`fault-${letter}`, Date.now());
-    await node.report(id(RESOURCES - 1), "critical", `fault-${letter}`);
+    await node.report(id(RESOURCES - 51), "critical", `fault-${letter}`);
     await wait(3300);
-    await node.report(id(RESOURCES - 1), "ok");
+    await node.report(id(RESOURCES - 51), "ok");
   }
   const seconds = (Date.now() - began) / 1000;
   console.log(`${BROWSERS} browsers: ${waits.length} of ${10 * (BROWSERS - BROWSERS / 100)} faults seen,`);

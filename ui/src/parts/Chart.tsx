@@ -36,6 +36,10 @@ function tick(seconds: number, step: number): string {
     : time;
 }
 
+/** A time that would be cut by the right edge is left out. */
+const times: Plot.Axis.Values = (plot, all, _, __, step) =>
+  all.map((at) => (plot.valToPos(at, "x") > plot.bbox.width / devicePixelRatio - 24 ? "" : tick(at, step)));
+
 /** Curves over time. Dragging across it zooms in. */
 export function Chart({ title, lines, period, unit = "", height = 180, limits, zoom }: Props) {
   const [place, plot] = [useRef<HTMLDivElement>(null), useRef<Plot>(undefined)];
@@ -91,7 +95,7 @@ export function Chart({ title, lines, period, unit = "", height = 180, limits, z
         },
       },
       axes: [
-        { ...axis, size: 26, space: 70, values: (_, all, __, ___, step) => all.map((at) => tick(at, step)) },
+        { ...axis, size: 26, space: 70, values: times },
         { ...axis, size: 72, values: (_, all) => all.map((value) => measure(value, unit)) },
       ],
       series: [{}, ...colours.split(" ").map((css) => ({ stroke: paint(css), width: 1.5, points: { size: 3 } }))],

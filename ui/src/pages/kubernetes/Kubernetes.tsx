@@ -39,7 +39,7 @@ function Maps({ cluster, all }: { cluster: string; all: Row[] }) {
   const worst = nodes.toSorted((a, b) => HEALTHS.indexOf(a.health_status) - HEALTHS.indexOf(b.health_status));
   const share = (name: string, rows: Row[]): [string, string, React.ReactNode] => {
     const counts = counted(rows);
-    return [name, `${number(counts.HEALTHY)} of ${number(rows.length)} healthy`, <Tally key="" counts={counts} />];
+    return [`Healthy ${name}`, `${number(counts.HEALTHY)} of ${number(rows.length)}`, <Tally key="" counts={counts} />];
   };
   const marks = (rows: Row[]) => (pods.length > MARKED ? <Bar counts={counted(rows)} /> : <Tiles resources={rows} />);
   const more = (amount: number) =>
@@ -49,10 +49,10 @@ function Maps({ cluster, all }: { cluster: string; all: Row[] }) {
       <section className="card" aria-label="Summary">
         <Facts
           all={[
-            ["Control plane", own ? <State key="" health={own.health_status} /> : "–", own?.reason],
-            share("Nodes", nodes),
-            share("Pods", pods),
-            share("Workloads, services and claims", others),
+            ["Cluster", own ? <State key="" health={own.health_status} /> : "–", own?.reason],
+            share("nodes", nodes),
+            share("pods", pods),
+            share("others", others),
           ]}
         />
       </section>

@@ -31,6 +31,7 @@ function Owner({ cause: { acknowledged_by: owner, notified, team, incidents } }:
 function Line({ cause, isOver }: { cause: Cause; isOver: boolean }) {
   const { place, followers, incidents, acknowledged_by: owner } = cause;
   const paging = usePaging();
+  const root = cause.resources === 1 ? cause.subject : null;
   const follow = `${number(followers)} more ${followers === 1 ? "follows" : "follow"}`;
   return (
     <li className={owner || isOver ? "taken" : undefined} data-cause={key(cause)}>
@@ -41,7 +42,9 @@ function Line({ cause, isOver }: { cause: Cause; isOver: boolean }) {
       <span className="why">
         <span title={cause.reason}>{isOver ? "This has changed." : cause.reason}</span>
         {followers > 0 && (
-          <Link href={address("/topology", { root: cause.resources === 1 ? cause.subject : null })}>{follow}</Link>
+          <Link href={incidents.length === 1 ? `/incidents/${incidents[0]}` : address("/topology", { root })}>
+            {follow}
+          </Link>
         )}
       </span>
       <span className="where">

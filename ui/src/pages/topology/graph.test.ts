@@ -19,7 +19,7 @@ test("the way to trouble is drawn, and healthy siblings are one box", () => {
     for (let pod = 0; pod < 20; pod++)
       rows.push(row(`pod:${n}-${pod}`, [`host:${n}`], n + pod === 0 ? "WARNING" : "HEALTHY"));
   }
-  expect(drawn(rows, null)).toEqual(["0 switch:a", "1 host:0", "1 49 host", "2 pod:0-0", "2 19 pod"]);
+  expect(drawn(rows, null)).toEqual(["0 switch:a", "1 host:0", "2 pod:0-0", "2 19 pod", "1 49 host"]);
   expect(drawn(rows, "pod:7-1")).toEqual(["0 switch:a", "1 host:7", "2 pod:7-1"]);
 });
 

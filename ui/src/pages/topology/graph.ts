@@ -15,6 +15,8 @@ export interface Box {
   type: string;
   /** Absent if it is one resource. */
   siblings?: number;
+  /** Whether these siblings are healthy, but something that needs them is not. */
+  hidesTrouble?: boolean;
   parents: string[];
   column: number;
   line: number;
@@ -43,8 +45,13 @@ export interface Fleet {
   children: Children;
 }
 
-/** The boxes around a resource, or of all that have dependencies. */
-export function boxes({ rows, byId, children }: Fleet, root: string | null, opened: ReadonlySet<string>): Box[] {
+/** The boxes around a resource, or of all that have dependencies. In an outline each has a line of its own. */
+export function boxes(
+  { rows, byId, children }: Fleet,
+  root: string | null,
+  opened: ReadonlySet<string>,
+  isOutline = false,
+): Box[] {
   const parents = (id: string) => byId.get(id)?.depends_on.filter((parent) => byId.has(parent)) ?? [];
   const unwell = rows.filter((row) => row.health_status !== "HEALTHY").map((row) => row.resource_id);
   const [troubled, found, open] = [reached(unwell, parents), new Map<string, Box>(), [] as string[]];
@@ -71,7 +78,12 @@ export function boxes({ rows, byId, children }: Fleet, root: string | null, open
       shown.forEach(one);
       open.push(...shown.map((row) => row.resource_id));
       const rest = group[shown.length];
-      if (rest) add(key, rest, { siblings: group.length - shown.length, parents: [parent] });
+      if (rest)
+        add(key, rest, {
+          siblings: group.length - shown.length,
+          parents: [parent],
+          hidesTrouble: key.startsWith("!") && rest.health_status === "HEALTHY",
+        });
     }
   };
   if (root === null) {
@@ -85,11 +97,11 @@ export function boxes({ rows, byId, children }: Fleet, root: string | null, open
   }
   for (const id of open) if (found.size < MOST) place(id, children.get(id) ?? []);
   for (const box of found.values()) box.parents = box.parents.filter((parent) => found.has(parent));
-  return arranged(found);
+  return arranged(found, isOutline);
 }
 
 /** Columns by the longest path, and lines as in a tree of each box's nearest parent: the same places every time. */
-function arranged(found: Map<string, Box>): Box[] {
+function arranged(found: Map<string, Box>, isOutline: boolean): Box[] {
   const [all, done] = [[...found.values()], new Set<Box>()];
   const parents = (box: Box) => box.parents.flatMap((key) => found.get(key) ?? []);
   const column = (box: Box): number => {
@@ -103,9 +115,11 @@ function arranged(found: Map<string, Box>): Box[] {
     box.line = line;
     return Math.max(
       line + 1,
-      all.filter((child) => nearest.get(child) === box).reduce((free, child) => lay(child, free), line),
+      all
+        .filter((child) => nearest.get(child) === box)
+        .reduce((free, child) => lay(child, free), line + Number(isOutline)),
     );
   };
   all.filter((box) => !nearest.get(box)).reduce((free, box) => lay(box, free), 0);
-  return all.sort((a, b) => a.column - b.column || a.line - b.line);
+  return all.sort((a, b) => a.line - b.line || a.column - b.column);
 }
