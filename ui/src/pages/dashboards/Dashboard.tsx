@@ -88,9 +88,7 @@ function Panels({ panels, tools }: { panels: Panel[]; tools?: (place: number) =>
     <div className="panels">
       {panels.map((panel, place) => (
         // biome-ignore lint/suspicious/noArrayIndexKey: a panel has nothing but its place
-        <div key={place} className={`is-${panel.kind}`} style={{ gridColumnEnd: `span ${panel.width}` }}>
-          <PanelView panel={panel} tools={tools?.(place)} />
-        </div>
+        <PanelView key={place} panel={panel} tools={tools?.(place)} />
       ))}
     </div>
   );

@@ -1,4 +1,4 @@
-import type { ReactNode } from "react";
+import { type ReactNode, useEffect, useRef, useState } from "react";
 import { Link } from "wouter";
 import { evaluate } from "../../api/promql";
 import { useAsk } from "../../api/useAsk";
@@ -22,15 +22,32 @@ function Shown({ panel: { kind, title, unit }, results }: { panel: Panel; result
   return all[0] ? <p className="stat">{measure(all[0].points.at(-1)?.[1], unit)}</p> : <p className="quiet">No data</p>;
 }
 
+/** Whether an element has come near the screen: a dashboard of a hundred panels does not ask for all at once. */
+function useSeen() {
+  const place = useRef<HTMLDivElement>(null);
+  const [wasSeen, setSeen] = useState(false);
+  useEffect(() => {
+    const watcher = new IntersectionObserver((all) => all.some((one) => one.isIntersecting) && setSeen(true), {
+      rootMargin: "1200px",
+    });
+    if (place.current) watcher.observe(place.current);
+    return () => watcher.disconnect();
+  }, []);
+  return [place, wasSeen] as const;
+}
+
 export function PanelView({ panel, tools }: { panel: Panel; tools?: ReactNode }) {
   const [time, { kind, queries, title }] = [useTime(), panel];
+  const [place, wasSeen] = useSeen();
   const load = (signal: AbortSignal): Promise<Results> => {
     const [period, points] = [time.period(), kind === "line" ? 240 : 1];
     return Promise.all(
       queries.map(async ({ expr, legend }) => ({ ...(await evaluate(expr, period, points, signal)), legend })),
     );
   };
-  const asked = useAsk(kind === "text" ? null : JSON.stringify([kind, queries, time.key]), time.every, { load });
+  const asked = useAsk(kind === "text" || !wasSeen ? null : JSON.stringify([kind, queries, time.key]), time.every, {
+    load,
+  });
   const present = Object.fromEntries(new URLSearchParams(location.search));
   const explore = kind === "line" && (
     <Link href={address("/explore", { ...present, expr: queries[0]?.expr })} aria-label={`Explore ${title}`}>
@@ -38,19 +55,21 @@ export function PanelView({ panel, tools }: { panel: Panel; tools?: ReactNode })
     </Link>
   );
   return (
-    <Card title={title || "Untitled"} tools={tools ?? explore}>
-      {kind === "text" ? (
-        <p className="text">{panel.text}</p>
-      ) : (
-        <Answer to={asked}>
-          {(results) => (
-            <>
-              <Shown panel={panel} results={results} />
-              <Remarks results={results} />
-            </>
-          )}
-        </Answer>
-      )}
-    </Card>
+    <div ref={place} className={`is-${kind}`} style={{ gridColumnEnd: `span ${panel.width}` }}>
+      <Card title={title || "Untitled"} tools={tools ?? explore}>
+        {kind === "text" ? (
+          <p className="text">{panel.text}</p>
+        ) : (
+          <Answer to={asked}>
+            {(results) => (
+              <>
+                <Shown panel={panel} results={results} />
+                <Remarks results={results} />
+              </>
+            )}
+          </Answer>
+        )}
+      </Card>
+    </div>
   );
 }
