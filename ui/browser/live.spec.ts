@@ -98,12 +98,23 @@ test("a tab that was frozen shows now when it is back", async ({ start, page, co
   await page.goto(`${node.url}/ui/resources`);
   await expect(page.getByText("2 resources")).toBeVisible();
   const browser = await context.newCDPSession(page);
-  await browser.send("Page.setWebLifecycleState", { state: "frozen" });
+  // A browser that is driven takes every tab for visible, and freezes none: so the page is told, and its scripts are halted.
+  const hide = (value: boolean) =>
+    page.evaluate((value) => {
+      Object.defineProperty(document, "hidden", { value, configurable: true });
+      document.dispatchEvent(new Event("visibilitychange"));
+    }, value);
+  await hide(true);
+  await expect(page.getByText("This list may be out of date")).toBeVisible();
+  await browser.send("Debugger.enable");
+  await browser.send("Debugger.pause");
   await node.report("service:shop", "critical", "while nobody looked");
   await node.ask("DELETE", "/api/v1/infrastructure/resources/service:gone");
   // The time away is what is tested: longer than data stays fresh.
   await new Promise((done) => setTimeout(done, seconds * 1000));
-  await browser.send("Page.setWebLifecycleState", { state: "active" });
+  await browser.send("Debugger.resume");
+  await hide(false);
+  await expect(page.getByText("This list may be out of date")).toBeHidden();
   await expect(page).toHaveTitle(/^1 problem/);
   await expect(page.getByRole("row")).toHaveText([/Resource/, /service:shop.*while nobody looked/]);
 });
