@@ -168,7 +168,7 @@ impl Resource {
     }
 
     /// What depends on it directly, the unwell first.
-    #[graphql(complexity = "5 * READ + list(first, child_complexity)")]
+    #[graphql(complexity = "2 * READ + list(first, child_complexity)")]
     async fn dependents(
         &self,
         context: &Context<'_>,
@@ -188,7 +188,7 @@ impl Resource {
     }
 
     /// How many those are.
-    #[graphql(complexity = "5 * READ")]
+    #[graphql(complexity = "2 * READ")]
     async fn dependent_count(&self, context: &Context<'_>) -> Result<usize> {
         Ok(self.children(asked(context, Call::ListResources)?).len())
     }
