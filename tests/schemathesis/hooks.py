@@ -101,3 +101,13 @@ def with_check(body):
     if isinstance(body, dict) and isinstance(body.get("check"), dict):
         return {**body, "check": CHECKS[len(repr(body)) % len(CHECKS)]}
     return body
+
+
+REPEATABLE = {"resource_type", "health_status", "namespace", "region", "cluster_id", "managed_by"}
+
+
+@schemathesis.hook
+def filter_case(context, case):
+    """These filters may be repeated, which a schema of one value cannot tell."""
+    query = case.query if isinstance(case.query, dict) else {}
+    return not any(isinstance(query.get(name), (list, dict)) for name in REPEATABLE)

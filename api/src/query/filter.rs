@@ -4,42 +4,40 @@ use std::str::FromStr;
 
 use model::selector::Selector;
 use raft::Filter;
-use utoipa::{
-    IntoParams,
-    openapi::{Array, ArrayBuilder, Object, ObjectBuilder, Type},
-};
+use utoipa::IntoParams;
 
-use super::{Query, VALUES, text};
+use super::{Query, text};
 use crate::view::{health_statuses, resource_types};
 
 const MAX_TEXT: usize = 253;
 
-/// The filters, for the description of the API. Of several values, one must be met.
+/// The filters, for the description of the API. Those that may be repeated are described as one value: as lists they
+/// would break programs whose client is generated anew.
 #[derive(IntoParams)]
 #[into_params(parameter_in = Query)]
 #[expect(dead_code, reason = "describes what `filter` reads")]
 pub(crate) struct FilterParams {
-    /// Types, such as `HOST`.
-    #[param(schema_with = types)]
+    /// The type, such as `HOST`; or several, with commas.
+    #[param(schema_with = resource_types)]
     resource_type: Option<String>,
-    /// Namespaces.
-    #[param(schema_with = texts)]
+    /// The namespace. It may be repeated.
+    #[param(min_length = 1, max_length = 253)]
     namespace: Option<String>,
     /// A label selector in Kubernetes syntax, such as `team=shop,tier in (web,api),!test`; other texts stand in
     /// quotes: `team="Shop & Web"`.
     #[param(format = "label-selector", max_length = 8192)]
     labels: Option<String>,
-    /// Healths: HEALTHY, WARNING, CRITICAL, UNKNOWN or MAINTENANCE.
-    #[param(schema_with = healths)]
+    /// The health: HEALTHY, WARNING, CRITICAL, UNKNOWN or MAINTENANCE; or several, with commas.
+    #[param(schema_with = health_statuses)]
     health_status: Option<String>,
-    /// Regions.
-    #[param(schema_with = texts)]
+    /// The region. It may be repeated.
+    #[param(min_length = 1, max_length = 253)]
     region: Option<String>,
-    /// Clusters that it may be part of.
-    #[param(schema_with = texts)]
+    /// The cluster that it is part of. It may be repeated.
+    #[param(min_length = 1, max_length = 253)]
     cluster_id: Option<String>,
-    /// Who may have declared it: `config`, `api` or a source's id.
-    #[param(schema_with = texts)]
+    /// Who declared it: `config`, `api` or a source's id. It may be repeated.
+    #[param(min_length = 1, max_length = 253)]
     managed_by: Option<String>,
     /// How the name begins.
     #[param(min_length = 1, max_length = 253)]
@@ -54,23 +52,6 @@ pub(crate) struct FieldsParam {
     /// Only these fields of a resource and its id, such as `name,health_status`.
     #[param(format = "bellwether-fields")]
     fields: Option<String>,
-}
-
-fn list(each: Object) -> Array {
-    ArrayBuilder::new().items(each).max_items(Some(VALUES)).build()
-}
-
-fn types() -> Array {
-    list(resource_types())
-}
-
-fn healths() -> Array {
-    list(health_statuses())
-}
-
-fn texts() -> Array {
-    let text = ObjectBuilder::new().schema_type(Type::String);
-    list(text.min_length(Some(1)).max_length(Some(MAX_TEXT)).build())
 }
 
 /// Names of the vocabulary may have commas between them. Other texts may have them within.
