@@ -99,7 +99,7 @@ async fn roles_and_selectors_hold_for_each_field() {
         let declared = push_fed(id, json!({"labels": {"team": team}, "depends_on": parents}));
         node.ask(&admin, "PUT", &format!("{RESOURCES}/{id}"), declared).await;
     }
-    let query = json!({"query": r#"{ resources { nodes { id dependsOn { id } dependents { id } dependentCount } }
+    let query = json!({"query": r#"{ resources(first: 10) { nodes { id dependsOn { id } dependents { id } dependentCount } }
         resource(id: "db") { id } incidents { id } }"#});
     node.ask("", "POST", "/graphql", query.clone()).await.problem(401);
     let seen = node.ask(&shop, "POST", "/graphql", query).await.json();
