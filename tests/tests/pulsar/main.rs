@@ -69,7 +69,8 @@ async fn semantics_10_nothing_is_lost_whatever_is_killed() -> Result<()> {
     }
     for shard in 0..SHARDS {
         let all: Vec<u64> = (1..=head(&shards, shard).await?).collect();
-        let raw = offsets(&broker, "killed", shard).await?;
+        // Read as a consumer: after a kill, the broker's admin API can answer several positions with its last message.
+        let (raw, _) = apart(&broker, &shards, "killed", usize::try_from(shard)?).await?;
         assert_eq!(first_seen(&raw), all, "shard {shard}: {raw:?}");
     }
     example::prints_each_event_once(&broker, "killed", 4 * 200).await
