@@ -9,7 +9,7 @@ metadata:
   labels:
     app.kubernetes.io/name: bellwether
     app.kubernetes.io/instance: bellwether
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.3.0"
 spec:
   maxUnavailable: 1
   selector:
@@ -26,7 +26,7 @@ metadata:
   labels:
     app.kubernetes.io/name: bellwether
     app.kubernetes.io/instance: bellwether
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.3.0"
 data:
   bellwether.yaml: |
     auth: {}
@@ -58,7 +58,7 @@ metadata:
   labels:
     app.kubernetes.io/name: bellwether
     app.kubernetes.io/instance: bellwether
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.3.0"
 data:
   declarations.yaml: |
     sources:
@@ -74,7 +74,7 @@ metadata:
   labels:
     app.kubernetes.io/name: bellwether
     app.kubernetes.io/instance: bellwether
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.3.0"
 spec:
   type: ClusterIP
   ipFamilyPolicy: PreferDualStack
@@ -94,7 +94,7 @@ metadata:
   labels:
     app.kubernetes.io/name: bellwether
     app.kubernetes.io/instance: bellwether
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.3.0"
 spec:
   clusterIP: None
   ipFamilyPolicy: PreferDualStack
@@ -113,7 +113,7 @@ metadata:
   labels:
     app.kubernetes.io/name: bellwether
     app.kubernetes.io/instance: bellwether
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.3.0"
 spec:
   replicas: 3
   serviceName: bellwether-peers
@@ -157,7 +157,7 @@ spec:
           value: /etc/bellwether-certs/$(POD_NAME).key
         - name: BELLWETHER_SERVER
           value: unix:/var/lib/bellwether
-        image: bellwether:0.1.0
+        image: bellwether:0.3.0
         imagePullPolicy: IfNotPresent
         lifecycle:
           preStop:
@@ -276,7 +276,7 @@ metadata:
   labels:
     app.kubernetes.io/name: bellwether
     app.kubernetes.io/instance: bellwether
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.3.0"
 spec:
   # The nodes may have to wait for their certificates.
   backoffLimit: 100000
@@ -306,7 +306,7 @@ spec:
               labelSelector: { matchLabels: { statefulset.kubernetes.io/pod-name: bellwether-0 } }
       containers:
         - name: declare
-          image: bellwether:0.1.0
+          image: bellwether:0.3.0
           imagePullPolicy: IfNotPresent
           args: [--server, "unix:/var/lib/bellwether", config, apply, /etc/bellwether/declarations.yaml]
           securityContext:

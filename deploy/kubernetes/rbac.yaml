@@ -14,7 +14,7 @@ metadata:
   labels:
     app.kubernetes.io/name: bellwether
     app.kubernetes.io/instance: bellwether
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.3.0"
 ---
 # What Bellwether may see of a Kubernetes cluster: it changes nothing, and reads no Secrets, ConfigMaps or logs.
 # Without one of these rights everything else goes on, and `bellwether sources` names it.
