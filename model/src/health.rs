@@ -25,8 +25,13 @@ use streak::{Streak, Verdict};
 
 /// The rules that a version knows. A group goes by them once all of its nodes do (SEMANTICS 3); what was decided
 /// before is decided again as it was. The third decide as the second, and store checks of any kind; the fourth take in
-/// what sources see, the fifth samples, and the sixth keep alerts and uptime.
-pub const RULES: u32 = 6;
+/// what sources see, the fifth samples, and the sixth keep alerts and uptime. For the seventh see [`PUSH_RULES`].
+pub const RULES: u32 = 7;
+/// First rules under which a push check's `ttl` may exceed 7 days, keeps running across leader changes, and leaves
+/// the last report in the reason when it expires.
+pub const PUSH_RULES: u32 = 7;
+/// Start of the reason of a push check whose `ttl` has expired.
+pub const OVERDUE_PREFIX: &str = "no report for ";
 
 /// The five states that everybody sees.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -221,6 +226,25 @@ impl Health {
     #[must_use]
     pub fn is_unchecked(&self) -> bool {
         self.beneath == HealthStatus::Unknown && !self.mute && self.streak == Streak::default()
+    }
+
+    /// Returns true if the `ttl` of a push check has expired without a report, also during a maintenance window.
+    #[must_use]
+    pub fn is_overdue(&self) -> bool {
+        self.mute && self.beneath == HealthStatus::Unknown && self.reason.contains(OVERDUE_PREFIX)
+    }
+
+    /// Outcome and message of the last result, followed by the current reason if that adds something, such as an
+    /// exceeded threshold. `None` if there has been no result since the last silence.
+    #[must_use]
+    pub fn last_result(&self) -> Option<String> {
+        let (outcome, message) = (self.streak.last_outcome()?, self.streak.reason());
+        let detail = match self.reason.as_str() {
+            reason if reason.contains(message) => reason.to_owned(),
+            "" => message.to_owned(),
+            reason => format!("{message}; {reason}"),
+        };
+        Some(if detail.is_empty() { outcome.to_owned() } else { format!("{outcome}: {detail}") })
     }
 
     /// As it is shown while the monitor itself is in such trouble that it can decide nothing.

@@ -18,6 +18,10 @@ pub const MAX_LABELS: usize = 64;
 pub const MAX_PARENTS: usize = 64;
 /// The most thresholds of one resource.
 pub const MAX_THRESHOLDS: usize = 64;
+/// Longest `ttl` and `stale_after` of a push check; enough for a yearly job.
+pub const MAX_TTL: Millis = Millis::from_secs(366 * 86_400);
+/// Longest `stale_after` of any other check, and of a push check in version 0.2.0.
+const MAX_STALE_AFTER: Millis = Millis::from_secs(7 * 86_400);
 
 /// A resource as declared, all defaults filled in.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -128,6 +132,10 @@ impl ResourceSpec {
     /// The first of the rules ([`crate::health::RULES`]) whose nodes can read it.
     #[must_use]
     pub fn readable_since(&self) -> u32 {
+        // An older leader would restart such a wait, and reject the declaration if it had to parse it.
+        if self.check.ttl().is_some() && self.policy.stale_after > MAX_STALE_AFTER {
+            return crate::health::PUSH_RULES;
+        }
         let is_new = self.resource_type == ResourceType::Workload || self.probe_region.is_some();
         self.check.readable_since().max(if is_new { 4 } else { 1 })
     }

@@ -85,6 +85,8 @@ pub(crate) struct Head {
     pub(crate) config_version: u64,
     /// The rules that decide health; raised with the feature level (SEMANTICS 3).
     pub(crate) rules_version: u32,
+    /// End of the grace period for push reports that could not be delivered while the shard had no leader.
+    pub(crate) push_grace_until: ShardTime,
 }
 
 impl Record for Head {
@@ -109,6 +111,7 @@ impl Default for Head {
             trimmed_at: ShardTime(0),
             config_version: 0,
             rules_version: 1,
+            push_grace_until: ShardTime(0),
         }
     }
 }
@@ -242,15 +245,24 @@ impl State {
     ///
     /// A term's first command moves this behind the catch-up probe, so that a leaderless gap
     /// makes nothing UNKNOWN by itself (SEMANTICS 2). A new schedule has its first check, too.
+    /// A push check gets only the grace period: a full `ttl` per term could hide a dead monthly job forever.
     pub(crate) fn stale_at(&self, resource: &Resource) -> Option<ShardTime> {
+        let (spec, health) = (&resource.spec, &resource.state.health);
+        let is_push =
+            spec.check.ttl().is_some() && self.head.rules_version >= model::health::PUSH_RULES;
+        // A push check becomes overdue even if it is already UNKNOWN for another reason.
+        let can_expire = health.can_fall_silent() || is_push && !health.is_overdue();
         // What a source feeds falls silent with its feed.
-        if !resource.state.health.can_fall_silent() || resource.spec.check.feed().is_some() {
+        if !can_expire || spec.check.feed().is_some() {
             return None;
         }
-        let spec = &resource.spec;
         let by_silence = resource.state.heard.plus(spec.policy.stale_after);
-        let catch_up = spec.slot_interval().0.saturating_add(spec.timeout.0);
-        let began = self.head.term_began.max(resource.state.ledger.epoch().start);
-        Some(by_silence.max(began.plus(Millis(catch_up))))
+        let catch_up = Millis(spec.slot_interval().0.saturating_add(spec.timeout.0));
+        let by_schedule = resource.state.ledger.epoch().start.plus(catch_up);
+        let mut by_term = self.head.term_began.plus(catch_up);
+        if is_push {
+            by_term = by_term.min(self.head.push_grace_until);
+        }
+        Some(by_silence.max(by_schedule).max(by_term))
     }
 }

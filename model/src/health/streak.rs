@@ -36,6 +36,13 @@ impl Streak {
         &self.reason
     }
 
+    /// Outcome of the last result, spelled as in a push report.
+    pub(super) fn last_outcome(&self) -> Option<&'static str> {
+        [(self.critical, "critical"), (self.failed, "warning"), (self.passed, "ok")]
+            .into_iter()
+            .find_map(|(run, outcome)| (run > 0).then_some(outcome))
+    }
+
     /// Takes in a result. One that does not count begins a run, but makes none longer.
     pub(super) fn record(&mut self, policy: &Policy, outcome: &Outcome, counts: bool) {
         self.count(outcome, counts);

@@ -70,7 +70,7 @@ impl Check for Push {
     const NAME: &'static str = "push";
     const ABOUT: &'static str = "A report.";
     const KEYS: &'static [Key] =
-        &[Key::new("ttl", Takes::Span(Millis(1_000), Millis::from_secs(604_800)), "When at last.")
+        &[Key::new("ttl", Takes::Span(Millis(1_000), crate::spec::MAX_TTL), "When at last.")
             .required()];
     const METRICS: Option<&'static [Metric]> = None;
 

@@ -4,7 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::Value;
 
-use super::{Flapping, MAX_LABELS, MAX_PARENTS, MAX_THRESHOLDS, Policy, ResourceSpec};
+use super::{
+    Flapping, MAX_LABELS, MAX_PARENTS, MAX_STALE_AFTER, MAX_THRESHOLDS, MAX_TTL, Policy,
+    ResourceSpec,
+};
 use crate::{
     CheckSpec, Kinds, Labels, Millis, ResourceId, ResourceType,
     decode::{
@@ -269,7 +272,9 @@ impl SpecDecoder<'_> {
                 ("interval and timeout together,", longest, timing.interval.times(3))
             }
         };
-        let stale_after = fields.optional("stale_after", duration(MIN_SPAN, MAX_SPAN.times(7)));
+        let is_push = check.and_then(CheckSpec::ttl).is_some();
+        let limit = if is_push { MAX_TTL } else { MAX_STALE_AFTER };
+        let stale_after = fields.optional("stale_after", duration(MIN_SPAN, limit));
         if stale_after.is_some_and(|span| span < shortest) {
             fields.problem("stale_after", format!("is shorter than {name} {shortest}"));
         }

@@ -9,7 +9,7 @@ use model::{
     Generation, Health, Incarnation, Metrics, Owner, Resource, ResourceSpec, Revision, Sequence,
     ShardTime,
     event::EventKind,
-    health::Input,
+    health::{Input, PUSH_RULES},
     resource::{Identity, ResourceState},
     schedule::Epoch,
     slots::Ledger,
@@ -95,7 +95,7 @@ pub(super) fn declare_as(
 
 fn fresh(context: &mut Context<'_>, spec: ResourceSpec, owner: Owner) -> Resource {
     let position = context.next_position();
-    let epoch = Epoch::new(0, context.now(), spec.slot_interval(), &spec.id);
+    let epoch = new_epoch(context, 0, &spec);
     let (now, wall) = (context.now(), context.wall());
     Resource {
         identity: Identity {
@@ -157,11 +157,21 @@ fn replace(
     enter_maintenance(context, row)
 }
 
+fn new_epoch(context: &Context<'_>, number: u32, spec: &ResourceSpec) -> Epoch {
+    let mut epoch = Epoch::new(number, context.now(), spec.slot_interval(), &spec.id);
+    // The phase spreads probes over their interval. It would cut a job's first `ttl` short, and coverage would count
+    // a report as missed that is not due yet.
+    if spec.check.ttl().is_some() && context.rules() >= PUSH_RULES {
+        epoch.phase.0 %= 10_000;
+    }
+    epoch
+}
+
 /// A changed interval starts a new schedule epoch (SEMANTICS 6).
 pub(super) fn start_epoch(context: &mut Context<'_>, resource: &mut Resource) {
     let now = context.now();
     let number = resource.state.ledger.epoch().number.saturating_add(1);
-    let epoch = Epoch::new(number, now, resource.spec.slot_interval(), resource.id());
+    let epoch = new_epoch(context, number, &resource.spec);
     let (runs, over) = resource.state.ledger.restart(epoch, now);
     super::observe::store_runs(context, resource, &runs);
     let key = context.keys.epoch(resource.id(), over.epoch.number);

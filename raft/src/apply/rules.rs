@@ -4,6 +4,8 @@
 
 use std::sync::Arc;
 
+use model::health::PUSH_RULES;
+
 use super::{Context, uptime};
 use crate::{command::Reply, state::SIXTH};
 
@@ -13,6 +15,15 @@ pub(super) fn raise(context: &mut Context<'_>, version: u32) -> Reply {
         return Reply::Done;
     }
     let begins_uptime = context.rules() < SIXTH && version >= SIXTH;
+    if context.rules() < PUSH_RULES && version >= PUSH_RULES {
+        // The downtime before this term was not recorded, so the upgrade keeps the deadlines that are in force.
+        let state = &*context.state;
+        let pushed = state.resources.values().filter(|row| row.spec.check.ttl().is_some());
+        let waits = pushed
+            .map(|row| state.head.term_began.plus(row.spec.slot_interval()).plus(row.spec.timeout));
+        let until = waits.max().unwrap_or(state.head.time);
+        context.state.head.push_grace_until = until;
+    }
     context.state.head.rules_version = version;
     let all: Vec<_> = context.state.resources.values().cloned().collect();
     for resource in all {

@@ -1,12 +1,14 @@
 //! Advances the shard's own time (SEMANTICS 1) and opens terms.
 
-use model::{Millis, Miss, WallTime};
+use model::{Millis, Miss, WallTime, health::PUSH_RULES};
 
 use super::{Context, uptime};
 use crate::command::Stamp;
 
 /// No clock can tell a longer span; a faulty leader's would bring the group's time to its end, where it stands still.
 const LONGEST: Millis = Millis(WallTime::MAX.0.unsigned_abs());
+/// Time that a job gets to retry its report after even the shortest failover.
+const MIN_PUSH_GRACE: Millis = Millis::from_secs(60);
 
 /// Moves time to where the entry's stamp says; never back.
 pub(super) fn advance(context: &mut Context<'_>, stamp: &Stamp) {
@@ -20,6 +22,11 @@ pub(super) fn advance(context: &mut Context<'_>, stamp: &Stamp) {
         head.term_began = head.time;
         let same = head.stamp.is_none_or(|former| former.node == stamp.node);
         head.gap = if same { Miss::Restart } else { Miss::Takeover };
+        if head.rules_version >= PUSH_RULES {
+            // Jobs get as long as the shard was unavailable, so its own downtime makes none overdue.
+            let until = head.time.plus(elapsed.max(MIN_PUSH_GRACE));
+            head.push_grace_until = head.push_grace_until.max(until);
+        }
     } else {
         head.time = head.time.max(head.term_began.plus(elapsed));
     }

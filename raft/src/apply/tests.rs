@@ -11,6 +11,7 @@ mod journal;
 mod maintenance;
 mod nodes;
 mod parents;
+mod push;
 mod replay;
 mod rules;
 mod sinks;

@@ -1,6 +1,9 @@
 //! Fires what is due, in the order (moment, name), before an entry takes effect (SEMANTICS 2).
 
-use model::{ResourceId, health::Input};
+use model::{
+    ResourceId,
+    health::{Input, OVERDUE_PREFIX, PUSH_RULES},
+};
 
 use super::{Context, events, feed, maintenance, observe, parents};
 use crate::{
@@ -22,9 +25,16 @@ pub(super) fn fire_due(context: &mut Context<'_>) {
 fn fall_silent(context: &mut Context<'_>, id: &ResourceId) {
     let Some(resource) = context.resource(id).cloned() else { return };
     let silence = resource.spec.policy.stale_after;
-    let what = if resource.spec.check.is_probed() { "result" } else { "report" };
-    let mut reason = format!("no {what} for {silence}");
-    if context.rules() >= 2 {
+    let is_probed = resource.spec.check.is_probed();
+    let prefix = if is_probed { "no result for " } else { OVERDUE_PREFIX };
+    let mut reason = format!("{prefix}{silence}");
+    if !is_probed && context.rules() >= PUSH_RULES {
+        // Results of a probe that the push check has replaced are not reports.
+        reason = match resource.state.pushed_at.and(resource.state.health.last_result()) {
+            Some(last) => format!("{reason}; the last report was {last}"),
+            None => format!("{reason}, and none before"),
+        };
+    } else if context.rules() >= 2 {
         let never = resource.state.health.is_unchecked();
         let missed = resource.state.missed.map(|missed| observe::why(&resource, missed));
         match (missed, never) {

@@ -7,6 +7,7 @@ use model::{
     Millis, Miss,
     check::Runs,
     kind::{Check, Key, Metric, Takes},
+    spec::MAX_TTL,
 };
 use serde::Deserialize;
 
@@ -23,8 +24,8 @@ impl Check for PushCheck {
     const ABOUT: &'static str = "Nothing is probed: results are reported over the API.";
     const KEYS: &'static [Key] = &[Key::new(
         "ttl",
-        Takes::Span(Millis::from_secs(1), Millis::from_secs(604_800)),
-        "UNKNOWN if no report comes for so long; 1s to 7d.",
+        Takes::Span(Millis::from_secs(1), MAX_TTL),
+        "UNKNOWN if no report comes for so long; 1s to 366d.",
     )
     .required()];
     const METRICS: Option<&'static [Metric]> = None;

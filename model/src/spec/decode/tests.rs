@@ -86,6 +86,23 @@ fn a_result_may_come_as_late_as_its_time_out_allows() {
 }
 
 #[test]
+fn a_ttl_of_up_to_a_year_is_accepted_and_needs_upgraded_nodes_beyond_a_week() {
+    let job = |ttl: &str, stale_after: &str| {
+        let declaration = json!({"type": "SERVICE", "name": "job", "stale_after": stale_after,
+            "check": {"push": {"ttl": ttl}}});
+        decode(&declaration, Origin::Api).map(|spec| spec.readable_since())
+    };
+    assert_eq!(job("7d", "7d"), Ok(1));
+    for (ttl, stale_after) in [("1d", "8d"), ("90d", "90d"), ("366d", "366d")] {
+        assert_eq!(job(ttl, stale_after), Ok(crate::health::PUSH_RULES), "{ttl}");
+    }
+    assert!(job("367d", "366d").unwrap_err()[0].starts_with("/check/push/ttl"));
+    let probed = json!({"type": "SERVICE", "name": "db", "stale_after": "8d",
+        "check": {"tcp": {"address": "h:1"}}});
+    assert!(decode(&probed, Origin::Api).unwrap_err()[0].starts_with("/stale_after"));
+}
+
+#[test]
 fn every_problem_of_a_declaration_is_listed() {
     let problems = decode(
         &json!({

@@ -20,7 +20,9 @@ pub(super) fn why(resource: &Value, coverage: &Value) -> Option<String> {
     if let Some(push) = resource["check"].get("push") {
         let ttl = shown(&push["ttl"]);
         let path = "POST /api/v1/infrastructure/resources/ID/observations";
-        return Some(format!("nobody has reported; a report is due every {ttl}, by {path}"));
+        let has_reported = shown(&resource["reason"]).contains("; the last report was ");
+        let state = if has_reported { "the report is overdue" } else { "nobody has reported" };
+        return Some(format!("{state}; a report is due every {ttl}, by {path}"));
     }
     let missed = coverage["missed"].as_object().into_iter().flatten();
     let most = missed.filter_map(|(reason, n)| Some((reason, n.as_u64()?))).max_by_key(|(_, n)| *n);

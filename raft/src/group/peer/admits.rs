@@ -19,7 +19,7 @@ const LONGEST_REQUEST: usize = 4_096;
 /// The most parts of a configuration.
 const MOST_PARTS: u32 = 1 << 16;
 /// No declaration has a longer span.
-const LONGEST: Millis = Millis::from_secs(366 * 86_400);
+const LONGEST: Millis = model::spec::MAX_TTL;
 
 impl Group {
     /// Looks at a command that came with a call of `size` bytes.
