@@ -67,8 +67,9 @@ impl MaintenanceService for Windows {
             let (name, key) = (reply::window(&asked.name)?.to_owned(), reply::key(&metadata)?);
             let body = body(asked)?;
             let (window, headers) = maintenance::set(api, &name, &key, &body).await?;
+            let warning = maintenance::backdated(api, &body, &window.found.window);
             let window = Some(shown(window));
-            Ok(with_headers(v1::PutMaintenanceResponse { window }, &headers))
+            Ok(with_headers(v1::PutMaintenanceResponse { window, warning }, &headers))
         }))
         .await
     }

@@ -49,7 +49,24 @@ pub(crate) async fn put_maintenance(
     JsonBody(body): JsonBody,
 ) -> Result<Response, ApiError> {
     let (found, headers) = set(&api, &name, &key, &body).await?;
-    Ok((headers, Json(WindowView::of(found))).into_response())
+    let warning = backdated(&api, &body, &found.found.window);
+    Ok((headers, Json(WindowView::of(found).with_warning(warning))).into_response())
+}
+
+/// Returns a warning if the request's `starts_at` is in the past: recorded health is never rewritten.
+pub(crate) fn backdated(api: &ApiState, body: &Value, window: &Maintenance) -> Option<String> {
+    let now = api.shards().now();
+    if body["starts_at"].is_null() || window.starts_at >= now {
+        return None;
+    }
+    let warning = if window.ends_at <= now {
+        "this window is in the past and does not count for uptime: maintenance is not retroactive; \
+         announce it before the work begins"
+    } else {
+        "this window starts in the past but counts for uptime only from now on: maintenance is not \
+         retroactive, so earlier health stays as it was recorded"
+    };
+    Some(warning.to_owned())
 }
 
 /// Sets a window by a document. Returns the headers of the answer, too.

@@ -34,6 +34,10 @@ pub(crate) struct WindowView {
     covers: u64,
     /// Ids that it names and that no resource has yet; one that is declared later is covered, too.
     unknown_ids: Vec<String>,
+    /// Only in the response to a PUT whose `starts_at` is in the past: that time does not count for uptime.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[graphql(skip)]
+    warning: Option<String>,
 }
 
 impl WindowView {
@@ -51,7 +55,12 @@ impl WindowView {
             missing_shards: missing.iter().map(|shard| shard.0).collect(),
             covers,
             unknown_ids: unknown.iter().map(ToString::to_string).collect(),
+            warning: None,
         }
+    }
+
+    pub(super) fn with_warning(self, warning: Option<String>) -> Self {
+        Self { warning, ..self }
     }
 }
 
@@ -66,7 +75,7 @@ pub(crate) struct WindowRequest {
     selector: Option<String>,
     /// Resources by id.
     resource_ids: Option<Vec<String>>,
-    /// When it begins; now where absent.
+    /// When it begins; now where absent. Time in the past does not count as maintenance.
     #[schema(value_type = Option<String>, format = DateTime)]
     starts_at: Option<String>,
     /// When it ends.

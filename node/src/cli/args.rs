@@ -414,7 +414,7 @@ pub(crate) struct AddArgs {
     /// Resources by label, including those that are declared later
     #[arg(short = 'l', long, value_name = "SELECTOR", value_parser = selector)]
     pub(crate) selector: Option<String>,
-    /// When it begins; now if absent
+    /// When it begins; now if absent. Time in the past does not count as maintenance
     #[arg(long, value_name = "TIME", value_parser = time)]
     pub(crate) starts: Option<WallTime>,
     /// How long it lasts

@@ -45,15 +45,25 @@ async fn add(args: &AddArgs, client: &Client, output: &Output) -> Result<(), Cli
     let body = body(args, now());
     let answer = client.write(&MAINTENANCE, &args.name, Some(&body)).await?.body;
     let window = if answer.is_object() { &answer } else { &body };
+    let warning = window["warning"].as_str();
+    if let Some(warning) = warning {
+        note(&format!("warning: {}", printable(warning)));
+    }
+    let time = |key: &str| WallTime::parse_rfc3339(text(&body, key));
     output.show(
         window,
         |_| vec![args.name.clone()],
         |_| {
             let ends = printable(text(&body, "ends_at"));
+            if warning.is_some() && time("ends_at").is_some_and(|ends| ends <= now()) {
+                return format!("{} ended at {ends}; it is stored but has no effect\n", args.name);
+            }
+            let planned = time("starts_at").filter(|starts| *starts > now());
+            let from = planned.map(|starts| format!(" from {starts}")).unwrap_or_default();
             let covered = covered(window);
             let within = narrowed(&body, window);
             format!(
-                "{} is announced until {ends}{within}; {covered} shown as MAINTENANCE\n",
+                "{} is announced until {ends}{within}; {covered} shown as MAINTENANCE{from}\n",
                 args.name
             )
         },

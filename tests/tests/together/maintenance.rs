@@ -116,3 +116,38 @@ fn now() -> WallTime {
     let now = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default().as_millis();
     WallTime(i64::try_from(now).unwrap_or(i64::MAX))
 }
+
+#[tokio::test]
+async fn a_window_says_that_its_past_does_not_count_for_uptime() -> Result<()> {
+    let job = json!({"type": "SERVICE", "name": "job", "check": {"push": {"ttl": "90d"}}});
+    let node = Node::start(&Config::new().shards(1).resource(job)).await?;
+    let (client, hour) = (node.client(), Millis::from_secs(3_600));
+    for (starts, lasts, printed, warning, status) in [
+        (now().plus(hour), "1h", "shown as MAINTENANCE from", None, "UNKNOWN"),
+        (now().minus(hour), "30m", "has no effect", Some("does not count for uptime"), "UNKNOWN"),
+        (
+            now().minus(hour),
+            "2h",
+            "shown as MAINTENANCE\n",
+            Some("only from now on"),
+            "MAINTENANCE",
+        ),
+    ] {
+        let starts = starts.to_string();
+        let add =
+            ["maintenance", "add", "work", "service:job", "--starts", &starts, "--for", lasts];
+        let output = node.cli(&add)?;
+        let (stdout, stderr) =
+            (String::from_utf8(output.stdout)?, String::from_utf8(output.stderr)?);
+        ensure!(output.status.success() && stdout.contains(printed), "{stdout}{stderr}");
+        ensure!(warning.map_or(stderr.is_empty(), |text| stderr.contains(text)), "{stderr}");
+        assert_eq!(client.resource("service:job").await?["health_status"], status);
+    }
+    let uptime = client.get("/api/v1/uptime/summary?since=1d").await?.success()?.json();
+    let counted = uptime["overall"]["seconds"]["MAINTENANCE"].as_f64().context("no seconds")?;
+    ensure!(counted < 1_800.0, "the past was counted after all: {uptime}");
+    let from_now = json!({"resource_ids": ["service:job"], "ends_at": now().plus(hour)});
+    let window = client.put_maintenance("work", &from_now).await?.success()?.json();
+    ensure!(window.get("warning").is_none(), "{window}");
+    Ok(())
+}

@@ -21,26 +21,33 @@ function end({ name, selector, resource_ids, starts_at, ends_at, reason, covers 
   });
 }
 
+const hasBegun = (window: Window) => Date.parse(window.starts_at) <= now();
+
 /** Maintenance windows. */
 export function Windows({ all }: { all: Window[] }) {
   const { mayChange } = useRights();
   const button = (window: Window) => (
     <button type="button" onClick={() => end(window)}>
-      {Date.parse(window.starts_at) > now() ? "Cancel" : "End now"}
+      {!hasBegun(window) ? "Cancel" : Date.parse(window.ends_at) > now() ? "End now" : "Remove"}
     </button>
   );
   return (
-    <Table
-      rows={all}
-      id={({ name }) => name}
-      none="No work is announced."
-      columns={[
-        { name: "Why", kind: "wide", cell: ({ name, reason }) => reason || name },
-        { name: "Covers", cell: ({ covers }) => count(covers, "resource") },
-        { name: "From", cell: ({ starts_at }) => moment(starts_at) },
-        { name: "Until", cell: ({ ends_at }) => moment(ends_at) },
-        ...(mayChange ? [{ name: "Action", cell: button }] : []),
-      ]}
-    />
+    <>
+      <Table
+        rows={all}
+        id={({ name }) => name}
+        none="No work is announced."
+        columns={[
+          { name: "Why", kind: "wide", cell: ({ name, reason }) => reason || name },
+          { name: "Covers", cell: ({ covers }) => count(covers, "resource") },
+          { name: "From", cell: ({ starts_at }) => moment(starts_at) },
+          { name: "Until", cell: ({ ends_at }) => moment(ends_at) },
+          ...(mayChange ? [{ name: "Action", cell: button }] : []),
+        ]}
+      />
+      {all.some(hasBegun) && (
+        <p className="quiet">Maintenance is not retroactive: uptime counts a window only from when it was saved.</p>
+      )}
+    </>
   );
 }
