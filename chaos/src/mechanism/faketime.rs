@@ -2,25 +2,15 @@
 //! at every look at the clock. Monotonic clocks are left alone, as a machine's own are when
 //! somebody sets its wall clock.
 
-use std::{
-    fs,
-    path::{Path, PathBuf},
-};
+use std::{fs, path::PathBuf};
 
 use anyhow::{Context, Result};
-use harness::Node;
+use harness::{
+    Node,
+    faketime::{LIBRARY, library},
+};
 
 use super::{Mechanism, tool};
-
-const LIBRARY: &str = "libfaketimeMT.so.1";
-/// Where distributions keep it.
-const FOLDERS: [&str; 5] = [
-    "/usr/lib/x86_64-linux-gnu/faketime",
-    "/usr/lib/aarch64-linux-gnu/faketime",
-    "/usr/lib64/faketime",
-    "/usr/lib/faketime",
-    "/usr/local/lib/faketime",
-];
 
 /// A movable wall clock.
 pub(crate) const FAKETIME: Mechanism = Mechanism { name: "libfaketime", probe };
@@ -68,10 +58,6 @@ impl Clock {
 fn seconds(millis: i64) -> String {
     let (sign, size) = (if millis < 0 { '-' } else { '+' }, millis.unsigned_abs());
     format!("{sign}{}.{:03}\n", size / 1_000, size % 1_000)
-}
-
-fn library() -> Option<PathBuf> {
-    FOLDERS.iter().map(|folder| Path::new(folder).join(LIBRARY)).find(|path| path.is_file())
 }
 
 fn probe() -> Result<(), String> {

@@ -1,115 +1,178 @@
-//! What a release has stored opens whole, and goes on counting where it ended.
+//! Compatibility with released versions: their data opens unchanged, and their interface is still offered.
 //!
-//! `tests/released/` has a data directory for each way in which a node of that release ended, and what its API said last.
+//! `tests/released/` has the data directories and the last API responses. Retention counts downtime, so each node
+//! runs under libfaketime with its clock set relative to the fixture's date, never to today's.
+
+mod interface;
+mod stored;
 
 use std::{
     fs,
+    io::Write,
+    net::Ipv4Addr,
     path::{Path, PathBuf},
     process::Command,
     time::Duration,
 };
 
 use anyhow::{Context, Result, ensure};
-use bellwether_tests::{Config, Node, eventually};
-use serde_json::{Value, json};
+use bellwether_tests::{
+    Client, Config, Node, faketime,
+    receiver::{Receiver, Reply},
+};
+use serde_json::Value;
 
-const RELEASED: [&str; 2] = ["5c6b8e5-stopped", "5c6b8e5-killed"];
+/// Unix time just after the fixtures of 0.1.0 were made; later ones record it as `made_at`.
+const MADE_AT_0_1_0: i64 = 1_797_867_465;
+const MINUTE: i64 = 60;
 
-fn folder(name: &str) -> PathBuf {
+fn released(name: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("released").join(name)
 }
 
-fn expected(name: &str) -> Result<Value> {
-    let read =
-        Command::new("gzip").arg("-dc").arg(folder(name).join("expected.json.gz")).output()?;
-    serde_json::from_slice(&read.stdout).context("gzip gave no JSON")
+fn unpack(archive: &str, to: &Path) -> Result<()> {
+    let status =
+        Command::new("tar").arg("-xzf").arg(released(archive)).arg("-C").arg(to).status()?;
+    ensure!(status.success(), "tar could not unpack {archive}");
+    Ok(())
 }
 
-/// A node on a copy of what was left behind, at an address of its own.
-fn left_behind(name: &str) -> Result<Node> {
-    let node = Node::prepare(&Config::new())?;
-    let mut unpack = Command::new("tar");
-    unpack.arg("-xzf").arg(folder(name).join("data.tar.gz")).arg("-C").arg(node.disk());
-    ensure!(unpack.status()?.success(), "tar did not unpack {name}");
-    let former = fs::read_to_string(folder(name).join("bellwether.yaml"))?;
+/// A node on a copy of a released data directory.
+struct Fixture {
+    node: Node,
+    client: Client,
+    expected: Value,
+    /// Environment that sets the clock of a process.
+    clock: [(&'static str, String); 4],
+    _webhook: Receiver,
+}
+
+impl Fixture {
+    /// Prepares a node whose clock starts `downtime` seconds after the fixture was made. `None` without libfaketime.
+    fn prepare(name: &str, downtime: i64) -> Result<Option<Self>> {
+        let Some(library) = faketime::library() else {
+            writeln!(std::io::stderr(), "skipped: released: libfaketime is not installed")?;
+            return Ok(None);
+        };
+        let gzip = Command::new("gzip")
+            .arg("-dc")
+            .arg(released(name).join("expected.json.gz"))
+            .output()?;
+        let expected: Value = serde_json::from_slice(&gzip.stdout).context("expected.json.gz")?;
+        let made_at = expected["made_at"].as_i64().unwrap_or(MADE_AT_0_1_0);
+        let start = jiff::Timestamp::from_second(made_at + downtime)?;
+        let clock = [
+            ("LD_PRELOAD", library.display().to_string()),
+            ("FAKETIME", start.strftime("@%Y-%m-%d %H:%M:%S").to_string()),
+            ("FAKETIME_DONT_FAKE_MONOTONIC", "1".to_owned()),
+            ("TZ", "UTC".to_owned()),
+        ];
+        let mut node = Node::prepare(&Config::new())?;
+        for (name, value) in &clock {
+            node.launcher().set(name, value);
+        }
+        unpack(&format!("{name}/data.tar.gz"), &node.disk())?;
+        let webhook = Receiver::listen(Ipv4Addr::LOCALHOST.into(), |_| Reply::of(200, ""))?;
+        let admin = expected["bearers"]["admin all"].as_str();
+        configure(&node, name, admin.is_some(), &webhook)?;
+        let client = admin.map_or(Ok(node.client()), |token| node.client().with_token(token))?;
+        Ok(Some(Self { node, client, expected, clock, _webhook: webhook }))
+    }
+
+    async fn get(&self, path: &str) -> Result<Value> {
+        Ok(self.client.get(path).await?.success()?.json())
+    }
+
+    /// Replaces the data directory with one that is restored from the fixture's backup.
+    fn restore(&self, name: &str) -> Result<()> {
+        fs::remove_dir_all(self.node.data_dir())?;
+        fs::remove_file(self.node.events_file())?;
+        unpack(&format!("{name}/backup.tar.gz"), self.node.dir())?;
+        let mut command = self.node.command();
+        command.args(["backup", "restore", "backup", "--config"]).arg(self.node.config_file());
+        let output = command.envs(self.clock.clone()).output()?;
+        ensure!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+        Ok(())
+    }
+}
+
+/// Writes the fixture's configuration with this test's own addresses.
+fn configure(node: &Node, name: &str, has_auth: bool, webhook: &Receiver) -> Result<()> {
+    let former = fs::read_to_string(released(name).join("bellwether.yaml"))?;
     let listen = format!(
         "listen: {{ http: \"{}\", grpc: \"127.0.0.1:0\", peer: \"127.0.0.1:0\" }}",
         node.address()
     );
     let lines = former.lines().map(|line| if line.starts_with("listen:") { &listen } else { line });
-    let text = lines.collect::<Vec<_>>().join("\n");
+    let text = lines.chain(has_auth.then_some("auth: {}")).collect::<Vec<_>>().join("\n");
     fs::write(node.config_file(), text.replace("{DIR}", &node.disk().display().to_string()))?;
-    Ok(node)
-}
-
-/// What must be the same of a resource that nobody checks, only reports on.
-fn lasting(row: &Value) -> Value {
-    let keys = [
-        "health_status",
-        "reason",
-        "labels",
-        "metrics",
-        "sequence",
-        "incarnation",
-        "generation",
-        "check",
-    ];
-    keys.iter().map(|key| row[*key].clone()).collect()
+    let routes_file = node.disk().join("alertmanager.yml");
+    if routes_file.exists() {
+        let mut routes: Value = serde_json::from_slice(&fs::read(&routes_file)?)?;
+        routes["receivers"][0]["webhook_configs"][0]["url"] = format!("{}/ops", webhook.url).into();
+        fs::write(routes_file, routes.to_string())?;
+    }
+    Ok(())
 }
 
 #[tokio::test]
-async fn what_a_release_has_stored_opens_whole_and_counts_on() -> Result<()> {
-    for name in RELEASED {
-        let (mut node, told) = (left_behind(name)?, expected(name)?);
-        node.launch().await?;
-        let client = node.client();
-        let rows = told["resources"].as_array().context("no resources")?;
-        ensure!(rows.len() > 40, "{name}: {} resources", rows.len());
-        for row in rows {
-            let id = row["resource_id"].as_str().context("no id")?;
-            let now = client.resource(id).await?;
-            assert_eq!(now["incarnation"], row["incarnation"], "{name}: {id}");
-            if row["managed_by"] == "api" {
-                assert_eq!(lasting(&now), lasting(row), "{name}: {id}");
-            }
-        }
-        let windows = client.get("/api/v1/infrastructure/maintenance").await?.success()?.json();
-        assert_eq!(windows[0]["name"], told["maintenance"][0]["name"], "{name}");
-        for (id, events) in told["events"].as_object().context("no events")? {
-            let now = client.events(id, 0).await?;
-            for (n, event) in events.as_array().context("no list")?.iter().enumerate() {
-                assert_eq!(now[n]["id"], event["id"], "{name}: event {n} of {id}");
-                assert_eq!(
-                    now[n]["data"]["infrastructure_status"],
-                    event["data"]["infrastructure_status"]
-                );
-            }
-        }
-        counts_on(&node, rows).await.with_context(|| name.to_owned())?;
-        node.terminate(Duration::from_secs(30)).await?;
-        let format: Value =
-            serde_json::from_str(&fs::read_to_string(node.data_dir().join("CLUSTER"))?)?;
-        assert!(
-            format["format"].as_u64() > Some(1),
-            "the release would take it for damaged, and not for newer"
+async fn data_of_0_1_0_opens_unchanged_and_sequences_continue() -> Result<()> {
+    for name in ["0.1.0-stopped", "0.1.0-killed"] {
+        let Some(mut fixture) = Fixture::prepare(name, MINUTE)? else { return Ok(()) };
+        fixture.node.launch().await?;
+        let checked = async {
+            fixture.check_resources(48).await?;
+            fixture.check_events(&[]).await?;
+            fixture.check_coverage().await?;
+            fixture.check_next_event().await
+        };
+        checked.await.context(name)?;
+        fixture.node.terminate(Duration::from_secs(30)).await?;
+        let identity: Value =
+            serde_json::from_slice(&fs::read(fixture.node.data_dir().join("CLUSTER"))?)?;
+        ensure!(
+            identity["format"].as_u64() > Some(1),
+            "0.1.0 would report damage, not a newer format"
         );
     }
     Ok(())
 }
 
-/// A report about a resource of before is its next event.
-async fn counts_on(node: &Node, rows: &[Value]) -> Result<()> {
-    let healthy = |row: &&Value| row["managed_by"] == "api" && row["health_status"] == "HEALTHY";
-    let row = rows.iter().find(healthy).context("none is healthy")?;
-    let id = row["resource_id"].as_str().context("no id")?;
-    let client = node.client();
-    eventually("two reports of a failure are taken in", Duration::from_secs(10), || async {
-        let report = json!({"outcome": "critical", "message": "now"});
-        client.observe(id, &report).await?.success()?;
-        let now = client.resource(id).await?;
-        ensure!(now["health_status"] == "CRITICAL", "{now}");
-        ensure!(now["sequence"].as_u64() == row["sequence"].as_u64().map(|n| n + 1), "{now}");
-        Ok(())
-    })
-    .await
+#[tokio::test]
+async fn data_of_0_2_0_opens_unchanged_and_sequences_continue() -> Result<()> {
+    for name in ["0.2.0-stopped", "0.2.0-killed"] {
+        let Some(mut fixture) = Fixture::prepare(name, MINUTE)? else { return Ok(()) };
+        fixture.node.launch().await?;
+        let checked = async {
+            fixture.check_events(&[]).await?;
+            fixture.check_queries().await?;
+            fixture.check_replicated_state().await
+        };
+        checked.await.context(name)?;
+    }
+    Ok(())
+}
+
+#[tokio::test]
+async fn a_backup_of_0_2_0_is_restored() -> Result<()> {
+    let name = "0.2.0-stopped";
+    let Some(mut fixture) = Fixture::prepare(name, MINUTE)? else { return Ok(()) };
+    fixture.restore(name)?;
+    fixture.node.launch().await?;
+    // A restore begins a new cluster incarnation, which is part of event ids. Backups hold no samples.
+    fixture.check_events(&["id", "event_id", "clusterincarnation"]).await?;
+    fixture.check_replicated_state().await
+}
+
+#[tokio::test]
+async fn data_of_0_2_0_without_an_expiry_survives_a_year_of_downtime() -> Result<()> {
+    let year = 365 * 24 * 60 * MINUTE;
+    let Some(mut fixture) = Fixture::prepare("0.2.0-killed", year)? else { return Ok(()) };
+    fixture.node.launch().await?;
+    fixture.check_resources(27).await?;
+    fixture.check_configuration().await?;
+    fixture.check_tokens().await?;
+    fixture.check_dashboards().await?;
+    fixture.check_queries().await?;
+    fixture.check_next_event().await
 }

@@ -1,0 +1,246 @@
+//! Everything that 0.2.0 offered is still offered. Additions and new descriptions are allowed.
+
+use std::{
+    collections::{BTreeMap, BTreeSet, btree_map::Entry},
+    fs,
+    net::Ipv4Addr,
+    path::Path,
+    time::Duration,
+};
+
+use anyhow::{Context, Result, ensure};
+use bellwether_tests::{
+    Config, Method, Node, eventually, oracle,
+    receiver::{Receiver, Reply},
+};
+use serde_json::{Value, json};
+use tempfile::TempDir;
+
+fn interface() -> Result<TempDir> {
+    let dir = tempfile::tempdir()?;
+    super::unpack("0.2.0-interface.tar.gz", dir.path())?;
+    Ok(dir)
+}
+
+fn read(name: &str) -> Result<String> {
+    Ok(fs::read_to_string(interface()?.path().join(name))?)
+}
+
+fn stdout(node: &Node, arguments: &[&str]) -> Result<String> {
+    let output = node.cli(arguments)?;
+    ensure!(output.status.success(), "{arguments:?}: {}", String::from_utf8_lossy(&output.stderr));
+    Ok(String::from_utf8(output.stdout)?)
+}
+
+/// The parts of a JSON Schema or OpenAPI document that `now` has removed or narrowed.
+fn breaks(old: &Value, now: &Value, path: &str) -> Vec<String> {
+    let is_kept_by = |old: &Value, list: &Value| {
+        list.as_array().is_some_and(|list| list.iter().any(|now| breaks(old, now, "").is_empty()))
+    };
+    match old {
+        _ if old == now || is_kept_by(old, &now["anyOf"]) || is_kept_by(old, &now["oneOf"]) => {
+            vec![]
+        }
+        Value::Object(fields) if now.is_object() => {
+            let mut found: Vec<_> =
+                fields.keys().flat_map(|key| field_breaks(old, now, key, path)).collect();
+            // Requests reject unknown fields and must not require new ones; responses may promise more.
+            let is_request = old["additionalProperties"] == false;
+            if is_request && now["required"].is_array() {
+                found.extend(breaks(
+                    &now["required"],
+                    &old["required"],
+                    &format!("{path}/newly required"),
+                ));
+            }
+            found
+        }
+        Value::Array(items) => {
+            let lost = items.iter().filter(|old| !is_kept_by(old, now));
+            lost.map(|old| format!("{path}: {old}")).collect()
+        }
+        // A `type` that has become a list of types.
+        _ if is_kept_by(old, now) => vec![],
+        _ => vec![format!("{path}: was {old}, is {now}")],
+    }
+}
+
+fn field_breaks(old: &Value, now: &Value, key: &str, path: &str) -> Vec<String> {
+    let (was, is) = (&old[key], &now[key]);
+    let is_compatible = match key {
+        // A property of such a name is an object, and is compared.
+        "description" | "summary" | "title" | "version" => was.is_string(),
+        "example" | "examples" => true,
+        "required" if was.is_array() => old["additionalProperties"] == false,
+        "maximum" | "maxLength" | "maxItems" | "maxProperties" => {
+            is.is_null() || is.as_f64() >= was.as_f64()
+        }
+        "minimum" | "minLength" | "minItems" | "minProperties" => is.as_f64() <= was.as_f64(),
+        _ => false,
+    };
+    if is_compatible { vec![] } else { breaks(was, is, &format!("{path}/{key}")) }
+}
+
+/// The declarations of a GraphQL or protobuf file, each with the blocks that enclose it.
+fn declarations(text: &str) -> BTreeSet<String> {
+    let code: String = text.split("\"\"\"").step_by(2).collect();
+    let (mut found, mut scope) = (BTreeSet::new(), Vec::new());
+    // Arguments become a block, so that new ones can be added.
+    let code =
+        code.lines().filter_map(|line| line.split("//").next()).collect::<Vec<_>>().join("\n");
+    let code =
+        if text.starts_with("syntax") { code } else { code.replace('(', "{").replace(')', "\n)") };
+    let code = code.replace('{', "{\n").replace('}', "\n}").replace(',', "\n");
+    for line in code.lines().map(str::trim).filter(|line| !line.is_empty()) {
+        found.insert(format!("{} {line}", scope.join(" ")));
+        if line.ends_with('{') {
+            scope.push(line);
+        } else if line.starts_with(['}', ')']) {
+            scope.pop();
+        }
+    }
+    found
+}
+
+fn removed(old: &str, now: &str) -> Vec<String> {
+    declarations(old).difference(&declarations(now)).cloned().collect()
+}
+
+/// Whether the help of a command documents a line of `commands.txt`, from its flag on.
+fn has_option(help: &str, option: &str) -> bool {
+    let (flag, detail) = option.split_once([' ', '=']).unwrap_or((option, ""));
+    let is_heading = |line: &&str| line.starts_with("  -") || line.starts_with("      --");
+    let names_flag = |line: &str| {
+        line.split([' ', ',', '[']).filter(|word| !word.is_empty()).take(2).any(|word| word == flag)
+    };
+    let mut lines = help.lines().skip_while(|line| !(is_heading(line) && names_flag(line)));
+    let Some(heading) = lines.next() else { return false };
+    let rest =
+        lines.take_while(|line| !is_heading(line) && (line.is_empty() || line.starts_with(' ')));
+    let words: Vec<_> = [heading].into_iter().chain(rest).flat_map(str::split_whitespace).collect();
+    let text = words.join(" ");
+    if let Some(variable) = detail.strip_prefix('$') {
+        text.contains(&format!("[env: {variable}]")) || text.contains(&format!("[env: {variable}="))
+    } else if let Some(default) = detail.strip_prefix("by default ") {
+        text.contains(&format!("[default: {default}]"))
+    } else {
+        let values = text.split_once("ossible values:").map_or("", |(_, values)| values);
+        detail.is_empty() || values.split([' ', ',', ':', ']']).any(|value| value == detail)
+    }
+}
+
+/// Whether an exposition has a line of `metrics.txt`: `NAME TYPE` or `SERIES{LABEL}`.
+fn has_metric(exposition: &str, wanted: &str) -> bool {
+    let Some((series, label)) = wanted.trim_end_matches('}').split_once('{') else {
+        return exposition.contains(&format!("# TYPE {wanted}\n"));
+    };
+    let mut samples =
+        exposition.lines().filter_map(|line| line.strip_prefix(series)?.strip_prefix('{'));
+    samples.any(|labels| labels.split(',').any(|pair| pair.starts_with(&format!("{label}=\""))))
+}
+
+#[test]
+fn the_comparisons_find_removals_and_allow_additions() {
+    let old = json!({"additionalProperties": false, "description": "a",
+        "properties": {"description": {"enum": ["x", "y"]}, "n": {"maximum": 5}}});
+    for (pointer, value, is_break) in [
+        ("/description", json!("b"), false),
+        ("/properties/n/maximum", json!(6), false),
+        ("/properties/n/maximum", json!(4), true),
+        ("/properties/description/enum", json!(["z", "y", "x"]), false),
+        ("/properties/description/enum", json!(["x"]), true),
+        ("/properties", json!({"n": {"maximum": 5}}), true),
+    ] {
+        let mut now = old.clone();
+        *now.pointer_mut(pointer).unwrap() = value;
+        assert_eq!(!breaks(&old, &now, "").is_empty(), is_break, "{now}");
+    }
+    let graphql = "type A {\n\tb(c: Int): Int\n}\ntype D {\n\te: Int\n}";
+    assert!(removed(graphql, &graphql.replace("c: Int", "c: Int, f: Int")).is_empty());
+    assert!(!removed(graphql, "type A {\n\tb(c: Int): Int\n\te: Int\n}\ntype D {\n}").is_empty());
+    let help = "  -a, --all\n          [default: 1]\n      --bare\n";
+    assert!(has_option(help, "-a") && has_option(help, "--all by default 1"));
+    assert!(!has_option(help, "--bar") && !has_option(help, "--bare by default 1"));
+}
+
+#[test]
+fn grpc_keeps_the_services_and_fields_of_0_2_0() -> Result<()> {
+    let (old, dir) = (interface()?, "proto/bellwether/v1");
+    let ours = Path::new(env!("CARGO_MANIFEST_DIR")).join("../api").join(dir);
+    for file in fs::read_dir(old.path().join(dir))? {
+        let file = file?;
+        let (was, is) =
+            (fs::read_to_string(file.path())?, fs::read_to_string(ours.join(file.file_name()))?);
+        oracle::none("removed from gRPC", &removed(&was, &is))?;
+    }
+    Ok(())
+}
+
+#[test]
+fn the_binary_keeps_the_commands_flags_and_configuration_keys_of_0_2_0() -> Result<()> {
+    let node = Node::prepare(&Config::new())?;
+    let schema = serde_json::from_str(&stdout(&node, &["check", "config", "--schema"])?)?;
+    let old = serde_json::from_str(&read("config.schema.json")?)?;
+    oracle::none("removed from the configuration", &breaks(&old, &schema, ""))?;
+    let (commands, mut helps, mut missing) = (read("commands.txt")?, BTreeMap::new(), Vec::new());
+    for line in commands.lines() {
+        let (command, option) = line.split_at(line.find(" -").unwrap_or(line.len()));
+        let help = match helps.entry(command) {
+            Entry::Occupied(known) => known.into_mut(),
+            Entry::Vacant(new) => {
+                let arguments: Vec<_> = command.split(' ').skip(1).chain(["--help"]).collect();
+                new.insert(stdout(&node, &arguments)?)
+            }
+        };
+        // A removed subcommand could pass as an argument of its parent, whose usage is then printed.
+        let exists = help.contains(&format!("Usage: {command}"));
+        if !exists || !option.is_empty() && !has_option(help, option.trim_start()) {
+            missing.push(line.to_owned());
+        }
+    }
+    oracle::none("removed from the command line", &missing)
+}
+
+#[tokio::test]
+async fn a_node_keeps_the_routes_graphql_schema_and_metrics_of_0_2_0() -> Result<()> {
+    let webhook = Receiver::listen(Ipv4Addr::LOCALHOST.into(), |_| Reply::of(200, ""))?;
+    let dir = tempfile::tempdir()?;
+    let node = busy_node(&webhook, dir.path()).await?;
+    let client = node.client();
+    let openapi = client.get("/openapi.json").await?.success()?.json();
+    let old = serde_json::from_str(&read("openapi.json")?)?;
+    oracle::none("removed from OpenAPI", &breaks(&old, &openapi, ""))?;
+    let graphql = client.get("/graphql").await?.success()?.text;
+    oracle::none("removed from GraphQL", &removed(&read("schema.graphql")?, &graphql))?;
+    for route in read("routes.txt")?.lines() {
+        let (method, path) = route.split_once(' ').context("no method")?;
+        let status = client.send(method.parse::<Method>()?, path, &[], None).await?.status;
+        ensure!(![404, 405].contains(&status.as_u16()), "{route} returns {status}");
+    }
+    let metrics = read("metrics.txt")?;
+    // The others appear only after a fault.
+    let always = || metrics.lines().filter(|line| !line.ends_with("when it has something to tell"));
+    eventually("all metrics are exported", Duration::from_secs(60), || async {
+        let mut text = String::new();
+        for path in ["/metrics", "/metrics/resources"] {
+            let accept = [("accept", "application/openmetrics-text")];
+            text += &client.send(Method::GET, path, &accept, None).await?.success()?.text;
+        }
+        let missing = always().filter(|line| !has_metric(&text, line));
+        oracle::none("removed from the metrics", &missing.map(str::to_owned).collect::<Vec<_>>())
+    })
+    .await
+}
+
+/// A node that probes, publishes and notifies, so that its labelled metrics have samples.
+async fn busy_node(webhook: &Receiver, dir: &Path) -> Result<Node> {
+    let routes = json!({"route": {"receiver": "ops", "group_wait": "0s"},
+        "receivers": [{"name": "ops", "webhook_configs": [{"url": webhook.url}]}]});
+    let file = dir.join("routes.yml");
+    fs::write(&file, routes.to_string())?;
+    let failing = json!({"type": "ENDPOINT", "name": "shop", "namespace": "web", "cluster_id": "c1",
+        "labels": {"team": "shop"}, "failures": 1,
+        "check": {"http": {"url": webhook.url, "body_contains": "never sent"}}});
+    let alerts = format!("alerts: {}\n", json!({"alertmanager_config_file": file}));
+    Node::start(&Config::new().shards(1).timing("1s", "1s").resource(failing).extra(&alerts)).await
+}
