@@ -93,7 +93,7 @@ END
     ctr images import "$home/pause.tar" >/dev/null
     ctr images import "$DEMO_IMAGE" >/dev/null
     # The next version, as far as Kubernetes can tell.
-    ctr images tag docker.io/library/bellwether:0.1.0 docker.io/library/bellwether:next >/dev/null
+    ctr images tag "docker.io/library/bellwether:$(locked_version bellwether-node)" docker.io/library/bellwether:next >/dev/null
 }
 
 machine() {

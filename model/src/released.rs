@@ -1,4 +1,4 @@
-//! The forms in which commit 5c6b8e5 stored what has grown since, and what becomes of them.
+//! The forms in which version 0.1.0 stored what has grown since, and what becomes of them.
 //!
 //! Invariant: these types never change. Fields are told apart by their order alone.
 

@@ -8,7 +8,7 @@ use crate::{
     wire::proto,
 };
 
-/// The versions of the protocol between nodes that this node speaks. The first, of commit 5c6b8e5, could not grow.
+/// The versions of the protocol between nodes that this node speaks. The first, of version 0.1.0, could not grow.
 pub(crate) const OLDEST: u32 = 2;
 /// See [`OLDEST`].
 pub(crate) const NEWEST: u32 = 2;

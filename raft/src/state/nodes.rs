@@ -52,7 +52,7 @@ mod tests {
     use super::*;
     use crate::store::record::{decode, encode};
 
-    /// As the release of commit 5c6b8e5 has stored it.
+    /// As version 0.1.0 has stored it.
     #[derive(Serialize, Deserialize)]
     struct Released {
         facts: NodeFacts,

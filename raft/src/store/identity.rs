@@ -14,7 +14,7 @@ use uuid::Uuid;
 use super::privacy;
 use crate::{base::error::OpenError, command::FOUNDER};
 
-/// The format of the data directory that this version writes. It reads the first, of commit 5c6b8e5, and makes it its
+/// The format of the data directory that this version writes. It reads the first, of version 0.1.0, and makes it its
 /// own at the first start: that version could not read it any more.
 const FORMAT: u32 = 2;
 const NAME: &str = "CLUSTER";

@@ -14,7 +14,7 @@ use crate::{
     store::types::{Applied, LogEntry, StoredLogId, StoredVote},
 };
 
-/// The protocol that this version speaks. The first, of commit 5c6b8e5, could not grow.
+/// The protocol that this version speaks. The first, of version 0.1.0, could not grow.
 const VERSION: u8 = 2;
 /// Bytes of the version and the length.
 const HEAD: usize = 5;
