@@ -27,30 +27,44 @@ pub struct Problem {
 
 /// The problems found so far, in the order of the document's reading.
 #[derive(Debug, Default)]
-pub struct Problems(RefCell<Vec<Problem>>);
+pub struct Problems {
+    errors: RefCell<Vec<Problem>>,
+    warnings: RefCell<Vec<Problem>>,
+}
 
 impl Problems {
     /// Notes one.
     pub fn report(&self, pointer: impl Into<String>, detail: impl Into<String>) {
-        self.0.borrow_mut().push(Problem { pointer: pointer.into(), detail: detail.into() });
+        self.errors.borrow_mut().push(Problem { pointer: pointer.into(), detail: detail.into() });
+    }
+
+    /// Records a warning, which leaves the document valid. Only [`Self::take_warnings`] returns it.
+    pub fn warn(&self, pointer: impl Into<String>, detail: impl Into<String>) {
+        self.warnings.borrow_mut().push(Problem { pointer: pointer.into(), detail: detail.into() });
+    }
+
+    /// Removes and returns the warnings.
+    #[must_use]
+    pub fn take_warnings(&self) -> Vec<Problem> {
+        self.warnings.take()
     }
 
     /// Whether nothing is wrong so far.
     #[must_use]
     pub fn is_empty(&self) -> bool {
-        self.0.borrow().is_empty()
+        self.errors.borrow().is_empty()
     }
 
     /// How many were found so far.
     #[must_use]
     pub fn len(&self) -> usize {
-        self.0.borrow().len()
+        self.errors.borrow().len()
     }
 
     /// All of them.
     #[must_use]
     pub fn into_vec(self) -> Vec<Problem> {
-        self.0.into_inner()
+        self.errors.into_inner()
     }
 }
 
@@ -162,6 +176,11 @@ impl<'a> Fields<'a> {
     /// Reports a problem of one key.
     pub fn problem(&self, key: &str, detail: impl Into<String>) {
         self.problems.report(self.at(key), detail);
+    }
+
+    /// Records a warning about one key; see [`Problems::warn`].
+    pub fn warn(&self, key: &str, detail: impl Into<String>) {
+        self.problems.warn(self.at(key), detail);
     }
 
     /// Names keys that a later version brings, so that they are refused as such.

@@ -19,7 +19,10 @@ use reqwest::{
 use serde_json::Value;
 use url::Url;
 
-use crate::{path, read};
+use crate::{
+    check::{check_file, expect, one_line},
+    path, read,
+};
 
 /// The most of an answer that is read.
 const LONGEST: usize = 64 * 1_024;
@@ -44,6 +47,9 @@ pub struct Http {
     proxy: Option<(Url, String)>,
     proxy_from_environment: bool,
     stays: bool,
+    http1_only: bool,
+    /// Replaces [`CONNECTING`] for a receiver with a long `timeout`.
+    connect_timeout: Option<Duration>,
     /// The client, and the certificates that it was made with.
     client: Arc<Mutex<Option<(Client, Pems)>>>,
 }
@@ -101,6 +107,9 @@ impl Secret {
         if text.is_some() && named.is_some() {
             fields.problem(written, format!("write `{written}` or `{file}`, not both"));
         }
+        if let Some(named) = &named {
+            check_file(fields, file, named, one_line);
+        }
         text.map(Self::Written).or(named.map(Self::File))
     }
 
@@ -114,8 +123,16 @@ impl Secret {
 
 impl Tls {
     pub(crate) fn decode(fields: &mut Fields<'_>, base: &Path) -> Self {
-        let files =
-            ["ca_file", "cert_file", "key_file"].map(|key| fields.optional(key, path(base)));
+        let keys =
+            [("ca_file", "CERTIFICATE"), ("cert_file", "CERTIFICATE"), ("key_file", "PRIVATE KEY")];
+        let files = keys.map(|(key, label)| {
+            let file = fields.optional(key, path(base))?;
+            let is_pem = |text: &str| {
+                expect(text.contains(&format!("{label}-----")), &format!("a {label} in PEM format"))
+            };
+            check_file(fields, key, &file, is_pem);
+            Some(file)
+        });
         if files[1].is_some() != files[2].is_some() {
             fields.problem("cert_file", "`cert_file` and `key_file` go together");
         }
@@ -161,23 +178,38 @@ impl Http {
                     "write one of `basic_auth`, `authorization` and `bearer_token`",
                 );
             }
-            fields.optional("enable_http2", truth);
+            let headers =
+                fields.optional("http_headers", |all| headers(all, base)).unwrap_or_default();
+            for (_, value) in &headers {
+                if let Secret::File(file) = value {
+                    check_file(fields, "http_headers", file, one_line);
+                }
+            }
             let spared = fields.optional("no_proxy", word).unwrap_or_default();
             Self {
                 basic_auth,
                 authorization: authorization.flatten().or(bearer),
-                headers: fields
-                    .optional("http_headers", |all| headers(all, base))
-                    .unwrap_or_default(),
+                headers,
                 tls: fields.within("tls_config", |tls| Tls::decode(tls, base)).unwrap_or_default(),
                 proxy: fields.optional("proxy_url", url).map(|url| (url, spared)),
                 proxy_from_environment: fields
                     .optional("proxy_from_environment", truth)
                     .unwrap_or(false),
                 stays: fields.optional("follow_redirects", truth) == Some(false),
+                http1_only: fields.optional("enable_http2", truth) == Some(false),
+                connect_timeout: None,
                 client: Arc::default(),
             }
         })
+    }
+
+    /// Gives connecting and the TLS handshake the extra time of a long `timeout`.
+    pub(crate) fn with_timeout(self, timeout: Millis) -> Self {
+        let connecting = timeout.as_duration().saturating_sub(CONNECTING);
+        if connecting <= CONNECTING {
+            return self;
+        }
+        Self { connect_timeout: Some(connecting), client: Arc::default(), ..self }
     }
 
     /// A request with the credentials. It reads files, and so blocks.
@@ -243,7 +275,10 @@ impl Http {
         };
         let mut builder = Client::builder()
             .user_agent(concat!("Bellwether/", env!("CARGO_PKG_VERSION")))
-            .connect_timeout(CONNECTING);
+            .connect_timeout(self.connect_timeout.unwrap_or(CONNECTING));
+        if self.http1_only {
+            builder = builder.http1_only();
+        }
         builder = builder
             .redirect(redirect::Policy::custom(follow))
             .tls_danger_accept_invalid_certs(self.tls.insecure_skip_verify);

@@ -9,7 +9,15 @@ use alerts::{
 use model::decode::{Fields, word};
 use serde_json::Value;
 
-use crate::{Reading, http::Tls, path, read, url};
+use crate::{
+    Reading,
+    check::{Check, check_file, check_url, one_line},
+    http::Tls,
+    path, read, url,
+};
+
+/// The fault of a template whose output is blank.
+pub(crate) const BLANK: &str = "it printed nothing";
 
 /// What a key takes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -28,6 +36,15 @@ pub(crate) enum Takes {
     Tls,
 }
 
+/// Handling of a text that is blank.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum IfBlank {
+    Keep,
+    /// The default replaces a template's blank output, but `''` leaves the text out.
+    DefaultUnlessLiteral,
+    Default,
+}
+
 /// A key, and the one that names a file in its place, if there is one.
 type Names = (&'static str, Option<&'static str>);
 
@@ -37,6 +54,10 @@ pub(crate) struct Key {
     takes: Takes,
     file: Option<&'static str>,
     default: &'static str,
+    if_blank: IfBlank,
+    check: Option<Check>,
+    /// A key without which this one does not work.
+    pub(crate) partner: Option<&'static str>,
     pub(crate) global: Option<Names>,
 }
 
@@ -45,8 +66,8 @@ pub(crate) enum Setting {
     Plain(Value),
     File(PathBuf),
     Template(Template),
-    /// A template of the user's, and the one to use if it fails.
-    OrElse(Box<Self>, Template),
+    /// A template of the user's, the one to use if it fails, and the test for output that counts as a failure.
+    OrElse(Box<Self>, Template, fn(&str) -> bool),
     List(Vec<Self>),
     Object(Vec<(String, Self)>),
     Tls(Tls),
@@ -54,7 +75,16 @@ pub(crate) enum Setting {
 
 impl Key {
     pub(crate) const fn new(name: &'static str, takes: Takes) -> Self {
-        Self { name, takes, file: None, default: "", global: None }
+        Self {
+            name,
+            takes,
+            file: None,
+            default: "",
+            if_blank: IfBlank::Keep,
+            check: None,
+            partner: None,
+            global: None,
+        }
     }
 
     pub(crate) const fn template(name: &'static str, default: &'static str) -> Self {
@@ -63,6 +93,25 @@ impl Key {
 
     pub(crate) const fn or(self, default: &'static str) -> Self {
         Self { default, ..self }
+    }
+
+    /// A text that the service requires: the default replaces a blank one.
+    pub(crate) const fn required(self) -> Self {
+        Self { if_blank: IfBlank::Default, ..self }
+    }
+
+    /// A text that describes the outage, but that the user may turn off with `''`.
+    pub(crate) const fn content(self) -> Self {
+        Self { if_blank: IfBlank::DefaultUnlessLiteral, ..self }
+    }
+
+    /// Validates the text when it is loaded, unless it is a template.
+    pub(crate) const fn check(self, check: Check) -> Self {
+        Self { check: Some(check), ..self }
+    }
+
+    pub(crate) const fn with(self, partner: &'static str) -> Self {
+        Self { partner: Some(partner), ..self }
     }
 
     pub(crate) const fn file(self, key: &'static str) -> Self {
@@ -83,6 +132,7 @@ impl Key {
             && (self.name == "html" || fields.raw("parse_mode").is_none_or(|mode| mode == "HTML"));
         let own = self.read(fields, (self.name, self.file), reading, is_html);
         let given = own.or_else(|| reading.globals.get(self.global?.0).cloned());
+        let given = given.filter(|given| !(given.is_empty() && self.if_blank == IfBlank::Default));
         let usual = || {
             self.parse(&self.default.into(), reading, is_html)
                 .ok()
@@ -92,7 +142,12 @@ impl Key {
         let safe = || template::Library::default().compile(self.default, is_html).ok();
         Some(match &found {
             Setting::Template(template) if !template.is_built_in() => {
-                Setting::OrElse(Box::new(found), safe()?)
+                let is_blank: fn(&str) -> bool = match self.if_blank {
+                    IfBlank::Keep => |_| false,
+                    _ if is_html => is_blank_html,
+                    _ => |text| text.trim().is_empty(),
+                };
+                Setting::OrElse(Box::new(found), safe()?, is_blank)
             }
             _ => found,
         })
@@ -115,6 +170,16 @@ impl Key {
         if written.is_some() && named.is_some() {
             fields.problem(name, format!("write `{name}` or `{name}_file`, not both"));
         }
+        let literal = fields.raw(name).and_then(|value| word(value).ok());
+        if let Some(text) = literal.filter(|text| !text.trim().is_empty() && !text.contains("{{"))
+            && let Some(Err(why)) = self.check.map(|check| check(text.trim()))
+        {
+            fields.warn(name, why);
+        }
+        if let Some((key, named)) = file.zip(named.as_ref()) {
+            let usual: Check = if self.takes == Takes::Url { check_url } else { one_line };
+            check_file(fields, key, named, self.check.unwrap_or(usual));
+        }
         written.or(named.map(Setting::File))
     }
 
@@ -125,6 +190,7 @@ impl Key {
         is_html: bool,
     ) -> Result<Setting, String> {
         let plain = match self.takes {
+            Takes::Template | Takes::Html if word(value)?.trim().is_empty() => "".into(),
             Takes::Template | Takes::Html => {
                 return reading.library.compile(&word(value)?, is_html).map(Setting::Template);
             }
@@ -161,6 +227,14 @@ impl Key {
     }
 }
 
+/// Tags alone show nothing, and Telegram rejects such a message.
+fn is_blank_html(text: &str) -> bool {
+    let mut pieces = text.split('<');
+    let before = pieces.next().unwrap_or_default();
+    let after_tags = pieces.map(|piece| piece.split_once('>').map_or(piece, |(_, rest)| rest));
+    after_tags.chain([before]).all(|piece| piece.trim().is_empty())
+}
+
 fn tree(value: &Value, reading: &Reading<'_>) -> Result<Setting, String> {
     Ok(match value {
         Value::String(text) => Setting::Template(reading.library.compile(text, false)?),
@@ -177,6 +251,11 @@ fn tree(value: &Value, reading: &Reading<'_>) -> Result<Setting, String> {
 }
 
 impl Setting {
+    /// Whether it is written as a blank text.
+    pub(crate) fn is_empty(&self) -> bool {
+        matches!(self, Self::Plain(Value::String(text)) if text.trim().is_empty())
+    }
+
     /// Its value for one message. A template that fails is told in `faults`.
     pub(crate) fn value(
         &self,
@@ -192,9 +271,12 @@ impl Setting {
                 .map_err(|why| faults.push(why))
                 .unwrap_or_default()
                 .into(),
-            Self::OrElse(own, usual) => {
+            Self::OrElse(own, usual, is_blank) => {
                 let before = faults.len();
                 let found = own.value(data, around, faults)?;
+                if faults.len() == before && found.as_str().is_some_and(is_blank) {
+                    faults.push(BLANK.to_owned());
+                }
                 if faults.len() == before { found } else { usual.render(data, around)?.into() }
             }
             Self::List(all) => {

@@ -2,13 +2,16 @@
 //!
 //! Invariants:
 //! - an outcome is "not sent" only if the receiver cannot have the message;
-//! - if the template of a text fails, the usual text is sent, and says so;
-//! - no error holds an address or a secret.
+//! - if the template of a text fails or prints nothing, the default text is sent, and says so;
+//! - no error holds a URL or a secret.
 
+mod check;
 mod http;
 mod keys;
 mod kinds;
 mod post;
+#[cfg(test)]
+mod tests;
 
 use std::{
     collections::BTreeMap,
@@ -17,6 +20,7 @@ use std::{
 };
 
 use alerts::{Channel, template::Library};
+pub use check::{check_file, check_url};
 pub use http::{Answer, Http, call, url};
 use keys::Setting;
 use kinds::{KINDS, Kind};
@@ -26,6 +30,7 @@ use serde_json::Value;
 
 /// How long a message may take unless `timeout` says otherwise.
 const TIMEOUT: Millis = Millis::from_secs(10);
+const MAX_TIMEOUT: Millis = Millis::from_secs(120);
 /// What Alertmanager has, and this has not.
 const OTHERS: [&str; 11] = [
     "msteams_configs",
@@ -135,21 +140,27 @@ impl<'a> Reading<'a> {
         let timeout = fields
             .optional("timeout", alerts::span)
             .filter(|timeout| timeout.0 > 0)
-            .unwrap_or(TIMEOUT)
-            .min(TIMEOUT.times(12));
+            .unwrap_or(TIMEOUT);
+        if timeout > MAX_TIMEOUT {
+            fields.warn("timeout", format!("the maximum of {MAX_TIMEOUT} is used instead"));
+        }
+        let timeout = timeout.min(MAX_TIMEOUT);
         let send_resolved =
             fields.optional("send_resolved", alerts::truth).unwrap_or(kind.send_resolved);
         let http = Http::decode(fields, self.base).unwrap_or_else(|| self.http.clone());
+        let http = http.with_timeout(timeout);
         let own =
             kind.keys.iter().filter(|key| key.is_written(fields)).map(|key| key.name).collect();
         let at_once = if kind.pace.0 == 0 { 16 } else { 2 };
-        Integration {
+        let integration = Integration {
             channel: Channel { name, send_resolved, at_once, pace: kind.pace, timeout },
             kind,
             settings,
             own,
             http,
-        }
+        };
+        check::combinations(fields, &integration);
+        integration
     }
 }
 

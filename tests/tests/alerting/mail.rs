@@ -15,7 +15,7 @@ async fn mail_arrives_as_one_thread_and_each_refusal_has_its_outcome() -> Result
     let mut routes = to_all(&[
         mail(
             "good",
-            json!({"to": "ann@example.net, Bob <bob@example.net>", "send_resolved": true}),
+            json!({"to": "ann@example.net, 553@example.net, Bob <bob@example.net>", "send_resolved": true}),
         ),
         mail(
             "own",
@@ -68,6 +68,10 @@ async fn mail_arrives_as_one_thread_and_each_refusal_has_its_outcome() -> Result
     .await?;
     post(&node.client(), &alert, false).await?;
     says(&node, &["incidents", "show", "1"], "good/email[0]: resolved").await?;
+    let log = node.log(10_000);
+    let names_it =
+        |line: &str| line.contains("rejected a recipient") && line.contains("553@example.net");
+    ensure!(log.lines().any(names_it), "{log}");
     let all = std::fs::read_to_string(inbox)?
         .lines()
         .map(serde_json::from_str)

@@ -1,6 +1,9 @@
 //! Mail, by SMTP. The messages of a group make one thread.
+//!
+//! Invariant: a recipient that is malformed, unknown or deferred does not keep the mail from the others.
 
-use std::time::Duration;
+mod deferred;
+mod smtp;
 
 use alerts::Outcome;
 use lettre::{
@@ -10,31 +13,28 @@ use lettre::{
         Mailbox, Mailboxes, MultiPart, SinglePart,
         header::{HeaderName, HeaderValue, To},
     },
-    transport::smtp::{
-        self,
-        authentication::{Credentials, Mechanism},
-        client::{AsyncSmtpConnection, Certificate, CertificateStore, Identity, TlsParameters},
-        extension::ClientId,
-    },
 };
 use model::Millis;
+use tracing::warn;
 
 use super::{Kind, Sent};
 use crate::{
     Post,
-    http::Tls,
-    keys::{Key, Setting, Takes},
+    check::expect,
+    keys::{Key, Takes},
     post::cut,
 };
 
 pub(super) const KIND: Kind = Kind {
     key: "email_configs",
     keys: &[
-        Key::template("to", ""),
-        Key::template("from", "").global("smtp_from", None),
+        Key::template("to", "").check(check_to),
+        Key::template("from", "").global("smtp_from", None).check(check_from),
         Key::new("smarthost", Takes::HostAndPort).global("smtp_smarthost", None),
         Key::new("hello", Takes::Text).or("localhost").global("smtp_hello", None),
-        Key::new("auth_username", Takes::Text).global("smtp_auth_username", None),
+        Key::new("auth_username", Takes::Text)
+            .with("auth_password")
+            .global("smtp_auth_username", None),
         Key::new("auth_identity", Takes::Text).global("smtp_auth_identity", None),
         Key::new("auth_password", Takes::Text)
             .file("auth_password_file")
@@ -43,11 +43,10 @@ pub(super) const KIND: Kind = Kind {
         Key::new("force_implicit_tls", Takes::Flag).global("smtp_force_implicit_tls", None),
         Key::new("tls_config", Takes::Tls).global("smtp_tls_config", None),
         Key::new("headers", Takes::Tree),
-        // It always threads.
         Key::new("threading", Takes::Tree),
-        Key::template("subject", r#"{{ template "email.default.subject" . }}"#),
-        Key::template("text", r#"{{ template "email.default.text" . }}"#),
-        Key::new("html", Takes::Html).or(r#"{{ template "email.default.html" . }}"#),
+        Key::template("subject", r#"{{ template "email.default.subject" . }}"#).required(),
+        Key::template("text", r#"{{ template "email.default.text" . }}"#).required(),
+        Key::new("html", Takes::Html).or(r#"{{ template "email.default.html" . }}"#).content(),
     ],
     needs: &[&["to"], &["from"], &["smarthost"]],
     send_resolved: false,
@@ -55,114 +54,96 @@ pub(super) const KIND: Kind = Kind {
     send: |post| Box::pin(send(post)),
 };
 
-const CONNECTING: Duration = Duration::from_secs(5);
 type Fault = Box<dyn std::error::Error>;
 
 async fn send(post: &Post) -> Sent {
-    let mail =
-        mail(post).map_err(|why| Outcome::Refused(format!("the mail cannot be made: {why}")))?;
-    let connecting = tokio::time::timeout(CONNECTING, Box::pin(connect(post))).await;
-    let mut connection = connecting
-        .map_err(|_| Outcome::NotSent("the mail server does not answer".to_owned(), None))??;
-    // Without an answer to the end of the text, the server may have it (RFC 1047).
-    connection.send(mail.envelope(), &mail.formatted()).await.map_err(|why| {
-        if why.is_transient() || why.is_permanent() || why.is_client() {
-            failed(&why)
-        } else {
-            Outcome::Unknown(why.to_string())
-        }
-    })?;
-    // It has the mail, whatever it says to this.
-    let _ = tokio::time::timeout(Duration::from_millis(200), connection.quit()).await;
+    let (to, malformed) = recipients(post.text("to"));
+    let channel = &post.integration.channel.name;
+    for recipient in malformed {
+        warn!(
+            channel,
+            recipient = cut(recipient, 300),
+            "skipped a malformed mail address; fix `to`"
+        );
+    }
+    let mail = mail(post, to)
+        .map_err(|why| Outcome::Refused(format!("the mail cannot be made: {why}")))?;
+    let delivery = smtp::Delivery::new(post, &mail);
+    // This message supersedes the previous one, which must not arrive after it.
+    deferred::cancel(channel, &post.letter.group_id);
+    let later = delivery.attempt(mail.envelope().to()).await?;
+    deferred::retry(&post.letter.group_id, delivery, later);
     Ok(())
 }
 
-fn failed(why: &smtp::Error) -> Outcome {
-    if why.is_permanent() || why.is_client() {
-        Outcome::Refused(why.to_string())
-    } else {
-        Outcome::NotSent(why.to_string(), None)
+/// The valid mailboxes of a list, and its malformed entries.
+fn recipients(list: &str) -> (Vec<Mailbox>, Vec<&str>) {
+    let mut is_quoted = false;
+    let entries = list.split(|found| {
+        is_quoted ^= found == '"';
+        !is_quoted && matches!(found, ',' | ';' | '\n')
+    });
+    let (mut valid, mut malformed) = (Vec::new(), Vec::new());
+    if let Ok(all) = list.trim().parse::<Mailboxes>() {
+        return (all.into(), malformed);
     }
-}
-
-async fn connect(post: &Post) -> Result<AsyncSmtpConnection, Outcome> {
-    let (address, hello) =
-        (post.text("smarthost"), ClientId::Domain(post.text("hello").to_owned()));
-    let (host, port) = address.rsplit_once(':').unwrap_or_default();
-    let tls = || {
-        tls(post, host.trim_matches(['[', ']'])).map_err(|why| Outcome::Refused(why.to_string()))
-    };
-    let is_implicit = post.value("force_implicit_tls").as_bool().unwrap_or(port == "465");
-    let implicit = is_implicit.then(tls).transpose()?;
-    let mut connection = AsyncSmtpConnection::connect_tokio1(address, None, &hello, implicit, None)
-        .await
-        .map_err(|why| failed(&why))?;
-    if !is_implicit && post.value("require_tls") == true {
-        if !connection.can_starttls() {
-            return Err(Outcome::Refused(
-                "the mail server offers no STARTTLS; set require_tls to false to do without"
-                    .to_owned(),
-            ));
+    for entry in entries.map(str::trim).filter(|entry| !entry.is_empty()) {
+        match entry.parse() {
+            Ok(mailbox) => valid.push(mailbox),
+            Err(_) => malformed.push(entry),
         }
-        connection.starttls(tls()?, &hello).await.map_err(|why| failed(&why))?;
     }
-    if !post.text("auth_username").is_empty() {
-        if !connection.is_encrypted() && !["localhost", "127.0.0.1", "[::1]"].contains(&host) {
-            return Err(Outcome::Refused(
-                "a password is not sent without TLS; set require_tls to true".to_owned(),
-            ));
-        }
-        let credentials = Credentials::new(
-            post.text("auth_username").to_owned(),
-            post.text("auth_password").to_owned(),
-        );
-        connection
-            .auth(&[Mechanism::Plain, Mechanism::Login], &credentials)
-            .await
-            .map_err(|why| failed(&why))?;
-    }
-    Ok(connection)
+    (valid, malformed)
 }
 
-fn tls(post: &Post, host: &str) -> Result<TlsParameters, Fault> {
-    let given = match post.integration.settings.get("tls_config") {
-        Some(Setting::Tls(given)) => given,
-        _ => &Tls::default(),
-    };
-    let [authorities, certificate, key] = given.texts()?;
-    let mut builder = TlsParameters::builder(host.to_owned())
-        .dangerous_accept_invalid_certs(given.insecure_skip_verify);
-    if let Some(authorities) = authorities {
-        builder = builder
-            .certificate_store(CertificateStore::None)
-            .add_root_certificate(Certificate::from_pem(authorities.as_bytes())?);
+fn check_to(list: &str) -> Result<(), String> {
+    match recipients(list) {
+        (_, malformed) if !malformed.is_empty() => Err(format!(
+            "{:?} is no mail address, and gets no mail; expected such as ann@example.net, Bob <bob@example.net>",
+            cut(malformed[0], 100)
+        )),
+        (valid, _) => expect(!valid.is_empty(), "at least one mail address"),
     }
-    if let Some((certificate, key)) = certificate.zip(key) {
-        builder =
-            builder.identify_with(Identity::from_pem(certificate.as_bytes(), key.as_bytes())?);
-    }
-    Ok(builder.build()?)
 }
 
-fn mail(post: &Post) -> Result<Message, Fault> {
-    let line = |text: &str| cut(&text.trim().replace(char::is_control, " "), 900);
-    let thread = format!("<{}@bellwether>", post.letter.group_id);
-    let (from, to) = (
-        post.text("from").trim().parse::<Mailbox>()?,
-        post.text("to").trim().parse::<Mailboxes>()?,
+fn check_from(from: &str) -> Result<(), String> {
+    let what = format!(
+        "one mail address, such as monitor@example.net, found {:?}; sending will fail",
+        cut(from, 100)
     );
+    expect(from.parse::<Mailbox>().is_ok(), &what)
+}
+
+/// The id that the messages of a group refer to; none if `threading` is turned off.
+fn thread(post: &Post) -> Option<String> {
+    let threading = post.value("threading");
+    if alerts::truth(&threading["enabled"]) == Ok(false) {
+        return None;
+    }
+    let is_daily = threading["thread_by_date"] == "daily";
+    let day = if is_daily { format!(".{:.10}", post.now.to_string()) } else { String::new() };
+    Some(format!("<{}{day}@bellwether>", post.letter.group_id))
+}
+
+fn mail(post: &Post, to: Vec<Mailbox>) -> Result<Message, Fault> {
+    let line = |text: &str| cut(&text.trim().replace(char::is_control, " "), 900);
+    let from =
+        post.text("from").trim().parse::<Mailbox>().map_err(|why| format!("`from`: {why}"))?;
+    if to.is_empty() {
+        return Err("`to` has no valid mail address".into());
+    }
     // Whatever `headers` say.
     let envelope =
         Envelope::new(Some(from.email.clone()), to.iter().map(|one| one.email.clone()).collect())?;
     let mut builder = Message::builder()
         .envelope(envelope)
         .from(from)
-        .mailbox(To::from(to))
+        .mailbox(To::from(Mailboxes::from(to)))
         .subject(line(post.text("subject")));
-    builder = builder
-        .message_id(Some(format!("<{}@bellwether>", post.letter.id)))
-        .in_reply_to(thread.clone())
-        .references(thread);
+    builder = builder.message_id(Some(format!("<{}@bellwether>", post.letter.id)));
+    if let Some(thread) = thread(post) {
+        builder = builder.in_reply_to(thread.clone()).references(thread);
+    }
     let own = post
         .value("headers")
         .as_object()
@@ -176,7 +157,7 @@ fn mail(post: &Post) -> Result<Message, Fault> {
     for (name, value) in [("Auto-Submitted", "auto-generated")]
         .into_iter()
         .chain(own)
-        .filter(|(_, value)| !value.is_empty())
+        .filter(|(_, value)| !value.trim().is_empty())
     {
         builder = builder.raw_header(HeaderValue::new(
             HeaderName::new_from_ascii(name.to_owned())?,
@@ -186,7 +167,7 @@ fn mail(post: &Post) -> Result<Message, Fault> {
     let remarks = post.remarks(false);
     let text = SinglePart::plain(format!("{remarks}{}", post.text("text")));
     // Readers show the HTML if there is some, which would hide a text of the user's.
-    if post.text("html").is_empty() || post.is_plain("html") && !post.is_plain("text") {
+    if post.text("html").trim().is_empty() || post.is_plain("html") && !post.is_plain("text") {
         return Ok(builder.singlepart(text)?);
     }
     let html = SinglePart::html(format!("{}{}", remarks.replace('\n', "<br>"), post.text("html")));

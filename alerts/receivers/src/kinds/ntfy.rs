@@ -7,6 +7,7 @@ use serde_json::json;
 use super::{Kind, SUBJECT, Sent, TEXT};
 use crate::{
     Post, call,
+    check::expect,
     http::wait,
     keys::{Key, Takes},
     post::cut,
@@ -16,15 +17,23 @@ pub(super) const KIND: Kind = Kind {
     key: "ntfy_configs",
     keys: &[
         Key::new("url", Takes::Url).or("https://ntfy.sh"),
-        Key::template("topic", "").file("topic_file"),
-        Key::template("title", SUBJECT),
-        Key::template("message", TEXT),
+        Key::template("topic", "").file("topic_file").check(check_topic),
+        Key::template("title", SUBJECT).content(),
+        Key::template("message", TEXT).required(),
     ],
     needs: &[&["topic"]],
     send_resolved: true,
     pace: Millis(100),
     send: |post| Box::pin(send(post)),
 };
+
+fn check_topic(topic: &str) -> Result<(), String> {
+    let is_allowed = |found: char| found.is_ascii_alphanumeric() || matches!(found, '-' | '_');
+    expect(
+        topic.len() <= 64 && topic.chars().all(is_allowed),
+        "a topic of at most 64 letters, digits, `-` and `_`",
+    )
+}
 
 async fn send(post: &Post) -> Sent {
     let (priority, tag) = match post.severity() {
@@ -33,7 +42,7 @@ async fn send(post: &Post) -> Sent {
         _ => (3, "warning"),
     };
     let body = json!({
-        "topic": post.text("topic"),
+        "topic": post.text("topic").trim(),
         "sequence_id": post.letter.group_id,
         "title": cut(post.text("title"), 250),
         "message": cut(&format!("{}{}", post.remarks(true), post.text("message")), 3_500),

@@ -1,4 +1,6 @@
 //! Opsgenie, and Jira Service Management, which has the same API under another `api_url`.
+//!
+//! Creating an alert whose alias is open only counts it again, so new text and priority need requests of their own.
 
 use std::time::Duration;
 
@@ -6,10 +8,12 @@ use alerts::Outcome;
 use model::Millis;
 use reqwest::{Method, RequestBuilder};
 use serde_json::{Value, json};
+use tracing::warn;
 
 use super::{Kind, Sent};
 use crate::{
     Post, call,
+    check::expect,
     keys::{Key, Takes},
     post::{common, cut},
 };
@@ -23,17 +27,22 @@ pub(super) const KIND: Kind = Kind {
         Key::new("api_url", Takes::Url)
             .or("https://api.opsgenie.com/")
             .global("opsgenie_api_url", None),
-        Key::template("message", r#"{{ template "opsgenie.default.message" . }}"#),
-        Key::template("description", r#"{{ template "opsgenie.default.description" . }}"#),
+        Key::template("message", r#"{{ template "opsgenie.default.message" . }}"#).required(),
+        Key::template("description", r#"{{ template "opsgenie.default.description" . }}"#)
+            .content(),
         Key::template("source", r#"{{ template "opsgenie.default.source" . }}"#),
         Key::template("entity", ""),
         Key::template("note", ""),
-        Key::template("priority", ""),
+        Key::template("priority", "").check(|text| {
+            expect(
+                priority(text).is_some(),
+                "P1, P2, P3, P4 or P5; the default priority is sent instead",
+            )
+        }),
         Key::template("tags", ""),
         Key::template("actions", ""),
         Key::new("details", Takes::Tree),
         Key::new("responders", Takes::Tree),
-        // An alert that is open there keeps its first text.
         Key::new("update_alerts", Takes::Flag),
     ],
     needs: &[&["api_key"]],
@@ -47,22 +56,22 @@ const PAUSES: [u64; 3] = [200, 600, 1_200];
 
 fn request(post: &Post, method: Method, path: &str) -> RequestBuilder {
     post.request(method, &post.below("api_url", &format!("v2/alerts{path}")))
-        .header("Authorization", format!("GenieKey {}", post.text("api_key")))
+        .header("Authorization", format!("GenieKey {}", post.text("api_key").trim()))
 }
 
 async fn send(post: &Post) -> Sent {
-    if post.is_firing() || post.letter.is_late {
-        processed(post, request(post, Method::POST, "").json(&alert(post))).await?;
-    }
     if post.is_firing() {
-        return Ok(());
+        return create_or_update(post).await;
+    }
+    if post.letter.is_late {
+        processed(post, request(post, Method::POST, "").json(&alert(post))).await?;
     }
     let close = request(
         post,
         Method::POST,
         &format!("/{}/close?identifierType=alias", post.letter.group_id),
     );
-    match processed(post, close.json(&json!({"source": post.text("source")}))).await {
+    match processed(post, close.json(&json!({"source": cut(post.text("source"), 100)}))).await {
         // Somebody has closed it there.
         Err(Outcome::Refused(why))
             if ["does not exist", "already closed", "no open alert"]
@@ -73,6 +82,61 @@ async fn send(post: &Post) -> Sent {
         }
         outcome => outcome,
     }
+}
+
+async fn create_or_update(post: &Post) -> Sent {
+    let (alias, alert) = (&post.letter.group_id, alert(post));
+    // A lookup that fails must not cost the page.
+    let lookup = request(post, Method::GET, &format!("/{alias}?identifierType=alias"));
+    let found = call(lookup.timeout(Duration::from_secs(1))).await.ok();
+    // Also if it was open: somebody may have closed it since.
+    processed(post, request(post, Method::POST, "").json(&alert)).await?;
+    let open = found.as_ref().map(|found| found.json()["data"].take()).unwrap_or_default();
+    if found.is_some_and(|found| found.status == 404) || open["status"] == "closed" {
+        return Ok(());
+    }
+    for field in outdated(post, &alert, &open) {
+        let update = request(post, Method::PUT, &format!("/{alias}/{field}?identifierType=alias"));
+        match call(update.json(&json!({field: alert[field]}))).await?.accepted() {
+            // The alert is there, and a retry would be rejected too.
+            Err(Outcome::Refused(why)) => {
+                let channel = &post.integration.channel.name;
+                warn!(
+                    channel,
+                    field,
+                    why,
+                    "Opsgenie rejected the update of an open alert; check that the API key may update alerts"
+                );
+            }
+            outcome => drop(outcome?),
+        }
+    }
+    Ok(())
+}
+
+/// The fields to update. If the open alert could not be read, only those that the configuration asks for.
+fn outdated(post: &Post, alert: &Value, open: &Value) -> Vec<&'static str> {
+    let is_known = open["message"].is_string();
+    let is_raised = match (alert["priority"].as_str(), open["priority"].as_str()) {
+        // P1 is the highest. A priority is never lowered: a responder may have raised it.
+        (Some(new), Some(old)) => new < old,
+        (Some(_), None) => {
+            is_known
+                || priority(post.text("priority")).is_some()
+                || post.value("update_alerts") == true
+        }
+        (None, _) => false,
+    };
+    let updates_text = post.value("update_alerts").as_bool().unwrap_or(is_known);
+    let texts = ["message", "description"]
+        .into_iter()
+        .filter(|field| updates_text && alert[field] != open[field] && alert[field] != "");
+    is_raised.then_some("priority").into_iter().chain(texts).collect()
+}
+
+/// Opsgenie rejects an alert with any other priority.
+fn priority(text: &str) -> Option<&'static str> {
+    ["P1", "P2", "P3", "P4", "P5"].into_iter().find(|known| text.trim().eq_ignore_ascii_case(known))
 }
 
 /// 202 says only that a request is queued. If its fate cannot be had, it counts as done.
@@ -105,20 +169,48 @@ async fn processed(post: &Post, queued: RequestBuilder) -> Sent {
     Ok(())
 }
 
+/// The limits are those of the Alert API's "Create Alert".
 fn alert(post: &Post) -> Value {
-    let mut details = json!(common(&post.letter, |alert| &alert.labels));
-    for (name, value) in post.value("details").as_object().into_iter().flatten() {
-        details[name] = value.as_str().map_or_else(|| value.to_string(), str::to_owned).into();
+    let description = format!("{}{}", post.remarks(true), post.text("description"));
+    let mut body = json!({
+        "alias": post.letter.group_id,
+        "message": cut(post.text("message").trim(), 130),
+        "description": cut(description.trim(), 15_000),
+        "details": details(post),
+        "responders": post.items("responders").flat_map(responders).take(50).collect::<Value>(),
+    });
+    for (key, max) in [("source", 100), ("entity", 512), ("note", 25_000)] {
+        if !post.text(key).is_empty() {
+            body[key] = cut(post.text(key), max).into();
+        }
     }
-    let description = cut(&format!("{}{}", post.remarks(true), post.text("description")), 15_000);
-    let mut body = json!({"alias": post.letter.group_id, "message": cut(post.text("message"), 130), "description": description, "details": details});
-    post.copy(&["source", "entity", "note", "priority"], &mut body);
-    body["responders"] = post.items("responders").flat_map(responders).collect();
-    for key in ["tags", "actions"] {
-        body[key] =
-            post.text(key).split(',').map(str::trim).filter(|one| !one.is_empty()).collect();
+    // Opsgenie's default is P3.
+    let usual = (post.is_firing() && post.severity() == "critical").then_some("P1");
+    if let Some(priority) = priority(post.text("priority")).or(usual) {
+        body["priority"] = priority.into();
+    }
+    for (key, max) in [("tags", 20), ("actions", 10)] {
+        let all = post.text(key).split(',').map(str::trim).filter(|one| !one.is_empty());
+        body[key] = all.take(max).map(|one| format!("{one:.50}")).collect();
     }
     body
+}
+
+/// The common labels and the user's details, in at most 8,000 bytes. Long values are cut first.
+fn details(post: &Post) -> Value {
+    let mut all = common(&post.letter, |alert| &alert.labels);
+    for (name, value) in post.value("details").as_object().into_iter().flatten() {
+        all.insert(name.clone(), value.as_str().map_or_else(|| value.to_string(), str::to_owned));
+    }
+    let mut all = Vec::from_iter(all);
+    all.sort_by_key(|(name, value)| name.len() + value.len());
+    let mut left = 8_000_usize;
+    let fitted = all.into_iter().map_while(|(name, value)| {
+        let value = cut(&value, left.checked_sub(name.len()).filter(|max| *max >= "…".len())?);
+        left -= name.len() + value.len();
+        Some((name, value))
+    });
+    fitted.collect()
 }
 
 /// Alertmanager's type `teams` is a list of names. One that names nobody is none.

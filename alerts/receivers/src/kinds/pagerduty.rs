@@ -1,12 +1,14 @@
-//! PagerDuty's Events API, version 2. A group is one incident there.
+//! PagerDuty's Events API: version 2 for a `routing_key`, version 1 for a `service_key`. A group is one incident there.
 
 use alerts::Outcome;
 use model::Millis;
+use reqwest::Method;
 use serde_json::{Value, json};
 
-use super::{Kind, Sent, TEXT};
+use super::{Kind, Sent, TEXT, webhook::alert_json};
 use crate::{
-    Post,
+    Post, call,
+    check::expect,
     keys::{Key, Takes},
     post::cut,
 };
@@ -19,12 +21,18 @@ pub(super) const KIND: Kind = Kind {
         Key::new("url", Takes::Url)
             .or("https://events.pagerduty.com/v2/enqueue")
             .global("pagerduty_url", None),
-        Key::template("description", r#"{{ template "pagerduty.default.description" . }}"#),
+        Key::template("description", r#"{{ template "pagerduty.default.description" . }}"#)
+            .required(),
         Key::template("client", r#"{{ template "pagerduty.default.client" . }}"#),
         Key::template("client_url", r#"{{ template "pagerduty.default.clientURL" . }}"#),
-        Key::template("source", "Bellwether"),
-        Key::template("text", TEXT),
-        Key::template("severity", ""),
+        Key::template("source", "Bellwether").required(),
+        Key::template("text", TEXT).content(),
+        Key::template("severity", "").check(|text| {
+            expect(
+                severity(text).is_some(),
+                "critical, error, warning or info; the alert's severity is sent instead",
+            )
+        }),
         Key::template("class", ""),
         Key::template("component", ""),
         Key::template("group", ""),
@@ -38,6 +46,11 @@ pub(super) const KIND: Kind = Kind {
     send: |post| Box::pin(send(post)),
 };
 
+/// PagerDuty rejects events above 512 KB. The other fields are much smaller than the rest.
+const MAX_DETAILS: usize = 450_000;
+/// The most bytes of each of the details `alerts`, `firing` and `resolved`.
+const MAX_LIST: usize = 100_000;
+
 async fn send(post: &Post) -> Sent {
     // It drops the resolve of what it does not know.
     if post.is_firing() || post.letter.is_late {
@@ -47,33 +60,115 @@ async fn send(post: &Post) -> Sent {
 }
 
 async fn event(post: &Post, action: &str) -> Sent {
-    let mut details =
-        json!({"alerts": format!("{}{}", post.remarks(true), cut(post.text("text"), 100_000))});
-    for (name, value) in post.value("details").as_object().into_iter().flatten() {
-        details[name] =
-            value.as_str().map_or_else(|| value.clone(), |text| cut(text, 20_000).into());
+    let is_v1 =
+        post.text("routing_key").trim().is_empty() && !post.text("service_key").trim().is_empty();
+    let (url, mut body) = if is_v1 { v1(post, action) } else { v2(post, action) };
+    post.copy(&["client", "client_url"], &mut body);
+    let answer = call(post.request(Method::POST, &url).json(&body)).await?;
+    // Version 1 reports its rate limit with 403.
+    if is_v1 && answer.status == 403 {
+        return Err(Outcome::NotSent(answer.told(), answer.retry_after));
     }
-    let named = Some(post.text("severity"))
-        .filter(|named| ["critical", "error", "warning", "info"].contains(named));
-    let severity =
-        if post.letter.is_late { "info" } else { named.unwrap_or_else(|| post.severity()) };
-    let mut payload = json!({"summary": cut(post.text("description"), 1_024), "severity": severity, "custom_details": details});
-    post.copy(&["source", "class", "component", "group"], &mut payload);
-    let mut body =
-        json!({"event_action": action, "dedup_key": post.letter.group_id, "payload": payload});
-    body["routing_key"] = json!(post.text("service_key"));
-    post.copy(&["routing_key", "client", "client_url"], &mut body);
-    // One without an address, such as a runbook that an alert lacks, has the whole event refused.
-    for (key, address) in [("links", "href"), ("images", "src")] {
-        body[key] = post
-            .items(key)
-            .filter(|one| one[address].as_str().is_some_and(|url| !url.is_empty()))
-            .cloned()
-            .collect();
-    }
-    let answer = post.post("url", &body).await?.accepted()?;
+    let answer = answer.accepted()?;
     match &answer.json()["status"] {
         Value::String(status) if status != "success" => Err(Outcome::Refused(answer.told())),
         _ => Ok(()),
     }
+}
+
+fn v2(post: &Post, action: &str) -> (String, Value) {
+    let named = severity(post.text("severity"));
+    let severity =
+        if post.letter.is_late { "info" } else { named.unwrap_or_else(|| post.severity()) };
+    let mut payload =
+        json!({"summary": summary(post), "severity": severity, "custom_details": details(post)});
+    for key in ["source", "class", "component", "group"] {
+        let text = post.text(key).trim();
+        if !text.is_empty() {
+            payload[key] = cut(text, 1_024).into();
+        }
+    }
+    let body = json!({
+        "routing_key": post.text("routing_key").trim(),
+        "event_action": action,
+        "dedup_key": post.letter.group_id,
+        "payload": payload,
+        "links": with_url(post, "links", "href").collect::<Value>(),
+        "images": with_url(post, "images", "src").collect::<Value>(),
+    });
+    (post.text("url").to_owned(), body)
+}
+
+/// The key of an integration of the type "Prometheus" works only with version 1, which is on the same host.
+fn v1(post: &Post, action: &str) -> (String, Value) {
+    let contexts = [("links", "href", "link"), ("images", "src", "image")].into_iter().flat_map(
+        |(key, url, kind)| {
+            with_url(post, key, url).map(move |mut context| {
+                context["type"] = kind.into();
+                context
+            })
+        },
+    );
+    let body = json!({
+        "service_key": post.text("service_key").trim(),
+        "event_type": action,
+        "incident_key": post.letter.group_id,
+        "description": summary(post),
+        "details": details(post),
+        "contexts": contexts.collect::<Value>(),
+    });
+    (post.text("url").replace("/v2/enqueue", "/generic/2010-04-15/create_event.json"), body)
+}
+
+fn summary(post: &Post) -> String {
+    cut(post.text("description").trim(), 1_024)
+}
+
+fn severity(text: &str) -> Option<&'static str> {
+    ["critical", "error", "warning", "info"]
+        .into_iter()
+        .find(|known| text.trim().eq_ignore_ascii_case(known))
+}
+
+/// An entry without a URL, such as the runbook of an alert that has none, gets the whole event rejected.
+fn with_url(post: &Post, key: &str, url: &str) -> impl Iterator<Item = Value> {
+    post.items(key)
+        .filter(move |one| one[url].as_str().is_some_and(|url| !url.trim().is_empty()))
+        .cloned()
+}
+
+/// Our text, Alertmanager's default details, on which event rules match, and the user's.
+fn details(post: &Post) -> Value {
+    let mut details =
+        json!({"alerts": format!("{}{}", post.remarks(true), cut(post.text("text"), MAX_LIST))});
+    for (key, is_firing) in [("firing", true), ("resolved", false)] {
+        let alerts =
+            || post.letter.alerts.iter().filter(|(_, alert)| alert.is_firing() == is_firing);
+        let mut bytes = 0;
+        let fits = |alert: &Value| {
+            bytes += alert.to_string().len();
+            bytes <= MAX_LIST
+        };
+        details[key] = alerts().map(alert_json).take_while(fits).collect();
+        details[format!("num_{key}")] = alerts().count().into();
+    }
+    for (name, value) in post.value("details").as_object().into_iter().flatten() {
+        details[name] =
+            value.as_str().map_or_else(|| value.clone(), |text| cut(text, 20_000).into());
+    }
+    let size = |value: &Value| value.to_string().len();
+    if size(&details) > MAX_DETAILS {
+        let values = details.as_object_mut().into_iter().flat_map(|all| all.values_mut());
+        let mut values: Vec<_> = values.collect();
+        // The short ones are those that rules match on.
+        values.sort_by_cached_key(|value| size(value));
+        let mut bytes = 0;
+        for value in values {
+            bytes += size(value);
+            if bytes > MAX_DETAILS {
+                *value = "omitted: the event would exceed 512 KB".into();
+            }
+        }
+    }
+    details
 }

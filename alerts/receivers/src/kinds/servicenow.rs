@@ -1,9 +1,12 @@
 //! ServiceNow's Table API. A group is one incident there, found again by `correlation_id`.
+//!
+//! Invariant: a firing alert never goes into a resolved incident, where nobody would see it. It gets a new one, because
+//! access rules often forbid reopening.
 
 use alerts::Outcome;
 use model::Millis;
 use reqwest::{Method, RequestBuilder};
-use serde_json::{Value, json};
+use serde_json::{Map, Value, json};
 
 use super::{Kind, SUBJECT, Sent, TEXT};
 use crate::{
@@ -16,11 +19,11 @@ pub(super) const KIND: Kind = Kind {
     key: "servicenow_configs",
     keys: &[
         Key::new("url", Takes::Url),
-        Key::template("short_description", SUBJECT),
-        Key::template("description", TEXT),
+        Key::template("short_description", SUBJECT).required(),
+        Key::template("description", TEXT).required(),
         Key::new("fields", Takes::Tree),
-        Key::template("resolved_state", "6"),
-        Key::template("close_code", "Resolved by caller"),
+        Key::template("resolved_state", "6").required(),
+        Key::template("close_code", "Resolved by caller").required(),
     ],
     needs: &[&["url"]],
     send_resolved: true,
@@ -30,47 +33,73 @@ pub(super) const KIND: Kind = Kind {
 
 const TABLE: &str = "api/now/table/incident";
 
+/// Resolved, Closed and Canceled. A resolved incident stays `active` until it is closed.
+const ENDED: [i64; 3] = [6, 7, 8];
+
 async fn send(post: &Post) -> Sent {
-    let (table, text) = (
-        post.below("url", TABLE),
-        cut(&format!("{}{}", post.remarks(true), post.text("description")), 4_000),
-    );
-    let query = [
-        ("sysparm_query", &*format!("correlation_id={}^active=true", post.letter.group_id)),
-        ("sysparm_fields", "sys_id"),
-        ("sysparm_limit", "1"),
-    ];
-    let found = result(post.request(Method::GET, &table).query(&query)).await.map_err(|outcome| {
-        match outcome {
-            // A question changes nothing.
-            Outcome::Unknown(why) => Outcome::NotSent(why, None),
-            other => other,
-        }
-    });
-    let mut known = id(&found?[0]);
-    if known.is_none() && (post.is_firing() || post.letter.is_late) {
-        let mut incident = post.value("fields").as_object().cloned().unwrap_or_default();
-        incident.entry("urgency").or_insert(json!(if post.severity() == "critical" {
-            "1"
-        } else {
-            "2"
-        }));
+    let table = post.below("url", TABLE);
+    let text = cut(&format!("{}{}", post.remarks(true), post.text("description")), 4_000);
+    let title = cut(post.text("short_description").trim(), 160);
+    let mut open = find_open(post, &table).await?;
+    if open.is_none() && (post.is_firing() || post.letter.is_late) {
+        let mut incident = fields(post);
         let own = [
             ("correlation_id", &post.letter.group_id),
-            ("short_description", &cut(post.text("short_description"), 160)),
+            ("short_description", &title),
             ("description", &text),
         ];
         incident.extend(own.map(|(name, value)| (name.to_owned(), json!(value))));
-        known = id(&result(post.request(Method::POST, &table).json(&incident)).await?)
-            .filter(|_| !post.is_firing());
+        let created = result(post.request(Method::POST, &table).json(&incident)).await?;
+        open = Some(created).filter(|_| !post.is_firing());
     }
-    let Some(known) = known else { return Ok(()) };
+    let Some((id, open)) = open.and_then(|open| Some((id(&open)?, open))) else { return Ok(()) };
     let change = if post.is_firing() {
-        json!({"description": text})
+        let mut change = json!({"short_description": title, "description": text});
+        for (name, value) in fields(post) {
+            // 1 is the highest. Neither is lowered: somebody may have raised it.
+            let is_raised = |new| number(&open[&name]).is_none_or(|old| new < old);
+            if matches!(&*name, "urgency" | "impact") && number(&value).is_some_and(is_raised) {
+                change[name] = value;
+            }
+        }
+        change
     } else {
         json!({"state": post.text("resolved_state"), "close_code": post.text("close_code"), "close_notes": text})
     };
-    result(post.request(Method::PATCH, &format!("{table}/{known}")).json(&change)).await.map(drop)
+    result(post.request(Method::PATCH, &format!("{table}/{id}")).json(&change)).await.map(drop)
+}
+
+async fn find_open(post: &Post, table: &str) -> Result<Option<Value>, Outcome> {
+    let query = [
+        ("sysparm_query", &*format!("correlation_id={}^active=true", post.letter.group_id)),
+        ("sysparm_fields", "sys_id,state,urgency,impact"),
+        ("sysparm_limit", "100"),
+    ];
+    let found =
+        result(post.request(Method::GET, table).query(&query)).await.map_err(|outcome| {
+            match outcome {
+                // A lookup changes nothing.
+                Outcome::Unknown(why) => Outcome::NotSent(why, None),
+                other => other,
+            }
+        })?;
+    let has_ended =
+        |state| ENDED.contains(&state) || number(post.value("resolved_state")) == Some(state);
+    let mut all = found.as_array().into_iter().flatten();
+    Ok(all.find(|incident| !number(&incident["state"]).is_some_and(has_ended)).cloned())
+}
+
+/// The user's fields, with an urgency that follows the severity unless they set one.
+fn fields(post: &Post) -> Map<String, Value> {
+    let mut all = post.value("fields").as_object().cloned().unwrap_or_default();
+    all.retain(|_, value| value.as_str().is_none_or(|text| !text.trim().is_empty()));
+    all.entry("urgency").or_insert(json!(if post.severity() == "critical" { "1" } else { "2" }));
+    all
+}
+
+/// The API returns numbers as strings.
+fn number(value: &Value) -> Option<i64> {
+    value.as_i64().or_else(|| value.as_str()?.trim().parse().ok())
 }
 
 fn id(record: &Value) -> Option<String> {

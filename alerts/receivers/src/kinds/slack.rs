@@ -19,6 +19,7 @@ pub(super) const KIND: Kind = Kind {
             .file("api_url_file")
             .global("slack_api_url", Some("slack_api_url_file")),
         Key::new("app_token", Takes::Text)
+            .with("channel")
             .file("app_token_file")
             .global("slack_app_token", Some("slack_app_token_file")),
         Key::new("app_url", Takes::Url)
@@ -27,13 +28,13 @@ pub(super) const KIND: Kind = Kind {
         Key::template("channel", ""),
         Key::template("username", r#"{{ template "slack.default.username" . }}"#),
         Key::template("color", r#"{{ template "slack.default.color" . }}"#),
-        Key::template("title", r#"{{ template "slack.default.title" . }}"#),
+        Key::template("title", r#"{{ template "slack.default.title" . }}"#).content(),
         Key::template("title_link", r#"{{ template "slack.default.titlelink" . }}"#),
         Key::template("pretext", r#"{{ template "slack.default.pretext" . }}"#),
-        Key::template("text", r#"{{ template "slack.default.text" . }}"#),
+        Key::template("text", r#"{{ template "slack.default.text" . }}"#).content(),
         Key::template("message_text", ""),
         Key::template("footer", r#"{{ template "slack.default.footer" . }}"#),
-        Key::template("fallback", r#"{{ template "slack.default.fallback" . }}"#),
+        Key::template("fallback", r#"{{ template "slack.default.fallback" . }}"#).content(),
         Key::template("callback_id", r#"{{ template "slack.default.callbackid" . }}"#),
         Key::template("icon_emoji", r#"{{ template "slack.default.iconemoji" . }}"#),
         Key::template("icon_url", r#"{{ template "slack.default.iconurl" . }}"#),

@@ -15,8 +15,8 @@ pub(super) const KIND: Kind = Kind {
     key: "msteamsv2_configs",
     keys: &[
         Key::new("webhook_url", Takes::Url).file("webhook_url_file"),
-        Key::template("title", r#"{{ template "msteamsv2.default.title" . }}"#),
-        Key::template("text", r#"{{ template "msteamsv2.default.text" . }}"#),
+        Key::template("title", r#"{{ template "msteamsv2.default.title" . }}"#).content(),
+        Key::template("text", r#"{{ template "msteamsv2.default.text" . }}"#).content(),
     ],
     needs: &[&["webhook_url"]],
     send_resolved: true,

@@ -8,6 +8,7 @@ use serde_json::json;
 use super::{Kind, Sent};
 use crate::{
     Post, call,
+    check::expect,
     http::{Answer, wait},
     keys::{Key, Takes},
     post::cut,
@@ -22,9 +23,13 @@ pub(super) const KIND: Kind = Kind {
         Key::new("bot_token", Takes::Text)
             .file("bot_token_file")
             .global("telegram_bot_token", Some("telegram_bot_token_file")),
-        Key::new("chat_id", Takes::Number).file("chat_id_file"),
+        Key::new("chat_id", Takes::Number).file("chat_id_file").check(|id| {
+            expect(id.parse::<i64>().is_ok() || id.starts_with('@'), "a chat id, such as -1001234")
+        }),
         Key::new("message_thread_id", Takes::Number),
-        Key::new("message", Takes::Html).or(r#"{{ template "telegram.default.message" . }}"#),
+        Key::new("message", Takes::Html)
+            .or(r#"{{ template "telegram.default.message" . }}"#)
+            .required(),
         Key::new("disable_notifications", Takes::Flag),
         Key::new("parse_mode", Takes::OneOf(&["HTML", "Markdown", "MarkdownV2", ""])).or("HTML"),
     ],

@@ -1,5 +1,6 @@
 //! Version 4 of Alertmanager's webhook, with the id of Standard Webhooks.
 
+use alerts::{Alert, Fingerprint};
 use model::Millis;
 use reqwest::Method;
 use serde_json::{Value, json};
@@ -41,18 +42,7 @@ fn body(post: &Post) -> Value {
         .as_u64()
         .filter(|most| *most > 0)
         .map_or(usize::MAX, |most| most as usize);
-    let alerts = letter.alerts.iter().take(most).map(|(fingerprint, alert)| {
-        let (began, ended) = alert.times();
-        json!({
-            "status": status(alert.is_firing()),
-            "labels": alert.labels,
-            "annotations": alert.annotations,
-            "startsAt": began,
-            "endsAt": ended.map_or_else(|| "0001-01-01T00:00:00Z".to_owned(), |at| at.to_string()),
-            "generatorURL": alert.link,
-            "fingerprint": fingerprint.to_string(),
-        })
-    });
+    let alerts = letter.alerts.iter().take(most).map(alert_json);
     json!({
         "version": "4",
         "receiver": letter.receiver,
@@ -67,6 +57,20 @@ fn body(post: &Post) -> Value {
         "acknowledgeURL": post.link,
         "late": letter.is_late,
         "mayBeRepeat": letter.may_repeat,
+    })
+}
+
+/// An alert in Alertmanager's JSON.
+pub(super) fn alert_json((fingerprint, alert): &(Fingerprint, Alert)) -> Value {
+    let (began, ended) = alert.times();
+    json!({
+        "status": status(alert.is_firing()),
+        "labels": alert.labels,
+        "annotations": alert.annotations,
+        "startsAt": began,
+        "endsAt": ended.map_or_else(|| "0001-01-01T00:00:00Z".to_owned(), |at| at.to_string()),
+        "generatorURL": alert.link,
+        "fingerprint": fingerprint.to_string(),
     })
 }
 

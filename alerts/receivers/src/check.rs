@@ -1,0 +1,90 @@
+//! Finds settings that cannot work when the configuration is loaded, instead of at the first outage.
+//!
+//! Invariants:
+//! - each finding is a warning, because a file may appear later and the other receivers must keep working;
+//! - no warning quotes a file's content, which may be a secret.
+
+use std::path::Path;
+
+use model::decode::Fields;
+
+use crate::{Integration, read, url};
+
+/// Validates a setting's text. The error says what was expected.
+pub(crate) type Check = fn(&str) -> Result<(), String>;
+
+/// The size in bytes above which a file holds no secret or certificates.
+const MAX_FILE: u64 = 4 * 1_024 * 1_024;
+
+/// Warns at `key` if a file is missing, unreadable or empty, or if `check` rejects its content.
+pub fn check_file(
+    fields: &Fields<'_>,
+    key: &str,
+    file: &Path,
+    check: impl Fn(&str) -> Result<(), String>,
+) {
+    let named = |why: &str| format!("{}: {why}", file.display());
+    let outcome = match file.metadata() {
+        // Reading a pipe or a device could block the start, or consume the secret.
+        Ok(found) if !found.is_file() && !found.is_dir() => Ok(()),
+        Ok(found) if found.len() > MAX_FILE => Err(named("the file is larger than 4 MiB")),
+        _ => read(file).and_then(|text| {
+            if text.is_empty() {
+                return Err(named("the file is empty"));
+            }
+            check(&text).map_err(|why| named(&why))
+        }),
+    };
+    if let Err(why) = outcome {
+        fields.warn(key, format!("{why}; fix the file or its path, or sending will fail"));
+    }
+}
+
+/// Warns of settings that are empty, as after an unset variable was substituted, or that do not go together.
+pub(crate) fn combinations(fields: &Fields<'_>, integration: &Integration) {
+    let Integration { kind, settings, own, .. } = integration;
+    let is_set = |key: &str| settings.get(key).is_some_and(|setting| !setting.is_empty());
+    let mut overridden: Vec<&&str> = Vec::new();
+    for either in kind.needs {
+        let chosen: Vec<_> = either.iter().filter(|key| own.contains(key) && is_set(key)).collect();
+        if let [first, second] = chosen[..] {
+            fields.warn(
+                second,
+                format!("only one of `{first}` and `{second}` is used; remove the other"),
+            );
+        }
+        if !either.iter().any(|key| is_set(key))
+            && let Some(key) = either.iter().find(|key| settings.contains_key(*key))
+        {
+            fields.warn(key, format!("`{key}` is empty; set it, or sending will fail"));
+        }
+        // The receiver's own choice wins over an alternative from `global`.
+        overridden.extend(either.iter().filter(|key| !chosen.is_empty() && !chosen.contains(key)));
+    }
+    for key in kind.keys.iter().filter(|key| is_set(key.name) && !overridden.contains(&&key.name)) {
+        if let Some(partner) = key.partner.filter(|partner| !is_set(partner)) {
+            fields.warn(
+                key.name,
+                format!("`{}` does not work without `{partner}`; set it", key.name),
+            );
+        }
+    }
+}
+
+/// Accepts an HTTP or HTTPS URL.
+///
+/// # Errors
+/// It is something else.
+pub fn check_url(text: &str) -> Result<(), String> {
+    // The parser would drop the line breaks and join the lines.
+    one_line(text)?;
+    url(&text.into()).map(drop)
+}
+
+pub(crate) fn one_line(text: &str) -> Result<(), String> {
+    expect(!text.contains(['\r', '\n']), "a single line")
+}
+
+pub(crate) fn expect(holds: bool, what: &str) -> Result<(), String> {
+    if holds { Ok(()) } else { Err(format!("expected {what}")) }
+}

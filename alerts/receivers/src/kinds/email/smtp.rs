@@ -1,0 +1,210 @@
+//! One SMTP transaction, in which the server accepts or rejects each recipient separately (RFC 5321, section 3.3).
+
+use std::time::Duration;
+
+use alerts::Outcome;
+use base64::{Engine, engine::general_purpose::STANDARD};
+use lettre::{
+    Address, Message,
+    transport::smtp::{
+        self,
+        authentication::{Credentials, Mechanism},
+        client::{AsyncSmtpConnection, Certificate, CertificateStore, Identity, TlsParameters},
+        commands::{Data, Mail, Rcpt},
+        extension::{ClientId, Extension, MailBodyParameter, MailParameter},
+    },
+};
+use tokio::time::timeout;
+use tracing::warn;
+
+use super::Fault;
+use crate::{Post, http::Tls, keys::Setting, post::cut};
+
+/// A mail and the server settings, owned so that retries can outlive the notification.
+pub(super) struct Delivery {
+    pub(super) channel: String,
+    pub(super) timeout: Duration,
+    from: Option<Address>,
+    content: Vec<u8>,
+    smarthost: String,
+    hello: ClientId,
+    tls: Tls,
+    implicit_tls: Option<bool>,
+    require_tls: bool,
+    /// Identity, user name and password.
+    login: [String; 3],
+}
+
+impl Delivery {
+    pub(super) fn new(post: &Post, mail: &Message) -> Self {
+        Self {
+            channel: post.integration.channel.name.clone(),
+            timeout: post.integration.channel.timeout.as_duration(),
+            from: mail.envelope().from().cloned(),
+            content: mail.formatted(),
+            smarthost: post.text("smarthost").to_owned(),
+            hello: ClientId::Domain(post.text("hello").to_owned()),
+            tls: match post.integration.settings.get("tls_config") {
+                Some(Setting::Tls(given)) => given.clone(),
+                _ => Tls::default(),
+            },
+            implicit_tls: post.value("force_implicit_tls").as_bool(),
+            require_tls: post.value("require_tls") == true,
+            login: ["auth_identity", "auth_username", "auth_password"]
+                .map(|key| post.text(key).to_owned()),
+        }
+    }
+
+    /// Sends the mail to the recipients that the server accepts, and returns those that it deferred with 4xx.
+    ///
+    /// # Errors
+    /// No recipient is known to have the mail.
+    pub(super) async fn attempt(&self, to: &[Address]) -> Result<Vec<Address>, Outcome> {
+        let preparing = async {
+            let mut connection = self.connect().await?;
+            let deferred = self.envelope(&mut connection, to).await?;
+            connection.command(Data).await.map_err(|why| failed(&why))?;
+            Ok::<_, Outcome>((connection, deferred))
+        };
+        // It ends before the attempt's deadline, which would leave the outcome unknown.
+        let (mut connection, deferred) =
+            timeout(self.timeout * 9 / 10, Box::pin(preparing)).await.map_err(|_| {
+                Outcome::NotSent(
+                    "the mail server did not respond in time; raise `timeout` if it is slow"
+                        .to_owned(),
+                    None,
+                )
+            })??;
+        // Without a response to the end of the text, the server may have it (RFC 1047).
+        connection.message(&self.content).await.map_err(|why| {
+            if why.status().is_some() { failed(&why) } else { Outcome::Unknown(why.to_string()) }
+        })?;
+        // It has the mail, whatever it responds to this.
+        let _ = timeout(Duration::from_millis(200), connection.quit()).await;
+        Ok(deferred)
+    }
+
+    async fn envelope(
+        &self,
+        connection: &mut AsyncSmtpConnection,
+        to: &[Address],
+    ) -> Result<Vec<Address>, Outcome> {
+        let offers = |extension| connection.server_info().supports_feature(extension);
+        let is_ascii = |address: &Address| AsRef::<str>::as_ref(address).is_ascii();
+        let has_utf8 =
+            offers(Extension::SmtpUtfEight) && !to.iter().chain(&self.from).all(is_ascii);
+        let has_8_bits = offers(Extension::EightBitMime) && !self.content.is_ascii();
+        let options = [
+            has_utf8.then_some(MailParameter::SmtpUtfEight),
+            has_8_bits.then_some(MailParameter::Body(MailBodyParameter::EightBitMime)),
+        ];
+        let sender = Mail::new(self.from.clone(), options.into_iter().flatten().collect());
+        connection.command(sender).await.map_err(|why| failed(&why))?;
+        let (mut deferred, mut failures) = (Vec::new(), Vec::new());
+        for recipient in to {
+            let (why, is_deferred) = if has_utf8 || is_ascii(recipient) {
+                match connection.command(Rcpt::new(recipient.clone(), Vec::new())).await {
+                    Ok(_) => continue,
+                    Err(why) if why.status().is_some() => {
+                        (cut(&why.to_string(), 200), why.is_transient())
+                    }
+                    Err(why) => return Err(failed(&why)),
+                }
+            } else {
+                ("the server does not support SMTPUTF8".to_owned(), false)
+            };
+            if is_deferred {
+                warn!(channel = self.channel, %recipient, why, "the mail server deferred a recipient; retrying");
+                deferred.push(recipient.clone());
+            } else {
+                warn!(channel = self.channel, %recipient, why, "the mail server rejected a recipient; fix or remove the address");
+            }
+            failures.push(format!("{recipient}: {why}"));
+        }
+        if failures.len() < to.len() {
+            return Ok(deferred);
+        }
+        let why = cut(&failures.join("; "), 600);
+        Err(if deferred.is_empty() { Outcome::Refused(why) } else { Outcome::NotSent(why, None) })
+    }
+
+    async fn connect(&self) -> Result<AsyncSmtpConnection, Outcome> {
+        let (host, port) = self.smarthost.rsplit_once(':').unwrap_or_default();
+        let tls = || {
+            self.tls(host.trim_matches(['[', ']'])).map_err(|why| Outcome::Refused(why.to_string()))
+        };
+        let is_implicit = self.implicit_tls.unwrap_or(port == "465");
+        let implicit = is_implicit.then(tls).transpose()?;
+        // For each IP address, so that the next one is tried if the first is unreachable.
+        let per_address = Some(self.timeout / 2);
+        let mut connection = AsyncSmtpConnection::connect_tokio1(
+            &*self.smarthost,
+            per_address,
+            &self.hello,
+            implicit,
+            None,
+        )
+        .await
+        .map_err(|why| failed(&why))?;
+        if !is_implicit && self.require_tls {
+            if !connection.can_starttls() {
+                return Err(Outcome::Refused(
+                    "the mail server offers no STARTTLS; set require_tls to false to do without"
+                        .to_owned(),
+                ));
+            }
+            connection.starttls(tls()?, &self.hello).await.map_err(|why| failed(&why))?;
+        }
+        self.authenticate(&mut connection, host).await?;
+        Ok(connection)
+    }
+
+    async fn authenticate(
+        &self,
+        connection: &mut AsyncSmtpConnection,
+        host: &str,
+    ) -> Result<(), Outcome> {
+        let [identity, user, password] = &self.login;
+        let offered =
+            connection.server_info().get_auth_mechanism(&[Mechanism::Plain, Mechanism::Login]);
+        // A relay without AUTH may share `global` with a server that needs it.
+        let Some(mechanism) = offered.filter(|_| !user.is_empty()) else { return Ok(()) };
+        if !connection.is_encrypted() && !["localhost", "127.0.0.1", "[::1]"].contains(&host) {
+            return Err(Outcome::Refused(
+                "a password is not sent without TLS; set require_tls to true".to_owned(),
+            ));
+        }
+        let response = if mechanism == Mechanism::Plain {
+            // lettre cannot send the authorization identity (RFC 4616).
+            let message = STANDARD.encode(format!("{identity}\0{user}\0{password}"));
+            connection.command(format!("AUTH PLAIN {message}\r\n")).await
+        } else {
+            connection.auth(&[mechanism], &Credentials::new(user.clone(), password.clone())).await
+        };
+        response.map(drop).map_err(|why| failed(&why))
+    }
+
+    fn tls(&self, host: &str) -> Result<TlsParameters, Fault> {
+        let [authorities, certificate, key] = self.tls.texts()?;
+        let mut builder = TlsParameters::builder(host.to_owned())
+            .dangerous_accept_invalid_certs(self.tls.insecure_skip_verify);
+        if let Some(authorities) = authorities {
+            builder = builder
+                .certificate_store(CertificateStore::None)
+                .add_root_certificate(Certificate::from_pem(authorities.as_bytes())?);
+        }
+        if let Some((certificate, key)) = certificate.zip(key) {
+            builder =
+                builder.identify_with(Identity::from_pem(certificate.as_bytes(), key.as_bytes())?);
+        }
+        Ok(builder.build()?)
+    }
+}
+
+fn failed(why: &smtp::Error) -> Outcome {
+    if why.is_permanent() || why.is_client() {
+        Outcome::Refused(why.to_string())
+    } else {
+        Outcome::NotSent(why.to_string(), None)
+    }
+}

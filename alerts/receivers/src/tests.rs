@@ -1,0 +1,67 @@
+//! Receivers against mock services on loopback.
+
+mod checks;
+mod mail;
+mod services;
+
+use std::{path::Path, sync::Arc, time::Duration};
+
+use alerts::{Alert, Fingerprint, Letter, Now, Outcome, labels, template::Library};
+use model::{
+    ShardTime, WallTime,
+    decode::{Fields, Problems},
+};
+use serde_json::{Value, json};
+use tokio::time::Instant;
+
+use crate::{Integration, Post, Reading};
+
+/// A template that prints only white space.
+const BLANK_TEMPLATE: &str = " {{ .CommonAnnotations.absent }}\n";
+
+/// The integrations of a valid receiver, and the warnings about it and `global`.
+fn load(base: &Path, global: &Value, receiver: &Value) -> (Vec<Arc<Integration>>, Vec<String>) {
+    let (library, problems) = (Library::default(), Problems::default());
+    let mut reading = Reading::new(base, &library);
+    Fields::new(global, "/global", &problems).unwrap().whole(|fields| reading.globals(fields));
+    let all = Fields::new(receiver, "", &problems)
+        .unwrap()
+        .whole(|fields| reading.integrations(fields, "ops"));
+    let warnings = problems.take_warnings().into_iter();
+    let warnings = warnings.map(|found| format!("{}: {}", found.pointer, found.detail)).collect();
+    assert_eq!(problems.into_vec(), []);
+    (all, warnings)
+}
+
+fn alert(severity: &str, is_firing: bool) -> Alert {
+    let mut alert = Alert::default();
+    alert.labels = labels([("alertname", "Disk"), ("severity", severity)]);
+    alert.annotations = labels([("summary", format!("disk is {severity} <!here>"))]);
+    (alert.fired, alert.ended) = (Some(Now::default()), (!is_firing).then(Now::default));
+    alert
+}
+
+fn letter(group: &str, alerts: Vec<Alert>) -> Letter {
+    let receipt =
+        json!({"channel": "", "outcome": "Sent", "slot": "", "group_id": group, "attempt": [1, 1]});
+    Letter {
+        receipt: serde_json::from_value(receipt).unwrap(),
+        receiver: "ops".to_owned(),
+        id: "m1".to_owned(),
+        group_id: group.to_owned(),
+        group_key: String::new(),
+        group_labels: labels([("alertname", "Disk")]),
+        alerts: alerts.into_iter().map(|one| (Fingerprint::of(&one.labels), one)).collect(),
+        secret: "key".to_owned(),
+        is_late: false,
+        may_repeat: false,
+        until: ShardTime(0),
+    }
+}
+
+async fn send(kind: &str, config: &Value, letter: Letter) -> Outcome {
+    let receiver = json!({format!("{kind}_configs"): [config]});
+    let integration = load(Path::new(""), &json!({}), &receiver).0.remove(0);
+    let post = Post::new(integration, letter, "http://localhost", WallTime(0)).unwrap();
+    post.send(Instant::now() + Duration::from_secs(120)).await
+}
