@@ -11,7 +11,7 @@ use axum::http::HeaderName;
 pub(crate) use accept::liking;
 pub(crate) use etag::{EntityTag, Expected, WriteCondition, unchanged};
 pub(crate) use key::IdempotencyKey;
-pub(crate) use outside::Outside;
+pub(crate) use outside::{FORWARDED_PREFIX, Outside};
 pub(crate) use stamp::{Stamp, joined};
 
 pub(crate) const REVISION: HeaderName = HeaderName::from_static("bellwether-revision");

@@ -7,7 +7,8 @@
 
 use std::{str::FromStr, sync::Arc};
 
-use url::Host;
+use parking_lot::RwLock;
+use url::{Host, Url};
 
 /// No name below these is in the public DNS: they stay on a machine, in a company or in a Kubernetes cluster.
 const PRIVATE: [&str; 4] = ["localhost", "internal", "svc", "cluster.local"];
@@ -16,7 +17,21 @@ const LONGEST: usize = 256;
 
 /// The names that a node was told of. A cheap clone.
 #[derive(Debug, Clone, Default)]
-pub struct Hosts(Arc<[HostName]>);
+pub struct Hosts {
+    names: Arc<[HostName]>,
+    /// Shared by all clones, because a reload can change it.
+    external: Arc<RwLock<Option<Arc<ExternalUrl>>>>,
+}
+
+/// The parts of `alerts.external_url` that requests are compared with.
+#[derive(Debug)]
+pub(crate) struct ExternalUrl {
+    host: Option<HostName>,
+    /// As a browser sends it in `Origin`.
+    pub(crate) origin: String,
+    /// The path, without a trailing slash.
+    pub(crate) prefix: String,
+}
 
 /// The name of a host, or `*.` and a name: all that are below it.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -29,7 +44,22 @@ impl Hosts {
     /// These names count, and those that no stranger can own.
     #[must_use]
     pub fn new(names: impl IntoIterator<Item = HostName>) -> Self {
-        Self(names.into_iter().collect())
+        Self { names: names.into_iter().collect(), external: Arc::default() }
+    }
+
+    /// Also accepts the host, origin and path prefix of this URL, in place of those of the previous one.
+    pub fn set_external_url(&self, url: Option<&Url>) {
+        *self.external.write() = url.map(|url| {
+            Arc::new(ExternalUrl {
+                host: url.host_str().and_then(|host| host.parse().ok()),
+                origin: url.origin().ascii_serialization(),
+                prefix: url.path().trim_end_matches('/').to_owned(),
+            })
+        });
+    }
+
+    pub(crate) fn external(&self) -> Option<Arc<ExternalUrl>> {
+        self.external.read().clone()
     }
 
     /// Whether a node may be asked by `host`, which has no port; nothing where that is no host at all.
@@ -41,7 +71,11 @@ impl Hosts {
         let Host::Domain(name) = Host::parse(host).ok()? else { return Some(true) };
         let name = without_root(&name);
         let is_private = || PRIVATE.iter().any(|domain| is_below(name, domain));
-        let is_known = || self.0.iter().any(|known| known.covers(name));
+        let is_known = || {
+            let external = self.external();
+            let external = external.iter().flat_map(|external| &external.host);
+            self.names.iter().chain(external).any(|known| known.covers(name))
+        };
         Some(!name.contains('.') || is_private() || is_known())
     }
 }

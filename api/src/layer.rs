@@ -7,6 +7,7 @@ mod deadline;
 mod foreign;
 mod host;
 mod panics;
+mod prefix;
 mod shed;
 
 pub(crate) use accompany::accompany;
@@ -16,4 +17,5 @@ pub(crate) use deadline::deadline;
 pub(crate) use foreign::{check_site, refuse_foreign_pages};
 pub(crate) use host::{check_host, refuse_unknown_hosts};
 pub(crate) use panics::catch_panics;
+pub(crate) use prefix::with_external_prefix;
 pub(crate) use shed::{AT_ONCE, LargeReads, shed, spared};

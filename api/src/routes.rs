@@ -32,19 +32,18 @@ pub fn router(state: ApiState) -> Router {
         .merge(unhurried(&state))
         .merge(samples(&state));
     let (routes, description) = routes.split_for_parts();
-    routes
+    let hosts = state.hooks().hosts.clone();
+    let routes = routes
         .layer(Extension(docs::document(description, &state.kinds().schema())))
         .layer(middleware::from_fn(layer::catch_panics))
-        .layer(middleware::from_fn(layer::refuse_foreign_pages))
-        .layer(middleware::from_fn_with_state(
-            state.hooks().hosts.clone(),
-            layer::refuse_unknown_hosts,
-        ))
+        .layer(middleware::from_fn_with_state(hosts.clone(), layer::refuse_foreign_pages))
+        .layer(middleware::from_fn_with_state(hosts.clone(), layer::refuse_unknown_hosts))
         .layer(middleware::from_fn_with_state(state.clone(), layer::accompany))
         .layer(middleware::from_fn_with_state(state.clone(), layer::count))
         // What compresses an answer best takes mebibytes for each.
         .layer(CompressionLayer::new().quality(CompressionLevel::Fastest))
-        .with_state(state)
+        .with_state(state);
+    layer::with_external_prefix(routes, &hosts)
 }
 
 /// Answers that come in bounded time, under the limit of requests in flight.

@@ -98,7 +98,7 @@ fn router(hooks: WaitingHooks) -> Router {
         .route("/startupz", get(live))
         .route("/api/v1/cluster/init", post(init))
         .fallback(waits)
-        .layer(middleware::from_fn(refuse_foreign_pages))
+        .layer(middleware::from_fn_with_state(hooks.hosts.clone(), refuse_foreign_pages))
         .layer(middleware::from_fn_with_state(hooks.hosts.clone(), refuse_unknown_hosts))
         .layer(middleware::from_fn(accompany))
         .with_state(hooks)

@@ -48,7 +48,7 @@ use model::{
 use serde_json::{Map, Value};
 use sha2::{Digest, Sha256};
 
-pub(crate) use self::alerts::document;
+pub(crate) use self::alerts::{document, document_with_warnings};
 use crate::kinds::KINDS;
 pub(crate) use auth::Auth;
 use files::Reader;
@@ -101,6 +101,8 @@ pub(crate) struct Config {
     pub(crate) resources: Vec<ResourceSpec>,
     /// What never works, although a node takes it: the first release did.
     pub(crate) concerns: Vec<ConfigProblem>,
+    /// Alerting settings that cannot work on this machine now, such as a missing secret file. They fail no check.
+    pub(crate) warnings: Vec<ConfigProblem>,
     /// Keys such as `node.name` that the environment or a flag has set.
     pub(crate) overridden: Vec<String>,
     /// The merged document: files, environment and flags, the default sink written out.
@@ -183,9 +185,11 @@ impl Config {
         let asides = Asides { concerns: &concerns, remarks: closely.then_some(&remarks) };
         let config = decode(&tree, sources, file, (&decoded, &asides));
         let located = |found: Problems| templates::locate(sources, &tree, found.into_vec());
+        let warnings = templates::locate(sources, &tree, decoded.take_warnings());
         problems.extend(located(decoded));
         match config {
-            Some(config) if problems.is_empty() => {
+            Some(mut config) if problems.is_empty() => {
+                config.warnings.extend(warnings);
                 let concerns = located(concerns);
                 // In the order of the lines.
                 let remarks = Invalid::new(located(remarks)).problems;
@@ -274,7 +278,7 @@ fn decode(
     let targets = targets::decode(&mut root, problems);
     let sinks = sinks::decode(&mut root, &place, problems);
     let history = history::decode(&mut root, &place, problems);
-    let alerts = alerts::decode(&mut root, &listen, &place, problems);
+    let (alerts, warnings) = alerts::decode(&mut root, &listen, &place, problems);
     let decoder = SpecDecoder {
         kinds: KINDS,
         defaults: &defaults,
@@ -315,6 +319,7 @@ fn decode(
         defaults,
         resources,
         concerns: Vec::new(),
+        warnings,
         overridden: Vec::new(),
         document: Value::Null,
         digest: String::new(),

@@ -227,7 +227,12 @@ async fn serve(
 ) -> Result<(), RunError> {
     let (stored, changes) = reload::store_at_start(shards, &config).await?;
     let (known, paging) = ((&config, changes), pager.clone());
-    let configure = Box::new(move |settings| paging.configure(settings));
+    let hosts = names::hosts(&config);
+    let reloaded_hosts = hosts.clone();
+    let configure = Box::new(move |settings: pager::Settings| {
+        reloaded_hosts.set_external_url(settings.explicit_external_url.as_ref());
+        paging.configure(settings);
+    });
     let reloader =
         Arc::new(Reloader::new(origins, known, (shards.clone(), configure), metrics.clone()));
     let declared = config.resources.len();
@@ -256,8 +261,7 @@ async fn serve(
     let hooks =
         hooks::hooks(&actors, &reloader, (shards, history, pager), &metrics, guards, tokens);
     let access = config.auth.as_ref().map(|auth| Access { people: auth.people.clone() });
-    let mut hooks =
-        Hooks { hosts: names::hosts(&config), tls, access, cost: sources.hook(shards), ..hooks };
+    let mut hooks = Hooks { hosts, tls, access, cost: sources.hook(shards), ..hooks };
     if let Some(calls) = config.auth.as_ref().and_then(|auth| auth.calls_per_second) {
         hooks.limits.calls_per_second = calls;
     }

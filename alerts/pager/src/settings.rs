@@ -35,6 +35,8 @@ pub struct Settings {
     pub resolve_timeout: Millis,
     /// Where people reach the cluster, without a slash at its end.
     pub external_url: String,
+    /// `external_url` if the configuration sets it. The API accepts requests for it.
+    pub explicit_external_url: Option<reqwest::Url>,
     /// Service level objectives.
     pub objectives: Vec<Objective>,
     /// The routes for clients of Alertmanager's API, with nothing of a receiver but its name.
@@ -95,21 +97,33 @@ pub fn files(pattern: &Path) -> Result<Vec<PathBuf>, String> {
     found.map(|file| file.map_err(|why| why.to_string())).collect()
 }
 
+fn no_match(pattern: &Path, what: &str) -> String {
+    format!(
+        "{} matches no file, so it loads no {what}; fix or remove the pattern",
+        pattern.display()
+    )
+}
+
 impl Alertmanager {
     /// Reads the keys of a file, whose paths start beside it.
     pub fn decode(root: &mut Fields<'_>, file: &Path) -> Self {
         let (base, mut library) = (file.parent().unwrap_or(Path::new("")), Library::default());
-        root.optional("templates", |all| {
-            let found = texts(all)?
-                .iter()
-                .map(|pattern| files(&base.join(pattern)))
-                .collect::<Result<Vec<_>, _>>()?;
-            found.iter().flatten().try_for_each(|file| {
-                library
-                    .add(&receivers::read(file)?)
-                    .map_err(|why| format!("{}: {why}", file.display()))
-            })
-        });
+        for pattern in root.optional("templates", texts).unwrap_or_default() {
+            let pattern = base.join(pattern);
+            let added = files(&pattern).and_then(|found| {
+                if found.is_empty() {
+                    root.warn("templates", no_match(&pattern, "templates"));
+                }
+                found.iter().try_for_each(|file| {
+                    library
+                        .add(&receivers::read(file)?)
+                        .map_err(|why| format!("{}: {why}", file.display()))
+                })
+            });
+            if let Err(why) = added {
+                root.problem("templates", why);
+            }
+        }
         let mut reading = receivers::Reading::new(base, &library);
         let resolve_timeout = root.within("global", |global| {
             reading.globals(global);
@@ -151,6 +165,12 @@ impl Peer {
         } else {
             fields.required("url", receivers::url)
         };
+        if let Some(file) = &file {
+            receivers::check_file(fields, "url_file", file, receivers::check_url);
+            if url.is_some() {
+                fields.warn("url", "ignored, because `url_file` is set; remove one of them");
+            }
+        }
         let http = Http::decode(fields, &(reading.place)(&fields.at("http_config"), ""))
             .unwrap_or_default();
         Some(Self { name, url: file.map(Err).or(url.map(|url| Ok(url.into())))?, http })
@@ -192,9 +212,9 @@ impl Settings {
                 .unwrap_or(MINUTE);
             Some((Peer::decode(beat, "heartbeat".to_owned(), reading)?, interval))
         });
-        let external_url = fields
-            .optional("external_url", receivers::url)
-            .map_or_else(|| reading.own_url.clone(), String::from);
+        let explicit_external_url = fields.optional("external_url", receivers::url);
+        let external_url =
+            explicit_external_url.clone().map_or_else(|| reading.own_url.clone(), String::from);
         Self {
             plan: Plan { routing, people, receivers: channels },
             integrations: receivers
@@ -211,6 +231,7 @@ impl Settings {
                 .unwrap_or(MINUTE),
             resolve_timeout: resolve_timeout.unwrap_or(MINUTE.times(5)),
             external_url: external_url.trim_end_matches('/').to_owned(),
+            explicit_external_url,
             external_labels: fields.optional("external_labels", decode_labels).unwrap_or_default(),
             monitoring_labels: fields
                 .optional("monitoring_labels", decode_labels)
@@ -240,7 +261,14 @@ fn rule_files(fields: &mut Fields<'_>, reading: &Reading<'_>) -> Vec<rules::Grou
     let (mut groups, mut seen) = (Vec::new(), std::collections::BTreeSet::new());
     for (at, pattern) in fields.list("rule_files", 1_000) {
         let found = word(pattern)
-            .and_then(|pattern| files(&(reading.place)(&at, &pattern)))
+            .and_then(|pattern| {
+                let pattern = (reading.place)(&at, &pattern);
+                let found = files(&pattern)?;
+                if found.is_empty() {
+                    reading.problems.warn(&at, no_match(&pattern, "rules"));
+                }
+                Ok(found)
+            })
             .map_err(|why| reading.problems.report(&at, why));
         for file in found.into_iter().flatten().filter(|file| seen.insert(file.clone())) {
             for problem in (reading.document)(&file, &mut |root| {

@@ -76,7 +76,7 @@ pub(super) async fn open(Asked(api): Asked, call: Call) -> Result<Response, ApiE
         return Ok(SCHEMA.sdl().into_response());
     }
     // A browser lets any page open a socket, and sends our cookie along.
-    layer::check_site(&parts.headers, &parts.uri)?;
+    layer::check_site(&api.hooks().hosts, &parts.headers, &parts.uri)?;
     let upgrade = WebSocketUpgrade::from_request_parts(&mut parts, &()).await;
     let upgrade = upgrade.map_err(|why| ApiError::invalid_at("Upgrade", why.body_text()))?;
     let upgrade = upgrade.protocols([PROTOCOL]).max_message_size(LARGEST).max_frame_size(LARGEST);

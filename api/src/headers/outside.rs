@@ -9,7 +9,7 @@ use axum::{
     http::{HeaderMap, HeaderName, request::Parts},
 };
 
-const PREFIX: HeaderName = HeaderName::from_static("x-forwarded-prefix");
+pub(crate) const FORWARDED_PREFIX: HeaderName = HeaderName::from_static("x-forwarded-prefix");
 const MAX: usize = 500;
 
 /// The path that a proxy has taken off that of the request; empty where there is none.
@@ -29,7 +29,7 @@ impl Outside {
     /// Several proxies have added theirs one after the other, the outermost first. What is no path is nobody's.
     fn read(headers: &HeaderMap) -> Self {
         let mut whole = String::new();
-        for value in headers.get_all(PREFIX) {
+        for value in headers.get_all(FORWARDED_PREFIX) {
             let Ok(text) = value.to_str() else { return Self::default() };
             for prefix in text.split(',') {
                 whole.push_str(prefix.trim().trim_end_matches('/'));
@@ -60,7 +60,7 @@ mod tests {
     fn outside(values: &[&str]) -> String {
         let mut headers = HeaderMap::new();
         for value in values {
-            headers.append(PREFIX, value.parse().unwrap());
+            headers.append(FORWARDED_PREFIX, value.parse().unwrap());
         }
         Outside::read(&headers).path("/docs")
     }

@@ -2,7 +2,7 @@
 //! one, is sent wherever a page likes, and nobody is asked first.
 
 use axum::{
-    extract::Request,
+    extract::{Request, State},
     http::{
         HeaderMap, HeaderName, HeaderValue, Uri,
         header::{HOST, ORIGIN},
@@ -11,22 +11,29 @@ use axum::{
     response::{IntoResponse, Response},
 };
 
-use crate::error::{ApiError, Kind};
+use crate::{
+    error::{ApiError, Kind},
+    hosts::Hosts,
+};
 
 /// What a browser says of who asks (W3C Fetch Metadata), where it trusts the connection.
 const FETCH_SITE: HeaderName = HeaderName::from_static("sec-fetch-site");
 
 /// Lets pass what changes nothing, and what a page of this node or no page at all asks for.
-pub(crate) async fn refuse_foreign_pages(request: Request, next: Next) -> Response {
-    match check_site(request.headers(), request.uri()) {
+pub(crate) async fn refuse_foreign_pages(
+    State(hosts): State<Hosts>,
+    request: Request,
+    next: Next,
+) -> Response {
+    match check_site(&hosts, request.headers(), request.uri()) {
         Err(error) if !request.method().is_safe() => error.into_response(),
         _ => next.run(request).await,
     }
 }
 
 /// Refuses what a page of another site asks for.
-pub(crate) fn check_site(headers: &HeaderMap, uri: &Uri) -> Result<(), ApiError> {
-    if !is_foreign(headers, uri) {
+pub(crate) fn check_site(hosts: &Hosts, headers: &HeaderMap, uri: &Uri) -> Result<(), ApiError> {
+    if !is_foreign(hosts, headers, uri) {
         return Ok(());
     }
     let detail = "a page of another site has sent this request; send it without a browser, or from a \
@@ -35,11 +42,15 @@ pub(crate) fn check_site(headers: &HeaderMap, uri: &Uri) -> Result<(), ApiError>
 }
 
 /// Whether a browser asks for a page that did not come from here. Others than browsers say nothing of either.
-fn is_foreign(headers: &HeaderMap, uri: &Uri) -> bool {
+fn is_foreign(hosts: &Hosts, headers: &HeaderMap, uri: &Uri) -> bool {
     if let Some(site) = headers.get(FETCH_SITE) {
         return site != "same-origin" && site != "none";
     }
     let Some(origin) = headers.get(ORIGIN) else { return false };
+    // The proxy at the external URL may replace `Host`, or drop its port.
+    if hosts.external().is_some_and(|external| origin == external.origin.as_str()) {
+        return false;
+    }
     // HTTP/2 has the host beside the path, and then the header does not count.
     let beside = uri.authority().map(|authority| authority.as_str().as_bytes());
     let Some(host) = beside.or(headers.get(HOST).map(HeaderValue::as_bytes)) else { return true };
@@ -61,7 +72,7 @@ mod tests {
             .iter()
             .map(|(name, value)| (HeaderName::from_static(name), HeaderValue::from_static(value)));
         let headers: HeaderMap = headers.collect();
-        is_foreign(&headers, &Uri::from_static(target))
+        is_foreign(&Hosts::default(), &headers, &Uri::from_static(target))
     }
 
     #[test]

@@ -50,6 +50,26 @@ async fn who_asks_by_a_name_that_the_node_was_told_of_is_served() {
 }
 
 #[tokio::test]
+async fn redirects_stay_below_the_path_of_the_external_url() {
+    let hooks = known(&[]);
+    hooks.hosts.set_external_url(Some(&"https://ops.example/metrics/".parse().unwrap()));
+    let app = App::with(hooks).await;
+    for (host, path, location) in [
+        ("ops.example", "/ui", "/metrics/ui/"),
+        ("ops.example", "/metrics/ui", "/metrics/ui/"),
+        ("n1:7420", "/metrics/ui", "/metrics/ui/"),
+        ("n1:7420", "/ui", "/ui/"),
+    ] {
+        let response = app.get_with(path, &[("host", host)]).await;
+        assert_eq!(response.headers["location"], location, "{host} {path}");
+    }
+    assert_eq!(app.get("/metrics").await.status, 200, "a route wins over the prefix");
+    for path in ["/metricsui", "/metrics/nowhere", "/metrics/metrics/ui"] {
+        app.get(path).await.problem(404);
+    }
+}
+
+#[tokio::test]
 async fn a_host_is_named_once_and_only_http_1_0_may_leave_it_out() {
     let app = App::start().await;
     let get = |hosts: &[&str], version, target: &str| {

@@ -43,6 +43,7 @@ fn check(file: &Path, output: &Output) -> Result<Verdict, CliError> {
     };
     match Config::load_with_remarks(&origins) {
         Ok((config, _)) if !config.concerns.is_empty() => {
+            warn(&config.warnings, output);
             refuse(file, &Invalid::new(config.concerns), output)
         }
         Ok((config, remarks)) => {
@@ -51,7 +52,9 @@ fn check(file: &Path, output: &Output) -> Result<Verdict, CliError> {
             }
             let mut value = summary(&config);
             value["remarks"] = json!(remarks);
+            value["warnings"] = json!(config.warnings);
             output.show(&value, |_| ids(&config), |_| sentence(file, &config))?;
+            warn(&config.warnings, output);
             if let Err(exposed) = config.listen.check_exposure(config.auth.is_some(), false) {
                 note(&format!("note: {exposed}"));
             }
@@ -78,6 +81,15 @@ fn remark(remarks: &[ConfigProblem]) {
     let more = remarks.len().saturating_sub(REMARKS);
     if more > 0 {
         note(&format!("note: and {more} more; `-o json` lists all of them"));
+    }
+}
+
+/// Prints warnings, unless the output is JSON or YAML, which includes them.
+pub(super) fn warn(warnings: &[ConfigProblem], output: &Output) {
+    if matches!(output.format, Format::Table | Format::Wide | Format::Name) {
+        for warning in warnings {
+            note(&format!("warning: {warning}"));
+        }
     }
 }
 

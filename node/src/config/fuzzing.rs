@@ -38,7 +38,11 @@ fn load(text: &str) -> Result<Config, Invalid> {
         Some(tree) => {
             let settled = Config::settle(tree, &sources, (None, false), &mut budget, problems);
             // What is said of a place holds for the text that it was said of.
-            settled.map(|(config, _)| Config { concerns: Vec::new(), ..config })
+            settled.map(|(config, _)| Config {
+                concerns: Vec::new(),
+                warnings: Vec::new(),
+                ..config
+            })
         }
         None => Err(Invalid::new(problems)),
     }

@@ -17,7 +17,9 @@ pub(super) fn hosts(config: &Config) -> Hosts {
     let told = places.filter_map(|place| Some(place.rsplit_once(':')?.0.to_owned()));
     let known = told.chain([config.node.name.clone()]).chain(own);
     let known = known.filter_map(|name| name.parse::<HostName>().ok());
-    Hosts::new(known.chain(config.listen.hosts.iter().cloned()))
+    let hosts = Hosts::new(known.chain(config.listen.hosts.iter().cloned()));
+    hosts.set_external_url(config.alerts.explicit_external_url.as_ref());
+    hosts
 }
 
 /// The names of a machine: its own, what `/etc/hosts` calls it beside that, and what it is called in the domains that

@@ -58,12 +58,14 @@ async fn store(shards: &Shards, config: &Config) -> Result<Option<Loaded>, Propo
 
 /// Tells what never works, resource by resource: a node takes it all the same.
 fn warn_of_concerns(config: &Config) {
-    for concern in config.concerns.iter().take(CONCERNS) {
-        warn!("{concern}");
-    }
-    if config.concerns.len() > CONCERNS {
-        let more = config.concerns.len() - CONCERNS;
-        warn!(more, "`bellwether check config` lists all of these problems");
+    for problems in [&config.concerns, &config.warnings] {
+        for problem in problems.iter().take(CONCERNS) {
+            warn!("{problem}");
+        }
+        if problems.len() > CONCERNS {
+            let more = problems.len() - CONCERNS;
+            warn!(more, "`bellwether check config` lists all of these problems");
+        }
     }
 }
 

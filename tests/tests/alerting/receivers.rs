@@ -36,11 +36,19 @@ fn configured(name: &str, kind: &str, url: &str) -> Value {
     json!({"name": name, format!("{kind}_configs"): [config]})
 }
 
+/// Opsgenie is asked for the open alert before each create request.
+fn is_alias_lookup(call: &Call) -> bool {
+    call.method == Method::GET && call.path.ends_with("identifierType=alias")
+}
+
 /// What each service says if all is well. ServiceNow finds an incident once it has one.
 fn usual(call: &Call, has_incident: bool) -> Reply {
     match call.path.split('/').nth(1).unwrap_or_default() {
         "slack" => Reply::of(200, "ok"),
         "pagerduty" => Reply::of(202, r#"{"status":"success","message":"Event processed"}"#),
+        "opsgenie" if is_alias_lookup(call) => {
+            Reply::of(404, r#"{"message":"Alert does not exist"}"#)
+        }
         "opsgenie" if call.method == Method::GET => Reply::of(200, r#"{"data":{"success":true}}"#),
         "opsgenie" => Reply::of(202, r#"{"result":"Request will be processed","requestId":"r-1"}"#),
         "telegram" => Reply::of(200, r#"{"ok":true,"result":{"message_id":1}}"#),
@@ -79,8 +87,9 @@ async fn each_kind_opens_and_closes_in_its_own_form_and_text_stays_text() -> Res
                 .await?;
         }
     }
-    let [webhook, slack, teams, pagerduty, opsgenie, telegram, ntfy, servicenow] =
+    let [webhook, slack, teams, pagerduty, mut opsgenie, telegram, ntfy, servicenow] =
         KINDS.map(|kind| to.calls(&format!("/{kind}/")));
+    opsgenie.retain(|call| call.method != Method::GET);
     let (subject, key) = (
         format!("[FIRING:1] {SUMMARY}"),
         pagerduty[0].body["dedup_key"].as_str().unwrap_or_default(),
@@ -115,7 +124,7 @@ async fn each_kind_opens_and_closes_in_its_own_form_and_text_stays_text() -> Res
     assert_ne!(webhook[0].headers["webhook-id"], webhook[1].headers["webhook-id"]);
     assert_eq!(opsgenie[0].headers["authorization"], "GenieKey key");
     assert_eq!(
-        opsgenie[2].path,
+        opsgenie[1].path,
         format!(
             "/opsgenie/v2/alerts/{}/close?identifierType=alias",
             opsgenie[0].body["alias"].as_str().unwrap_or_default()
@@ -224,13 +233,15 @@ async fn each_answer_of_each_kind_has_its_outcome_and_its_pause() -> Result<()> 
     })
     .await?;
     for (place, row) in rows.iter().enumerate().filter(|(_, row)| row.4 > 0) {
-        let made = calls(&to, &format!("/{place}/"), 2).await?;
+        let mut made =
+            calls(&to, &format!("/{place}/"), if row.0 == "opsgenie" { 4 } else { 2 }).await?;
+        made.retain(|call| !is_alias_lookup(call));
         ensure!(made[1].at - made[0].at >= Duration::from_millis(row.4 * 1_000 - 20), "{row:?}");
     }
     for (place, row) in rows.iter().enumerate().filter(|(_, row)| row.4 == 0) {
         // One asks what has become of its request, and one tries without markup.
         assert_eq!(
-            to.calls(&format!("/{place}/")).len(),
+            to.calls(&format!("/{place}/")).iter().filter(|call| !is_alias_lookup(call)).count(),
             if row.2.contains("requestId") || row.2.contains("entities") { 2 } else { 1 },
             "{row:?}"
         );
@@ -246,5 +257,80 @@ async fn each_answer_of_each_kind_has_its_outcome_and_its_pause() -> Result<()> 
             .to_string()
             .contains("This may be a repeat.")
     );
+    Ok(())
+}
+
+#[tokio::test]
+async fn settings_that_cannot_work_are_warnings_of_each_check_and_of_start_and_reload() -> Result<()>
+{
+    let files = Files::new(json!({
+        "templates": ["absent/*.tmpl"],
+        "receivers": [{"name": "chat", "msteamsv2_configs": [{"webhook_url_file": "teams.url"}]}],
+    }))?;
+    let alerts = json!({
+        "rule_files": ["absent/*.rules"],
+        "heartbeat": {"url_file": files.write("beat.url", "")?},
+        "alertmanagers": [{"url_file": files.write("peer.url", "no URL")?}],
+    });
+    let node = Node::start(&files.config(alerts)).await?;
+    let expected = [
+        ("routes.yml:1: templates: ", "*.tmpl matches no file"),
+        ("routes.yml:1: receivers[0].msteamsv2_configs[0].webhook_url_file: ", "teams.url"),
+        ("alerts.rule_files[0]: ", "*.rules matches no file"),
+        ("alerts.heartbeat.url_file: ", "beat.url: the file is empty"),
+        ("alerts.alertmanagers[0].url_file: ", "peer.url: expected a URL"),
+    ];
+    let counts = |text: &str| {
+        expected.map(|(key, why)| {
+            text.lines().filter(|line| line.contains(key) && line.contains(why)).count()
+        })
+    };
+    for (what, file, found) in [
+        ("config", node.config_file(), [1; 5]),
+        ("routes", files.0.path().join("routes.yml"), [1, 1, 0, 0, 0]),
+    ] {
+        let output = node.cli(&["check", what, &file.to_string_lossy()])?;
+        let text = String::from_utf8(output.stderr)?;
+        ensure!(output.status.success() && counts(&text) == found, "{text}");
+    }
+    files.write("teams.url", &format!("http://127.0.0.1:{}", free_port()?))?;
+    node.client().send(Method::POST, "/-/reload", &[], None).await?.success()?;
+    eventually("the start and the reload log them", PATIENCE, async || {
+        let log = node.log(1_000_000);
+        ensure!(counts(&log) == [2, 1, 2, 2, 2], "{log}");
+        Ok(())
+    })
+    .await
+}
+
+#[tokio::test]
+async fn the_link_of_a_notification_works_at_the_external_url_that_a_reload_has_set() -> Result<()>
+{
+    let to = willing()?;
+    let files = Files::new(json!({"receivers": [webhook("team", &to)]}))?;
+    let node =
+        Node::start(&files.config(json!({"external_url": "https://old.example.org"}))).await?;
+    let client = node.client();
+    let status = async |method, path: &str, headers: &[(&str, &str)]| {
+        Ok::<_, anyhow::Error>(client.send(method, path, headers, None).await?.status)
+    };
+    let (old, new) = ([("host", "old.example.org")], [("host", "new.example.org:8443")]);
+    assert_eq!(status(Method::GET, "/livez", &old).await?, 200);
+    assert_eq!(status(Method::GET, "/livez", &new).await?, 421);
+
+    let origin = "http://new.example.org:8443";
+    node.configure(&files.config(json!({"external_url": format!("{origin}/ops/")})))?;
+    client.send(Method::POST, "/-/reload", &[], None).await?.success()?;
+    assert_eq!(status(Method::GET, "/livez", &old).await?, 421);
+    post(&client, &[json!({"alertname": "Test"})], true).await?;
+    let link = calls(&to, "/team", 1).await?.remove(0).body["acknowledgeURL"].take();
+    let path = link.as_str().and_then(|link| link.strip_prefix(origin)).unwrap_or_default();
+    // One proxy strips the prefix, and another does not.
+    for path in [path, path.trim_start_matches("/ops")] {
+        assert_eq!(status(Method::GET, path, &new).await?, 200, "{path}");
+    }
+    // This one replaces `Host`.
+    assert_eq!(status(Method::POST, path, &[("origin", "http://new.example.org")]).await?, 403);
+    assert_eq!(status(Method::POST, path, &[("origin", origin)]).await?, 200);
     Ok(())
 }

@@ -48,7 +48,7 @@ pub fn schema() -> Value {
         "evaluation_interval": text("How often a group of rules is evaluated that does not say; 1m if absent."),
         "alertmanagers": {"type": "array", "description": "Alertmanagers that are sent all alerts.",
             "items": {"anyOf": [text("Its address."), object("An Alertmanager.", &[], &peer)]}},
-        "external_url": text("Where people reach the cluster, for links."),
+        "external_url": text("Where people reach the cluster, for links. The API accepts its host and path."),
         "external_labels": labels("Labels of the alerts of rules, and of all that go to Alertmanagers."),
         "monitoring_labels": labels("Labels of alerts for those who run the monitoring; team: monitoring if absent."),
         "health_for": text("How long a resource must be unwell to alert; 0s if absent."),

@@ -65,7 +65,7 @@ pub(super) async fn run(
 ) -> Result<Verdict, CliError> {
     let RouteCommand::Test { file, labels, at, past } = command;
     let routing = match routes(file) {
-        Ok(read) => read.routing,
+        Ok((read, _)) => read.routing,
         Err(invalid) => return crate::cli::check::refuse(file, &invalid, output),
     };
     if let Some(span) = past {

@@ -10,12 +10,12 @@ use serde_json::json;
 use super::lines;
 use crate::{
     cli::{
-        check::refuse,
+        check::{refuse, warn},
         error::{CliError, Verdict},
         output::Output,
         text::counted,
     },
-    config::{ConfigProblem, Invalid, document},
+    config::{ConfigProblem, Invalid, document, document_with_warnings},
 };
 
 /// They stand beside `check config`.
@@ -53,10 +53,12 @@ fn sound<T>(read: T, problems: Vec<ConfigProblem>) -> Result<T, Invalid> {
     if problems.is_empty() { Ok(read) } else { Err(Invalid { problems }) }
 }
 
-pub(super) fn routes(file: &Path) -> Result<Alertmanager, Invalid> {
+/// An Alertmanager configuration and the warnings about it.
+pub(super) fn routes(file: &Path) -> Result<(Alertmanager, Vec<ConfigProblem>), Invalid> {
     let mut read = Alertmanager::default();
-    let problems = document(file, &mut |root| read = Alertmanager::decode(root, file));
-    sound(read, problems)
+    let (problems, warnings) =
+        document_with_warnings(file, &mut |root| read = Alertmanager::decode(root, file));
+    sound((read, warnings), problems)
 }
 
 fn groups(files: &[PathBuf]) -> Result<Vec<Group>, Invalid> {
@@ -74,21 +76,24 @@ impl CheckFiles {
         let (files, found) = match self {
             Self::Rules { files } => (
                 &files[..],
-                groups(files).map(|all| ("rule", all.iter().map(|group| group.rules.len()).sum())),
+                groups(files).map(|all| {
+                    ("rule", all.iter().map(|group| group.rules.len()).sum(), Vec::new())
+                }),
             ),
             Self::Routes { file } => (
                 std::slice::from_ref(file),
-                routes(file).map(|read| ("receiver", read.receivers.len())),
+                routes(file).map(|(read, warnings)| ("receiver", read.receivers.len(), warnings)),
             ),
         };
         let name =
             if let [file] = files { file.clone() } else { counted(files.len(), "file").into() };
         match found {
-            Ok((what, count)) => {
+            Ok((what, count, warnings)) => {
+                warn(&warnings, output);
                 let sentence = format!("{}: valid, {}\n", name.display(), counted(count, what));
                 output
                     .show(
-                        &json!({"valid": true, format!("{what}s"): count}),
+                        &json!({"valid": true, format!("{what}s"): count, "warnings": warnings}),
                         |_| Vec::new(),
                         |_| sentence,
                     )
