@@ -74,6 +74,16 @@ impl Selector {
         self.0.is_empty()
     }
 
+    /// The label key of every requirement.
+    pub fn keys(&self) -> impl Iterator<Item = &str> {
+        self.0.iter().map(|requirement| match requirement {
+            Requirement::In(key, _)
+            | Requirement::NotIn(key, _)
+            | Requirement::Exists(key)
+            | Requirement::Absent(key) => key.as_str(),
+        })
+    }
+
     /// The key and value of every requirement that names exactly one value, for an index.
     pub fn equalities(&self) -> impl Iterator<Item = (&str, &str)> {
         self.0.iter().filter_map(|requirement| match requirement {

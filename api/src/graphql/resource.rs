@@ -245,7 +245,7 @@ impl Resource {
         let mut question = Parameters::of(given.map(|(name, one)| (name, one.unwrap_or_default())));
         let span = Span::read(&mut question);
         question.finish()?;
-        let mut found = serde_json::to_value(span.of(api, self.0.resource.id()).await?)?;
+        let mut found = serde_json::to_value(span.of(api, &self.0.resource).await?)?;
         Ok(Some(Json(found["series"].take())))
     }
 }

@@ -44,7 +44,7 @@ pub(crate) async fn get_node_metrics(
     let past = if span == Span::default() {
         None
     } else {
-        Some(span.of(&api, read.value.resource.id()).await?)
+        Some(span.of(&api, &read.value.resource).await?)
     };
     Ok((Stamp::of(&read), Json(Both { metrics, past })).into_response())
 }

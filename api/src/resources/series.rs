@@ -6,8 +6,8 @@ use axum::{
     Json,
     response::{IntoResponse, Response},
 };
-use history::{Asking, ITEM, PREFIX};
-use model::{Millis, ResourceId};
+use history::{Asking, ITEM, PREFIX, label_name};
+use model::{Labels, Millis, Resource, ResourceId, selector::Selector};
 use promql::{Answer, Steps};
 use serde::Serialize;
 use utoipa::{IntoParams, ToSchema};
@@ -101,8 +101,13 @@ impl Span {
         }
     }
 
-    /// What was measured of a resource in it.
-    pub(crate) async fn of(&self, api: &ApiState, id: &ResourceId) -> Result<SeriesView, ApiError> {
+    /// The samples of a resource in this span that the caller may see.
+    pub(crate) async fn of(
+        &self,
+        api: &ApiState,
+        resource: &Resource,
+    ) -> Result<SeriesView, ApiError> {
+        let (id, selector) = (resource.id(), api.caller().reach().selector());
         let (query, steps) = self.question(id, api.shards().now().0)?;
         let ask = move |asking: Asking<'_>| {
             promql::evaluate(asking.store, &promql::Query::parse(&query)?, steps, &asking.bounds)
@@ -120,7 +125,9 @@ impl Span {
             })?;
         // A resource whose labels have changed has several series for one metric.
         let mut metrics: BTreeMap<String, BTreeMap<i64, f64>> = BTreeMap::new();
-        for series in if let Answer::Matrix(all) = outcome.answer { all } else { Vec::new() } {
+        let mut all = if let Answer::Matrix(all) = outcome.answer { all } else { Vec::new() };
+        all.retain(|series| was_selected(selector, &series.labels, &resource.spec.labels));
+        for series in all {
             let name =
                 format!("{}:{}", &series.labels.name()[PREFIX.len()..], series.labels.get(ITEM));
             metrics
@@ -140,6 +147,18 @@ impl Span {
     }
 }
 
+/// Checks a selector against the labels that the resource had when a series was recorded. Series outlive their
+/// resource, so the same id may have belonged to another team before it was removed or relabelled.
+fn was_selected(selector: &Selector, series: &series::Labels, current: &Labels) -> bool {
+    let former = selector.keys().filter_map(|key| {
+        let value = series.get(&label_name(key));
+        // A series does not store empty labels; only the current labels can tell empty from absent.
+        let is_set = !value.is_empty() || current.get(key).is_some_and(|now| now.is_empty());
+        is_set.then(|| (key, value.into()))
+    });
+    selector.matches(&former.collect())
+}
+
 /// Reads what was measured of a resource over time.
 #[utoipa::path(
     get, path = "/api/v1/dashboard/metrics/{id}", tag = "resources", operation_id = "getResourceSeries",
@@ -157,6 +176,31 @@ pub(crate) async fn get_resource_series(
     let span = Span::read(&mut query);
     query.finish()?;
     // Charts are wanted most while a shard has no leader.
-    let (stamp, _) = find(&api, &id, raft::Consistency::Stale).await?;
-    Ok((stamp, Json(span.of(&api, &id).await?)).into_response())
+    let (stamp, row) = find(&api, &id, raft::Consistency::Stale).await?;
+    Ok((stamp, Json(span.of(&api, &row.resource).await?)).into_response())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_selector_is_checked_against_the_labels_of_each_series() {
+        let current: Labels = [("edge", "".into())].into_iter().collect();
+        let recorded =
+            series::Labels::of([("app_io_tier", "db"), ("name", "pg"), ("label_name", "x")]);
+        for (selector, expected) in [
+            ("app.io/tier=db", true),
+            ("app.io/tier=web", false),
+            ("app.io/tier!=db", false),
+            ("!app.io/tier", false),
+            ("name=x,!team", true),
+            ("name=pg", false),
+            ("team", false),
+            ("edge", true),
+        ] {
+            let found = was_selected(&selector.parse().unwrap(), &recorded, &current);
+            assert_eq!(found, expected, "{selector}");
+        }
+    }
 }

@@ -6,6 +6,7 @@ mod requests;
 mod resets;
 mod secrets;
 mod secured;
+mod series;
 mod sign_in;
 mod slow;
 mod tls;
