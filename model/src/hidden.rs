@@ -28,19 +28,19 @@ pub fn url(text: &str) -> String {
         Some((_, host)) => format!("{HIDDEN}@{host}"),
         None => authority.to_owned(),
     };
-    let Some((path, query)) = rest.split_once('?') else {
-        return format!("{scheme}://{host}{rest}");
-    };
-    let (query, fragment) = query.split_at(query.find('#').unwrap_or(query.len()));
-    let parameters: Vec<String> = query.split('&').map(parameter).collect();
-    format!("{scheme}://{host}{path}?{}{fragment}", parameters.join("&"))
+    with_query(&format!("{scheme}://{host}{rest}"), is_secret)
 }
 
-fn parameter(pair: &str) -> String {
-    match pair.split_once('=') {
-        Some((name, value)) if is_secret(name) && !value.is_empty() => format!("{name}={HIDDEN}"),
+/// A URL in which the values of some parameters are hidden.
+fn with_query(text: &str, hides: fn(&str) -> bool) -> String {
+    let Some((path, query)) = text.split_once('?') else { return text.to_owned() };
+    let (query, fragment) = query.split_at(query.find('#').unwrap_or(query.len()));
+    let parameter = |pair: &str| match pair.split_once('=') {
+        Some((name, value)) if hides(name) && !value.is_empty() => format!("{name}={HIDDEN}"),
         _ => pair.to_owned(),
-    }
+    };
+    let parameters: Vec<String> = query.split('&').map(parameter).collect();
+    format!("{path}?{}{fragment}", parameters.join("&"))
 }
 
 /// Hides the secrets of a configuration, what the entries of its `secrets:` map are called, and what those of the
@@ -53,7 +53,76 @@ pub fn hide_configuration(document: &mut Value, kinds: Kinds) {
             entries.into_iter().flatten().for_each(|(_, entry)| *entry = HIDDEN.into());
         }
     }
+    for pointer in ["/alerts/heartbeat", "/alerts/alertmanagers"] {
+        document.pointer_mut(pointer).into_iter().for_each(hide_peer);
+    }
+    document.get_mut("history").into_iter().for_each(hide_history);
     hide(document);
+}
+
+/// Hides the credentials of a heartbeat service or an Alertmanager, given as a URL or as `url` with `http_config`.
+/// Hosted services put the key into the path, so only the origin is shown.
+fn hide_peer(peer: &mut Value) {
+    match peer {
+        Value::String(text) => *text = origin(text),
+        Value::Array(peers) => peers.iter_mut().for_each(hide_peer),
+        Value::Object(map) => {
+            for (key, value) in map.iter_mut().filter(|(key, _)| !key.ends_with("_file")) {
+                let is_credential = is_secret(key) || key == "values";
+                if value.is_object() || key.ends_with("url") {
+                    hide_peer(value);
+                } else if is_credential {
+                    hide_values(value);
+                }
+            }
+        }
+        _ => {}
+    }
+}
+
+/// A URL with its path and query hidden.
+fn origin(text: &str) -> String {
+    let Some((scheme, rest)) = text.split_once("://") else { return HIDDEN.to_owned() };
+    let (authority, rest) = rest.split_at(rest.find(['/', '\\', '?', '#']).unwrap_or(rest.len()));
+    let rest = if rest.len() > 1 { &format!("/{HIDDEN}") } else { rest };
+    url(&format!("{scheme}://{authority}{rest}"))
+}
+
+/// Hides the credentials of remote storage and of scrape jobs.
+fn hide_history(value: &mut Value) {
+    let is_secret_parameter = |name: &str| name.strip_prefix("__param_").is_some_and(is_secret);
+    match value {
+        Value::Array(items) => items.iter_mut().for_each(hide_history),
+        Value::Object(map) => {
+            let target = map.get("target_label").and_then(Value::as_str);
+            let sets_secret = target.is_some_and(is_secret_parameter);
+            for (key, value) in map {
+                match (key.as_str(), value) {
+                    // Any parameter can be a password: InfluxDB's is `p`.
+                    ("url" | "read_url", Value::String(text)) => *text = with_query(text, |_| true),
+                    ("metrics_path" | "__metrics_path__", Value::String(text)) => {
+                        *text = with_query(text, is_secret)
+                    }
+                    ("params", Value::Object(params)) => params
+                        .iter_mut()
+                        .filter(|(name, _)| is_secret(name))
+                        .for_each(|(_, values)| hide_values(values)),
+                    ("replacement", value) if sets_secret => hide_values(value),
+                    (label, value) if is_secret_parameter(label) => hide_values(value),
+                    (_, value) => hide_history(value),
+                }
+            }
+        }
+        _ => {}
+    }
+}
+
+fn hide_values(value: &mut Value) {
+    match value {
+        Value::Array(items) => items.iter_mut().for_each(hide_values),
+        Value::Null => {}
+        _ => *value = HIDDEN.into(),
+    }
 }
 
 /// Hides the secrets of what has declarations in it.
@@ -72,7 +141,9 @@ pub(crate) fn hide(document: &mut Value) {
 pub(crate) fn hide_headers(headers: &mut Value) {
     let headers = headers.as_object_mut().into_iter().flatten();
     // One that names an entry of `secrets:` tells nothing.
-    for (_, value) in headers.filter(|(name, value)| is_secret(name) && value.is_string()) {
+    for (_, value) in
+        headers.filter(|(name, value)| is_secret(name) && (value.is_string() || value.is_number()))
+    {
         *value = HIDDEN.into();
     }
 }
@@ -100,5 +171,42 @@ mod tests {
             "sinks": [{"pulsar": {"url": "pulsar://me:k3y@broker:6650"}}], "secrets": {"k3y": {"file": "a"}}});
         hide_configuration(&mut document, Kinds::default());
         assert!(!document.to_string().contains("k3y"), "{document}");
+    }
+
+    #[test]
+    fn credentials_of_alerting_and_of_the_history_are_hidden() {
+        let access = json!({"basic_auth": {"username": "ann", "password": 3_141}, "bearer_token": "k3y",
+            "authorization": {"type": "Bearer", "credentials": "k3y", "credentials_file": "token.txt"},
+            "http_headers": {"X-Org": {"values": ["k3y"], "secrets": ["k3y"]}}, "proxy_url": "http://a:k3y@proxy"});
+        let job = json!({"job_name": "vault", "metrics_path": "/m?token=k3y",
+            "params": {"token": ["k3y"], "format": ["text"]},
+            "static_configs": [{"labels": {"__param_api_key": "k3y"}}],
+            "relabel_configs": [{"target_label": "__param_auth", "replacement": "k3y"}]});
+        let mut document = json!({
+            "alerts": {"heartbeat": {"url": "https://beat.example/k3y", "interval": "1m", "http_config": access},
+                "alertmanagers": ["http://am:9093/", "https://oncall.example/v1/k3y/", "http:am/k3y",
+                    {"url": "https://am.example?id=k3y", "http_config": access}],
+                "external_url": "https://watch.example/ops", "external_labels": {"key": "blue"}},
+            "history": {"read_url": "http://influx/read?p=k3y", "scrape_configs": [job],
+                "remote_write": [{"url": "http://influx/write?p=k3y", "headers": {"X-Api-Key": 3_141}}]}});
+        hide_configuration(&mut document, Kinds::default());
+        let shown = document.to_string();
+        assert!(!shown.contains("k3y") && !shown.contains("3141"), "{shown}");
+        for kept in [
+            "https://beat.example/***",
+            "\"http://am:9093/\"",
+            "influx/write?p=***",
+            "example/ops",
+            "token.txt",
+            "ann",
+            "1m",
+            "blue",
+            "text",
+        ] {
+            assert!(shown.contains(kept), "{kept}: {shown}");
+        }
+        // `config diff` hides the node's response a second time.
+        hide_configuration(&mut document, Kinds::default());
+        assert_eq!(document.to_string(), shown);
     }
 }

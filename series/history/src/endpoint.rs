@@ -6,6 +6,7 @@ use std::{
     sync::{Arc, OnceLock},
 };
 
+use model::hidden::HIDDEN;
 use reqwest::{Certificate, Client, Method, RequestBuilder, Response, header::HeaderMap, redirect};
 use url::Url;
 
@@ -123,11 +124,17 @@ pub(crate) fn explain(error: reqwest::Error) -> String {
 /// The status of an answer, and how its body begins.
 pub(crate) async fn refusal(mut answer: Response) -> String {
     let words = answer.chunk().await.ok().flatten().unwrap_or_default();
-    format!(
-        "HTTP {}: {:.200}",
-        answer.status(),
-        String::from_utf8_lossy(&words).trim().replace(char::is_control, " ")
-    )
+    let words = without_query(&String::from_utf8_lossy(&words), answer.url());
+    format!("HTTP {}: {:.200}", answer.status(), words.trim().replace(char::is_control, " "))
+}
+
+/// Error pages often repeat the request's URL, whose query may hold a password.
+fn without_query(text: &str, url: &Url) -> String {
+    let pairs = url.query().unwrap_or_default().split('&');
+    pairs.fold(text.to_owned(), |text, pair| match pair.split_once('=') {
+        Some((name, value)) if !value.is_empty() => text.replace(pair, &format!("{name}={HIDDEN}")),
+        _ => text,
+    })
 }
 
 /// The body of an answer that says 2xx, if it has at most so many bytes.
@@ -143,4 +150,16 @@ pub(crate) async fn body(mut answer: Response, most: usize) -> Result<Vec<u8>, S
         }
     }
     Ok(body)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_error_page_does_not_reveal_the_query() {
+        let url = "http://db/write?u=ann&p=hunter2".parse().unwrap();
+        let shown = without_query("Cannot POST /write?u=ann&amp;p=hunter2", &url);
+        assert_eq!(shown, "Cannot POST /write?u=***&amp;p=***");
+    }
 }
