@@ -3,6 +3,7 @@
 //! Invariant: a field is answered by the code that answers REST, for the same callers.
 
 mod bounds;
+mod introspection;
 mod query;
 mod resource;
 mod socket;

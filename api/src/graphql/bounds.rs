@@ -5,6 +5,8 @@ use async_graphql::{
     parser::types::{ExecutableDocument, OperationType, Selection},
 };
 
+use super::introspection;
+
 /// As deep as the usual question for the schema goes.
 pub(super) const DEPTH: usize = 16;
 /// A field costs 1, and a list what is asked of it times its `first`.
@@ -18,12 +20,20 @@ const BYTES: usize = 32 * 1024;
 const BRACKETS: usize = 256;
 /// With every fragment written out.
 const SELECTIONS: usize = 4_000;
+/// An alias is repeated in the response for each item of a list.
+const ALIAS_BYTES: usize = 128;
 /// The library counts no cost for `__typename`: here it counts for so many fields.
 const TYPENAME: usize = 60;
 
 /// The cost of a list. No sum of such costs overflows.
 pub(super) fn list(first: i32, each: usize) -> usize {
     usize::try_from(first).unwrap_or(0).saturating_mul(each).saturating_add(1).min(COST + 1)
+}
+
+/// The cost of a field whose result has lists without a `first`, of about `items` in all. Usual selections cost
+/// `base`; those that multiply the result with aliases cost more.
+pub(super) fn report(base: usize, items: usize, each: usize) -> usize {
+    items.saturating_mul(each).clamp(base, COST + 1)
 }
 
 /// Refuses what would take long to find out the cost of. Says whether the request is a subscription.
@@ -37,10 +47,11 @@ pub(super) fn check(request: &mut Request) -> Result<bool, ServerError> {
     }
     let wanted = request.operation_name.clone();
     let document = request.parsed_query()?;
-    if !is_small(document) {
-        let why =
-            format!("with its fragments written out, a document has at most {SELECTIONS} fields");
-        return Err(refused(why));
+    check_size(document).map_err(refused)?;
+    if !introspection::is_affordable(document) {
+        return Err(refused(format!(
+            "the introspection query is too complex: it costs more than {COST}"
+        )));
     }
     let subscription = document.operations.iter().find(|(name, operation)| {
         operation.node.ty == OperationType::Subscription
@@ -55,7 +66,7 @@ pub(super) fn check(request: &mut Request) -> Result<bool, ServerError> {
 }
 
 /// Thirty fragments that each name the next twice are a thousand million fields.
-fn is_small(document: &ExecutableDocument) -> bool {
+fn check_size(document: &ExecutableDocument) -> Result<(), String> {
     let operations = document.operations.iter().map(|(_, one)| &one.node.selection_set);
     let fragments = document.fragments.values().map(|one| &one.node.selection_set);
     let (mut open, mut count) = (operations.chain(fragments).collect::<Vec<_>>(), 0);
@@ -68,7 +79,13 @@ fn is_small(document: &ExecutableDocument) -> bool {
         };
         count += set.node.items.iter().map(weight).sum::<usize>();
         if count > SELECTIONS {
-            return false;
+            return Err(format!(
+                "with its fragments written out, a document has at most {SELECTIONS} fields"
+            ));
+        }
+        let has_long_alias = |item: &Positioned<Selection>| matches!(&item.node, Selection::Field(field) if field.node.response_key().node.len() > ALIAS_BYTES);
+        if set.node.items.iter().any(has_long_alias) {
+            return Err(format!("an alias has at most {ALIAS_BYTES} bytes"));
         }
         open.extend(set.node.items.iter().filter_map(|item| match &item.node {
             Selection::Field(field) => Some(&field.node.selection_set),
@@ -78,5 +95,5 @@ fn is_small(document: &ExecutableDocument) -> bool {
             }
         }));
     }
-    true
+    Ok(())
 }

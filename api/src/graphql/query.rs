@@ -6,7 +6,7 @@ use raft::Consistency;
 
 use super::{
     asked,
-    bounds::{READ, SCAN, list},
+    bounds::{READ, SCAN, list, report},
     resource::Resource,
 };
 use crate::{
@@ -113,7 +113,7 @@ impl Query {
     }
 
     /// What is wrong, by cause.
-    #[graphql(complexity = "SCAN")]
+    #[graphql(complexity = "report(SCAN, 100, child_complexity)")]
     async fn situation(&self, context: &Context<'_>) -> Result<SituationView> {
         Ok(situation::now(asked(context, Call::GetSituation)?).await?)
     }
@@ -130,7 +130,7 @@ impl Query {
     }
 
     /// The maintenance windows.
-    #[graphql(complexity = "SCAN")]
+    #[graphql(complexity = "report(SCAN, 100, child_complexity)")]
     async fn maintenance(&self, context: &Context<'_>) -> Result<Option<Vec<WindowView>>> {
         let (_, all) = maintenance::all(asked(context, Call::ListMaintenance)?).await?;
         Ok(Some(all.into_iter().map(WindowView::of).collect()))
@@ -149,7 +149,7 @@ impl Query {
     }
 
     /// One incident, with its timeline. It takes credentials without a selector.
-    #[graphql(complexity = "SCAN")]
+    #[graphql(complexity = "report(SCAN, 100, child_complexity)")]
     async fn incident(&self, context: &Context<'_>, id: u64) -> Result<Option<IncidentView>> {
         let pager = alerting::pager(asked(context, Call::ListAlerts)?)?;
         let found = pager.incident(id).await.map_err(crate::error::ApiError::from)?;

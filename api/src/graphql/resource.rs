@@ -9,7 +9,7 @@ use serde_json::Value;
 
 use super::{
     asked,
-    bounds::{READ, SCAN, list},
+    bounds::{READ, SCAN, list, report},
 };
 use crate::{
     access::Call,
@@ -208,7 +208,7 @@ impl Resource {
     }
 
     /// How much of its schedule was kept.
-    #[graphql(complexity = "READ")]
+    #[graphql(complexity = "report(READ, 1, child_complexity)")]
     async fn coverage(
         &self,
         context: &Context<'_>,
@@ -220,7 +220,7 @@ impl Resource {
     }
 
     /// What it went through.
-    #[graphql(complexity = "5 * READ")]
+    #[graphql(complexity = "report(5 * READ, 10, child_complexity)")]
     async fn uptime(
         &self,
         context: &Context<'_>,

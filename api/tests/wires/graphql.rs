@@ -59,12 +59,51 @@ async fn what_asks_too_much_is_refused_at_once() {
     let nested = |field: &str, times| {
         format!("{{ resource(id: \"a\") {{ {} id {} }} }}", field.repeat(times), "}".repeat(times))
     };
+    let aliases = |field: &str, count| -> String {
+        (0..count).map(|n| format!("a{n}: {field} ")).collect::<Vec<_>>().concat()
+    };
     let doubling: String =
         (0..40).map(|n| format!("fragment f{n} on Query {{ ...f{0} ...f{0} }}", n + 1)).collect();
     for (query, why) in [
         (nested("suppressedBy {", 20), "too deep"),
         (nested("dependents(first: 1000) {", 12), "too complex"),
         ("{ resources(first: 1000) { nodes { uptime { to } } } }".to_owned(), "too complex"),
+        (
+            format!("{{ __schema {{ types {{ fields {{ {} }} }} }} }}", aliases("name", 300)),
+            "too complex",
+        ),
+        (
+            format!(
+                "{{ ...s }} fragment s on Query {{ __schema {{ types {{ {} }} }} }}",
+                aliases("kind", 900)
+            ),
+            "too complex",
+        ),
+        (
+            format!(
+                r#"{{ __type(name: "Resource") {{ {} }} }}"#,
+                "fields { type { ofType { ofType { ofType { fields { ".to_owned()
+                    + &aliases("name", 900)
+                    + "} } } } } }"
+            ),
+            "too complex",
+        ),
+        (
+            format!(
+                r#"query($n: String! = "Resource") {{ __type(name: $n) {{ fields {{ {} }} }} }}"#,
+                aliases("name", 900)
+            ),
+            "too complex",
+        ),
+        (format!("{{ maintenance {{ {} }} }}", aliases("name", 600)), "too complex"),
+        (
+            format!(
+                "{{ resources(first: 50) {{ nodes {{ uptime {{ {} }} }} }} }}",
+                aliases("to", 200)
+            ),
+            "too complex",
+        ),
+        (format!("{{ resources {{ nodes {{ {}: id }} }} }}", "a".repeat(200)), "an alias"),
         (format!("{{ ...f0 }} {doubling} fragment f40 on Query {{ __typename }}"), "written out"),
         ("{ ...a } fragment a on Query { ...a }".to_owned(), "written out"),
         (format!("{{ resource(id: {}) {{ id }} }}", "[".repeat(20_000)), "brackets"),
@@ -84,6 +123,25 @@ async fn what_asks_too_much_is_refused_at_once() {
         assert!(told.contains(why), "{query:.60}: {answer}");
     }
     app.json("POST", "/graphql", &[], &json!([{"query": "{ __typename }"}])).await.problem(400);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_introspection_query_of_clients_and_code_generators_is_within_the_limit() {
+    let reference = format!("{}kind name{}", "kind name ofType { ".repeat(9), " }".repeat(9));
+    let query = format!(
+        "query IntrospectionQuery {{ __schema {{ description
+            queryType {{ name kind }} mutationType {{ name kind }} subscriptionType {{ name kind }} types {{ ...Full }}
+            directives {{ name description isRepeatable locations args(includeDeprecated: true) {{ ...Input }} }} }} }}
+        fragment Full on __Type {{ kind name description specifiedByURL isOneOf
+            fields(includeDeprecated: true) {{ name description args(includeDeprecated: true) {{ ...Input }}
+                type {{ ...Ref }} isDeprecated deprecationReason }}
+            inputFields(includeDeprecated: true) {{ ...Input }} interfaces {{ ...Ref }} possibleTypes {{ ...Ref }}
+            enumValues(includeDeprecated: true) {{ name description isDeprecated deprecationReason }} }}
+        fragment Input on __InputValue {{ name description type {{ ...Ref }} defaultValue isDeprecated deprecationReason }}
+        fragment Ref on __Type {{ {reference} }}"
+    );
+    let answer = ask(&App::start().await, &query).await;
+    assert_eq!(answer["data"]["__schema"]["queryType"]["name"], "Query", "{answer:.300}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
