@@ -131,8 +131,8 @@ fn from_re2(text: &str) -> String {
         let mut taken = found.len_utf8();
         match found {
             '\\' => taken = escape(rest, &mut out),
-            '[' if in_class && rest.starts_with("[:") && rest.contains(":]") => {
-                taken = rest.find(":]").map_or(1, |end| end + 2);
+            '[' if in_class && rest.starts_with("[:") && name_end(rest, ":]").is_some() => {
+                taken = name_end(rest, ":]").unwrap_or(taken);
                 out.push_str(&rest[..taken]);
             }
             '[' | '&' | '~' if in_class => out.extend(['\\', found]),
@@ -145,6 +145,12 @@ fn from_re2(text: &str) -> String {
         rest = &rest[taken..];
     }
     out
+}
+
+/// The end of a class such as `[:digit:]` or `\p{Greek}`. Names are short, and searching further for each opening that
+/// is never closed would take quadratic time.
+fn name_end(rest: &str, close: &str) -> Option<usize> {
+    rest[..rest.floor_char_boundary(64)].find(close).map(|at| at + close.len())
 }
 
 /// Translates the escape at the beginning of `rest`, and says how long it is.
@@ -163,7 +169,7 @@ fn escape(rest: &str, out: &mut String) -> usize {
             taken = end.map_or(rest.len(), |end| end + 2);
         }
         Some('p' | 'P' | 'x') if rest[2..].starts_with('{') => {
-            taken = rest.find('}').map_or(taken, |end| end + 1);
+            taken = name_end(rest, "}").unwrap_or(taken);
             out.push_str(&rest[..taken]);
         }
         _ => out.push_str(&rest[..taken]),

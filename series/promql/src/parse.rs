@@ -1,5 +1,7 @@
 //! Text to a tree, by `promql-parser`, with bounds before and after it.
 
+mod depth;
+
 use std::panic::catch_unwind;
 
 use promql_parser::{
@@ -38,6 +40,10 @@ impl Query {
             return Err(invalid("the query is longer than 64 KiB"));
         }
         let prepared = prepare(text).map_err(invalid)?;
+        // The parser's time is the product of length and depth. The margin covers the error of the estimate.
+        if depth::estimate(&prepared) > 2 * DEEPEST {
+            return Err(too_deep());
+        }
         // It panics at durations of more than 2^64 seconds.
         let parsed = catch_unwind(|| promql_parser::parser::parse(&prepared));
         let parsed = parsed.map_err(|_| invalid("a duration is out of range"))?;
@@ -131,9 +137,16 @@ fn zero_offset(rest: &str) -> Option<usize> {
         .then_some(rest.len() - after.len())
 }
 
+fn too_deep() -> Error {
+    Error::Invalid(format!(
+        "the query nests more than {DEEPEST} deep, and each operator of a chain is a level; use one selector such as \
+         {{job=~\"a|b\"}} in place of many"
+    ))
+}
+
 fn walk(expr: &Expr, depth: usize, visit: &mut dyn FnMut(&VectorSelector) -> Result) -> Result {
     if depth > DEEPEST {
-        return Err(Error::Invalid(format!("the query nests more than {DEEPEST} deep")));
+        return Err(too_deep());
     }
     let below: Vec<&Expr> = match expr {
         Expr::VectorSelector(selector) => return visit(selector),
