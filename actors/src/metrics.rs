@@ -1,5 +1,6 @@
 //! What the actors count. Names are in the contract.
 
+use model::Miss;
 use prometheus_client::{
     encoding::EncodeLabelSet,
     metrics::{
@@ -72,6 +73,21 @@ fn seconds() -> Histogram {
 }
 
 impl Metrics {
+    /// Creates the series of every reason and of these kinds of check at 0: `increase()` misses the first event of a
+    /// counter that appears at 1.
+    pub fn initialize<'a>(&self, kinds: impl Iterator<Item = &'a str>) {
+        for reason in Miss::ALL.map(Miss::as_str) {
+            self.missed.get_or_create(&ReasonLabel { reason }).inc_by(0);
+        }
+        for kind in kinds {
+            for outcome in ["ok", "failed", "missed"] {
+                self.checks
+                    .get_or_create(&CheckLabels { check: kind.to_owned(), outcome })
+                    .inc_by(0);
+            }
+        }
+    }
+
     /// Adds all of them to a registry whose prefix is `bellwether`.
     pub fn register(&self, registry: &mut Registry) {
         registry.register("checks", "Checks that ended", self.checks.clone());

@@ -36,6 +36,7 @@ pub(crate) struct Sinks {
 
 impl Sinks {
     pub(crate) fn new(sinks: Vec<Arc<dyn EventSink>>, metrics: PublishMetrics) -> Self {
+        sinks.iter().for_each(|sink| metrics.initialize(sink.name()));
         let handles = sinks.into_iter().map(SinkHandle::new).collect();
         Self { handles: Arc::new(handles), metrics }
     }

@@ -63,6 +63,12 @@ impl PublishMetrics {
         );
     }
 
+    /// Creates the counters of a sink at 0, so that `increase()` sees their first event.
+    pub(crate) fn initialize(&self, sink: &str) {
+        self.published.get_or_create(&label(sink)).inc_by(0);
+        self.lost(sink, 0);
+    }
+
     pub(super) fn published(&self, sink: &str, events: u64, took: Duration) {
         self.duration.observe(took.as_secs_f64());
         self.published.get_or_create(&label(sink)).inc_by(events);

@@ -16,6 +16,9 @@ use prometheus_client::{
 
 use crate::Pager;
 
+/// The values of the label `outcome`.
+const OUTCOMES: [&str; 4] = ["sent", "not_sent", "refused", "unknown"];
+
 #[derive(Default)]
 pub(crate) struct Counts {
     pub(crate) evaluations: AtomicU64,
@@ -24,7 +27,8 @@ pub(crate) struct Counts {
     pub(crate) failing: Mutex<BTreeMap<String, String>>,
     /// Alerts that fire, and messages that are owed.
     gauges: [AtomicU64; 2],
-    attempts: Mutex<BTreeMap<(String, &'static str), u64>>,
+    /// By channel, in the order of [`OUTCOMES`].
+    attempts: Mutex<BTreeMap<String, [u64; OUTCOMES.len()]>>,
 }
 
 impl Counts {
@@ -40,15 +44,18 @@ impl Counts {
 
     pub(crate) fn sent(&self, receipt: &Receipt) {
         let outcome = match receipt.outcome {
-            Outcome::Sent => "sent",
-            Outcome::NotSent(..) => "not_sent",
-            Outcome::Refused(_) => "refused",
-            Outcome::Unknown(_) => "unknown",
+            Outcome::Sent => 0,
+            Outcome::NotSent(..) => 1,
+            Outcome::Refused(_) => 2,
+            Outcome::Unknown(_) => 3,
         };
-        // The encoder escapes nothing.
-        let channel = receipt.channel.replace(['"', '\\', '\n'], "_");
-        *self.attempts.lock().entry((channel, outcome)).or_default() += 1;
+        self.attempts.lock().entry(label_value(&receipt.channel)).or_default()[outcome] += 1;
     }
+}
+
+/// The encoder escapes nothing.
+fn label_value(channel: &str) -> String {
+    channel.replace(['"', '\\', '\n'], "_")
 }
 
 impl fmt::Debug for Pager {
@@ -93,9 +100,17 @@ impl Collector for Pager {
             None,
             MetricType::Counter,
         )?;
-        for ((channel, outcome), count) in counts.attempts.lock().iter() {
-            ConstCounter::new(*count)
-                .encode(family.encode_family(&[("channel", &**channel), ("outcome", *outcome)])?)?;
+        // Every configured channel has its series from the start, so that `increase()` sees the first failure.
+        let mut attempts = counts.attempts.lock().clone();
+        for channel in self.0.settings().plan.receivers.values().flatten() {
+            attempts.entry(label_value(&channel.name)).or_default();
+        }
+        for (channel, by_outcome) in &attempts {
+            for (outcome, count) in OUTCOMES.into_iter().zip(by_outcome) {
+                ConstCounter::new(*count).encode(
+                    family.encode_family(&[("channel", &**channel), ("outcome", outcome)])?,
+                )?;
+            }
         }
         Ok(())
     }

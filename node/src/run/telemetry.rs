@@ -13,6 +13,7 @@ use prometheus_client::{
 use raft::Shards;
 
 use super::memory::Memory;
+use crate::kinds::KINDS;
 
 /// Everything that a node counts and that is not counted by the API itself.
 #[derive(Clone, Default)]
@@ -25,7 +26,9 @@ pub(super) struct NodeMetrics {
 
 impl NodeMetrics {
     pub(super) fn new() -> Self {
-        Self::default()
+        let metrics = Self::default();
+        metrics.actors.initialize(KINDS.iter().map(|kind| kind.name));
+        metrics
     }
 
     pub(super) fn reloaded(&self, succeeded: bool) {

@@ -6,6 +6,25 @@ use prometheus_client::{
     registry::Registry,
 };
 
+/// Every reason of a refusal, by TLS and by the greeting. Each has a series from the start, so that `increase()` sees
+/// its first event.
+const REASONS: [&str; 14] = [
+    "no_certificate",
+    "foreign_authority",
+    "expired",
+    "not_yet_valid",
+    "wrong_usage",
+    "not_tls",
+    "other",
+    "foreign_cluster",
+    "version",
+    "wrong_name",
+    "own_id",
+    "wrong_node",
+    "not_admitted",
+    "garbage",
+];
+
 /// Why a connection was refused.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, EncodeLabelSet)]
 struct Reason {
@@ -26,6 +45,9 @@ pub struct PeerMetrics {
 impl PeerMetrics {
     /// Adds them to the registry that is shown.
     pub fn register(&self, registry: &mut Registry) {
+        for reason in REASONS {
+            self.refused.get_or_create(&Reason { reason }).inc_by(0);
+        }
         let registry = registry.sub_registry_with_prefix("peer");
         let told = "Connections between nodes that were refused, by reason";
         registry.register("connections_refused", told, self.refused.clone());
@@ -38,6 +60,7 @@ impl PeerMetrics {
     }
 
     pub(crate) fn refused(&self, reason: &'static str) {
+        debug_assert!(REASONS.contains(&reason), "add {reason} to REASONS");
         self.refused.get_or_create(&Reason { reason }).inc();
     }
 

@@ -101,7 +101,9 @@ pub(crate) async fn calls(to: &Receiver, path: &str, count: usize) -> Result<Vec
 /// How each channel's attempts have ended so far, such as `a/slack[0] sent`.
 pub(crate) async fn outcomes(node: &Node) -> Result<Vec<String>> {
     let metrics = node.client().get("/metrics").await?.text;
-    let lines = metrics.lines().filter(|line| line.starts_with("bellwether_notifications_total"));
+    let lines = metrics
+        .lines()
+        .filter(|line| line.starts_with("bellwether_notifications_total") && !line.ends_with(" 0"));
     Ok(lines.map(|line| line.split('"').skip(1).step_by(2).collect::<Vec<_>>().join(" ")).collect())
 }
 

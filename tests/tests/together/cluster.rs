@@ -194,7 +194,8 @@ async fn a_cluster_of_another_authority_is_refused_and_counted() -> Result<()> {
         ensure!(said.contains("same cluster?"), "{said}");
         let shown = first.get("/metrics").await?.success()?.text;
         let counted = "bellwether_peer_connections_refused_total{reason=\"foreign_authority\"}";
-        ensure!(shown.contains(counted), "no {counted}");
+        let count = shown.lines().find_map(|line| line.strip_prefix(counted));
+        ensure!(count.is_some_and(|count| count != " 0"), "{counted} is {count:?}");
         Ok(())
     })
     .await
