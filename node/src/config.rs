@@ -25,6 +25,7 @@ mod secrets;
 mod sections;
 mod sinks;
 mod sources;
+mod spelling;
 mod targets;
 mod templates;
 #[cfg(test)]

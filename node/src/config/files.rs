@@ -10,7 +10,7 @@ use super::{
     merge::merge,
     place::{Inner, Place, Source, Sources, Spot, Tree},
     problem::ConfigProblem,
-    text, yaml,
+    spelling, text, yaml,
 };
 
 /// The largest configuration, all files together, in bytes (SEMANTICS 19).
@@ -89,7 +89,7 @@ impl<'a> Reader<'a> {
         let source = self.sources.add(Source::File(name));
         let parsed = (self.parse)(text, source, self.budget);
         let empty = !parsed.broken && parsed.tree.is_none();
-        let tree = self.accept(parsed).map(without_extensions);
+        let tree = self.accept(parsed).map(without_extensions).map(spelling::restore);
         if empty {
             let place = Place { spot: Spot { source, line: 1 }, inner: Inner::Leaf };
             return Some(Tree { value: serde_json::Value::Null, place });

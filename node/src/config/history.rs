@@ -22,10 +22,10 @@ pub(super) fn decode(
     Settings::decode(root.object("history"), &Reading { problems, place, parse_yaml })
 }
 
-/// A file of targets is read as the configuration is, whatever it was saved with.
-fn parse_yaml(bytes: &[u8]) -> Result<Value, String> {
+/// Reads a file of targets in YAML or JSON, in any encoding. Label values keep their spelling, as in Prometheus.
+pub(super) fn parse_yaml(bytes: &[u8]) -> Result<Value, String> {
     let (source, mut budget) = (Sources::default().add(Source::File(String::new())), MOST_VALUES);
-    let parsed = yaml::parse(&text::decode(bytes.to_vec())?, source, &mut budget);
+    let parsed = yaml::parse_as_written(&text::decode(bytes.to_vec())?, source, &mut budget);
     match parsed.faults.first() {
         Some(fault) => Err(format!("line {}: {}", fault.spot.line, fault.detail)),
         None => Ok(parsed.tree.map_or(Value::Null, |tree| tree.value)),

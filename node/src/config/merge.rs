@@ -22,7 +22,7 @@ pub(super) fn merge(base: &mut Tree, extra: Tree, sources: &Sources) -> Vec<Conf
     let Some((base_values, base_places)) = as_map(base) else { return Vec::new() };
     let mut problems = Vec::new();
     for (name, value) in values {
-        let place = places.remove(&name).unwrap_or(Place::leaf(spot));
+        let place = places.take(&name).unwrap_or(Place::leaf(spot));
         if base_values.contains_key(&name) {
             join(base_values, base_places, &name, Tree { value, place }, sources, &mut problems);
         } else {
@@ -65,7 +65,7 @@ fn join(
             Inner::Map(mut more_spots),
         ) if MAPS.contains(&name) => {
             for (key, value) in more {
-                let spot = more_spots.remove(&key).unwrap_or(Place::leaf(extra.place.spot));
+                let spot = more_spots.take(&key).unwrap_or(Place::leaf(extra.place.spot));
                 if let Some(known) = spots.get(&key) {
                     let path = format!("{name}.{key}");
                     problems.push(twice(&spot, &path, &sources.show(known.spot)));

@@ -49,6 +49,8 @@ pub(crate) struct Place {
 pub(crate) enum Inner {
     /// A scalar.
     Leaf,
+    /// A number or boolean that prints differently from how it was written, such as `1.10`, with its spelling.
+    Spelled(Box<str>),
     /// The items of a list.
     List(Vec<Place>),
     /// The entries of a mapping.
@@ -131,7 +133,7 @@ impl Place {
             let (shown, next) = match place.map(|place| &place.inner) {
                 Some(Inner::List(items)) => step_into_list(items, &token),
                 Some(Inner::Map(entries)) => (key_step(&token), entries.get(&token)),
-                Some(Inner::Leaf) | None => (key_step(&token), None),
+                Some(Inner::Leaf | Inner::Spelled(_)) | None => (key_step(&token), None),
             };
             found.key.push_str(&shown);
             found.spot = next.map_or(found.spot, |next| next.spot);

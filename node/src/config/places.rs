@@ -35,9 +35,9 @@ impl Places {
         }
     }
 
-    /// Takes a place out.
-    pub(crate) fn remove(&mut self, key: &str) -> Option<Place> {
-        self.position(key).ok().map(|at| self.0.remove(at).1)
+    /// Takes the place of a key, and leaves a leaf: removing the entry would move all that follow it.
+    pub(crate) fn take(&mut self, key: &str) -> Option<Place> {
+        self.get_mut(key).map(|place| std::mem::replace(place, Place::leaf(place.spot)))
     }
 
     fn position(&self, key: &str) -> Result<usize, usize> {
@@ -60,8 +60,8 @@ mod tests {
         let line = |places: &Places, key| places.get(key).map(|place| place.spot.line);
         assert_eq!(line(&places, "a"), Some(9));
         assert_eq!(line(&places, "b"), Some(2));
-        assert_eq!(places.remove("b").map(|place| place.spot.line), Some(2));
-        assert_eq!((line(&places, "b"), line(&places, "c")), (None, Some(3)));
+        assert_eq!(places.take("b").map(|place| place.spot.line), Some(2));
+        assert_eq!(line(&places, "c"), Some(3));
         assert!(places.get_mut("c").is_some() && places.get_mut("d").is_none());
     }
 }

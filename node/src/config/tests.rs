@@ -7,6 +7,7 @@ mod remarks;
 mod secrets;
 mod short;
 mod sources;
+mod spelling;
 
 use std::fs;
 

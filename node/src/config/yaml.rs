@@ -7,6 +7,8 @@ mod invisible;
 #[cfg(test)]
 mod tests;
 
+use std::borrow::Cow;
+
 use saphyr_parser::{Event, Parser};
 
 use super::place::{SourceId, Spot, Tree};
@@ -41,6 +43,11 @@ pub(super) struct Parsed {
     pub(super) broken: bool,
 }
 
+/// How many values a scalar counts as: a long text takes as much memory as many short ones.
+pub(super) fn weight(text: &str) -> usize {
+    1 + text.len() / 64
+}
+
 /// Reads one document. `budget` is how many values may still be built, over all files.
 pub(super) fn parse(text: &str, source: SourceId, budget: &mut usize) -> Parsed {
     build(text, Builder::new(source, budget))
@@ -54,7 +61,8 @@ pub(super) fn parse_as_written(text: &str, source: SourceId, budget: &mut usize)
 }
 
 fn build(text: &str, mut builder: Builder<'_>) -> Parsed {
-    let mut parser = Parser::new_from_str(text.trim_start_matches('\u{feff}'));
+    let text = &*without_surrogates(text.trim_start_matches('\u{feff}'));
+    let mut parser = Parser::new_from_str(text);
     while let Some(next) = parser.next_event() {
         let done = match next {
             Ok((Event::StreamEnd, _)) => break,
@@ -71,6 +79,28 @@ fn build(text: &str, mut builder: Builder<'_>) -> Parsed {
         }
     }
     builder.finish()
+}
+
+/// JSON writers escape an emoji as a UTF-16 surrogate pair, which the YAML parser rejects: this rewrites each pair as
+/// YAML's `\U` escape. Other text stays as it is, since a backslash is no escape in most of YAML.
+fn without_surrogates(text: &str) -> Cow<'_, str> {
+    let may_have_any = text.contains("\\ud") || text.contains("\\uD");
+    if !may_have_any || serde_json::from_str::<serde::de::IgnoredAny>(text).is_err() {
+        return text.into();
+    }
+    let (mut out, mut rest) = (String::new(), text);
+    while let Some(at) = rest.find('\\') {
+        out.push_str(&rest[..at]);
+        let pair = rest.get(at..at + 12).filter(|pair| pair.starts_with("\\u"));
+        let found = pair.and_then(|pair| serde_json::from_str::<char>(&format!("\"{pair}\"")).ok());
+        let (escape, length) = match found {
+            Some(found) => (format!("\\U{:08x}", u32::from(found)), 12),
+            None => (rest[at..at + 2].to_owned(), 2),
+        };
+        out.push_str(&escape);
+        rest = &rest[at + length..];
+    }
+    (out + rest).into()
 }
 
 fn line(line: usize) -> u32 {

@@ -167,6 +167,8 @@ pub(crate) fn labels(value: &Value) -> Result<Labels, String> {
         Value::Null => Vec::new(),
         Value::Object(all) => all
             .iter()
+            // As in Prometheus, a label without a value is no label.
+            .filter(|(_, value)| !value.is_null())
             .map(|(name, value)| Ok((name, word(value)?)))
             .collect::<Result<_, String>>()?,
         _ => return Err("expected labels, such as {team: shop}".to_owned()),

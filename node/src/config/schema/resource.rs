@@ -93,7 +93,7 @@ fn extend(properties: &mut Value, more: Value) {
 fn labels(description: &str) -> Value {
     json!({"description": description, "type": ["object", "null"], "maxProperties": 64,
         "propertyNames": {"minLength": 1, "maxLength": 512},
-        "additionalProperties": {"type": "string", "maxLength": 1024}})
+        "additionalProperties": {"type": ["string", "number", "boolean"], "maxLength": 1024}})
 }
 
 fn thresholds(description: &str) -> Value {

@@ -2,7 +2,10 @@
 
 use serde_json::{Map, Value};
 
-use crate::config::place::{Inner, Place};
+use crate::config::{
+    place::{Inner, Place},
+    yaml::weight,
+};
 
 /// Values that may still be built, as those of aliases.
 pub(super) struct Budget<'a>(pub(super) &'a mut usize);
@@ -20,6 +23,7 @@ fn count(value: &Value) -> usize {
     match value {
         Value::Array(items) => 1 + items.iter().map(count).sum::<usize>(),
         Value::Object(map) => 1 + map.values().map(count).sum::<usize>(),
+        Value::String(text) => weight(text),
         _ => 1,
     }
 }

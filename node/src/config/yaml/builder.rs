@@ -1,6 +1,6 @@
 //! Builds the tree from the parser's events, without recursion.
 
-use std::{collections::HashMap, ops::ControlFlow};
+use std::{borrow::Cow, collections::HashMap, ops::ControlFlow};
 
 use model::decode::shown_key;
 use saphyr::{Scalar, ScalarStyle};
@@ -12,8 +12,13 @@ use super::{
         place::{Inner, Place, SourceId, Spot, Tree},
         places::Places,
     },
-    Fault, MAX_DEPTH, MAX_FAULTS, Parsed,
+    Fault, MAX_DEPTH, MAX_FAULTS, Parsed, weight,
 };
+
+/// Aliases may copy this many values, and [`COPIES_PER_VALUE`] more for each value that is written out. That keeps
+/// memory proportional to the size of the file.
+const FREE_COPIES: usize = 50_000;
+const COPIES_PER_VALUE: usize = 30;
 
 /// Takes events; gives back a tree.
 pub(super) struct Builder<'b> {
@@ -21,9 +26,14 @@ pub(super) struct Builder<'b> {
     budget: &'b mut usize,
     frames: Vec<Frame>,
     anchors: HashMap<usize, (Tree, usize)>,
-    documents: usize,
+    /// How many values aliases may still copy.
+    copies_left: usize,
+    /// The line at which the current document began.
+    document_line: u32,
+    /// The complete documents, each with that line.
+    documents: Vec<(u32, Tree)>,
     parsed: Parsed,
-    /// Whether a number or truth value that would print otherwise, such as `1.10`, stays text.
+    /// Set for files of Prometheus and Alertmanager: `1.10` stays text, and several documents are one `List`.
     pub(super) as_written: bool,
 }
 
@@ -69,7 +79,9 @@ impl<'b> Builder<'b> {
             budget,
             frames,
             anchors,
-            documents: 0,
+            copies_left: FREE_COPIES,
+            document_line: 1,
+            documents: Vec::new(),
             parsed: Parsed::default(),
             as_written: false,
         }
@@ -82,11 +94,15 @@ impl<'b> Builder<'b> {
             Event::Nothing | Event::StreamStart | Event::StreamEnd | Event::DocumentEnd => {
                 Flow::Continue(())
             }
-            Event::DocumentStart(_) => self.document(line),
+            Event::DocumentStart(_) => {
+                self.document_line = line;
+                Flow::Continue(())
+            }
             Event::Scalar(text, style, anchor, tag) => {
-                self.charge(1, spot)?;
-                let value = self.scalar(text, style, tag.as_deref(), spot);
-                self.deliver(Tree { value, place: Place::leaf(spot) }, anchor, 1)
+                let nodes = weight(&text);
+                self.charge_written(nodes, spot)?;
+                let (value, inner) = self.scalar(&text, style, tag.as_deref(), spot);
+                self.deliver(Tree { value, place: Place { spot, inner } }, anchor, nodes)
             }
             Event::SequenceStart(anchor, tag) => {
                 self.refuse_tag(tag.as_deref(), spot);
@@ -112,25 +128,45 @@ impl<'b> Builder<'b> {
 
     /// What was built.
     pub(super) fn finish(mut self) -> Parsed {
-        if self.parsed.broken {
-            self.parsed.tree = None;
+        if !self.parsed.broken {
+            self.parsed.tree = self.root();
         }
         self.parsed
     }
 
-    fn document(&mut self, line: u32) -> Flow {
-        self.documents += 1;
-        if self.documents > 1 {
-            return self.break_off(line, "a file holds one document; put the second into conf.d/");
+    /// The only document, or several Kubernetes objects or rule files as the `List` that `kubectl get` makes of them.
+    fn root(&mut self) -> Option<Tree> {
+        let mut documents = std::mem::take(&mut self.documents);
+        // Helm and editors leave empty documents around `---`.
+        let empty = documents.extract_if(.., |(_, tree)| tree.value.is_null()).last();
+        let Some(&(line, _)) = documents.get(1) else {
+            return documents.pop().or(empty).map(|(_, tree)| tree);
+        };
+        let is_item =
+            |tree: &Tree| ["kind", "groups"].iter().any(|key| tree.value.get(key).is_some());
+        if !(self.as_written && documents.iter().all(|(_, tree)| is_item(tree))) {
+            let detail = if self.as_written {
+                "a file holds one document, unless each is a Kubernetes object or has `groups`"
+            } else {
+                "a file holds one document; put the second into conf.d/"
+            };
+            let _ = self.break_off(line, detail);
+            return None;
         }
-        Flow::Continue(())
+        let spot = Spot { source: self.source, line: 1 };
+        let (items, places) =
+            documents.into_iter().map(|(_, tree)| (tree.value, tree.place)).unzip();
+        let value = Value::from_iter([("kind", "List".into()), ("items", Value::Array(items))]);
+        let items = Place { spot, inner: Inner::List(places) };
+        let places = Places::new(vec![("kind".into(), Place::leaf(spot)), ("items".into(), items)]);
+        Some(Tree { value, place: Place { spot, inner: Inner::Map(places) } })
     }
 
     fn open(&mut self, anchor: usize, spot: Spot, kind: Kind) -> Flow {
         if self.frames.len() >= MAX_DEPTH {
             return self.break_off(spot.line, format!("nests deeper than {MAX_DEPTH} levels"));
         }
-        self.charge(1, spot)?;
+        self.charge_written(1, spot)?;
         self.frames.push(Frame { anchor, spot, nodes: 1, kind });
         Flow::Continue(())
     }
@@ -152,13 +188,29 @@ impl<'b> Builder<'b> {
         let Some(nodes) = self.anchors.get(&anchor).map(|(_, nodes)| *nodes) else {
             return self.break_off(spot.line, "an alias cannot stand within its own anchor");
         };
-        self.charge(nodes, spot)?;
+        self.charge_copy(nodes, spot)?;
         let mut tree = self.anchors[&anchor].0.clone();
         tree.place.spot = spot;
         if self.frames.len() + depth(&tree.value) > MAX_DEPTH {
             return self.break_off(spot.line, format!("nests deeper than {MAX_DEPTH} levels"));
         }
         self.deliver(tree, 0, nodes)
+    }
+
+    fn charge_written(&mut self, nodes: usize, spot: Spot) -> Flow {
+        self.copies_left = self.copies_left.saturating_add(nodes.saturating_mul(COPIES_PER_VALUE));
+        self.charge(nodes, spot)
+    }
+
+    fn charge_copy(&mut self, nodes: usize, spot: Spot) -> Flow {
+        let Some(left) = self.copies_left.checked_sub(nodes) else {
+            let detail = format!(
+                "aliases expand the file to more than {COPIES_PER_VALUE} times its size; nest fewer aliases, or write the values out"
+            );
+            return self.break_off(spot.line, detail);
+        };
+        self.copies_left = left;
+        self.charge(nodes, spot)
     }
 
     /// Takes `nodes` values from the budget before they are built or copied.
@@ -174,11 +226,11 @@ impl<'b> Builder<'b> {
     fn deliver(&mut self, tree: Tree, anchor: usize, nodes: usize) -> Flow {
         let line = tree.place.spot.line;
         if anchor > 0 {
-            self.charge(nodes, tree.place.spot)?;
+            self.charge_copy(nodes, tree.place.spot)?;
             self.anchors.insert(anchor, (tree.clone(), nodes));
         }
         let Some(frame) = self.frames.last_mut() else {
-            self.parsed.tree = Some(tree);
+            self.documents.push((self.document_line, tree));
             return Flow::Continue(());
         };
         frame.nodes += nodes;
@@ -193,34 +245,36 @@ impl<'b> Builder<'b> {
 
     fn scalar(
         &mut self,
-        text: std::borrow::Cow<'_, str>,
+        text: &str,
         style: ScalarStyle,
         tag: Option<&Tag>,
         spot: Spot,
-    ) -> Value {
+    ) -> (Value, Inner) {
         if self.refuse_tag(tag, spot) {
-            return Value::Null;
+            return (Value::Null, Inner::Leaf);
         }
-        let shown: String = text.chars().take(40).collect();
-        let tag = tag.map(std::borrow::Cow::Borrowed);
-        let written = self.as_written.then(|| text.to_string());
-        let value = match Scalar::parse_from_cow_and_metadata(text, style, tag.as_ref()) {
-            Some(Scalar::FloatingPoint(_)) if self.as_written => return written.into(),
+        let tag = tag.map(Cow::Borrowed);
+        let value = match Scalar::parse_from_cow_and_metadata(text.into(), style, tag.as_ref()) {
+            Some(Scalar::FloatingPoint(_)) if self.as_written => text.into(),
             Some(Scalar::Null) => Value::Null,
             Some(Scalar::Boolean(flag)) => Value::Bool(flag),
             Some(Scalar::Integer(number)) => Value::Number(number.into()),
             Some(Scalar::FloatingPoint(number)) => match Number::from_f64(number.into_inner()) {
                 Some(number) => Value::Number(number),
-                None => self.refused(spot, format!("{shown} is not a finite number")),
+                None => self.refused(spot, format!("{text:.40} is not a finite number")),
             },
             Some(Scalar::String(text)) => Value::String(text.into_owned()),
-            None => self.refused(spot, format!("{shown:?} is not what its tag says")),
+            None => {
+                let shown = format!("{text:.40}");
+                self.refused(spot, format!("{shown:?} is not what its tag says"))
+            }
         };
-        let is_changed = |written: &String| {
-            (value.is_number() || value.is_boolean())
-                && written.parse::<Value>().ok().as_ref() != Some(&value)
-        };
-        written.filter(is_changed).map_or(value, Value::String)
+        let printed = (value.is_number() || value.is_boolean()).then(|| value.to_string());
+        match printed.filter(|printed| printed != text) {
+            None => (value, Inner::Leaf),
+            Some(_) if self.as_written => (text.into(), Inner::Leaf),
+            Some(_) => (value, Inner::Spelled(text.into())),
+        }
     }
 
     fn refused(&mut self, spot: Spot, detail: String) -> Value {
@@ -316,7 +370,7 @@ fn merge(values: &mut Map<String, Value>, places: &mut Entries, from: Tree) {
     };
     for (key, value) in more {
         if !values.contains_key(&key) {
-            let place = spots.remove(&key).unwrap_or(Place::leaf(from.place.spot));
+            let place = spots.take(&key).unwrap_or(Place::leaf(from.place.spot));
             places.push((key.as_str().into(), place));
             values.insert(key, value);
         }

@@ -150,3 +150,33 @@ fn reading_ends_where_too_much_is_wrong() {
     assert_eq!(parsed.faults.len(), MAX_FAULTS + 1);
     assert_eq!(parsed.faults[MAX_FAULTS].detail, "there are too many mistakes to read on");
 }
+
+#[test]
+fn aliases_copy_in_proportion_to_the_file_whatever_the_budget() {
+    let read = |text: &str| {
+        let source = Sources::default().add(Source::File(String::new()));
+        parse(text, source, &mut 8_000_000).faults
+    };
+    let list = |item: &str, count| format!("[{}]", vec![item; count].join(","));
+    let nested =
+        format!("a: &a {}\nb: &b {}\nc: {}\n", list("1", 60), list("*a", 60), list("*b", 60));
+    let long_text = format!("a: &a {}\nb: {}\n", "x".repeat(64_000), list("*a", 500));
+    for bomb in [nested, long_text] {
+        assert!(read(&bomb)[0].detail.contains("aliases expand the file"), "{bomb:.80}");
+    }
+    let base: Vec<_> = (0..30).map(|n| format!("k{n}: v")).collect();
+    let usual = format!("a: &a {{{}}}\nb: {}\n", base.join(","), list("{<<: *a, name: x}", 2_000));
+    assert_eq!(read(&usual), []);
+}
+
+#[test]
+fn empty_documents_are_skipped() {
+    assert_eq!(read("---\n# nothing\n---\na: 1\n---\n").tree.unwrap().value, json!({"a": 1}));
+}
+
+#[test]
+fn json_may_escape_a_character_as_a_surrogate_pair() {
+    let found = read(r#"{"a": "\ud83d\udd25 \u00e4\u00f6 \\ud83d\\udd25"}"#).tree.unwrap().value;
+    assert_eq!(found["a"], r"🔥 äö \ud83d\udd25");
+    assert_eq!(read(r"a: '\ud83d\udd25'").tree.unwrap().value["a"], r"\ud83d\udd25");
+}
