@@ -1,10 +1,11 @@
 //! Prometheus's rule files.
 
 mod evaluate;
+mod kubernetes;
 mod notation;
 mod unit;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 pub use evaluate::{Asking, Evaluation, Written};
 use model::{
@@ -20,6 +21,12 @@ use crate::{
 };
 
 const MOST: usize = 10_000;
+/// Each rule has a copy of its group's name and labels: the most bytes of these copies in one file.
+const MAX_INHERITED_BYTES: usize = 32 << 20;
+/// The most actions of one template. Its parser recurses for each `else if`, and looks variables up one by one.
+const MAX_ACTIONS: usize = 1_000;
+/// About what a label takes in memory beside its text.
+const LABEL_BYTES: usize = 200;
 /// What Prometheus defines before each template.
 const VARIABLES: &str = "{{$labels := .Labels}}{{$externalLabels := .ExternalLabels}}{{$externalURL := .ExternalURL}}{{$value := .Value}}";
 
@@ -79,40 +86,104 @@ pub fn with_stack<T: Send>(work: impl FnOnce() -> T + Send) -> T {
     })
 }
 
-/// Reads the groups of a file.
+/// Reads the groups of a file: a rule file, a `PrometheusRule` object, or a `List` of them.
 pub fn decode(root: &mut Fields<'_>, file: &str) -> Vec<Group> {
-    let (library, mut names) = (Library::default(), BTreeSet::new());
-    root.each("groups", MOST, |fields| {
+    let mut reader =
+        Reader { file, library: Library::default(), templates: BTreeMap::new(), inherited: 0 };
+    kubernetes::decode(root, &mut |fields| reader.groups(fields))
+}
+
+/// The state of reading one file.
+struct Reader<'a> {
+    file: &'a str,
+    library: Library,
+    /// Compiled templates by their text: rules share the labels of their group, and often annotations.
+    templates: BTreeMap<String, Result<Template, String>>,
+    inherited: usize,
+}
+
+impl Reader<'_> {
+    fn groups(&mut self, root: &mut Fields<'_>) -> Vec<Group> {
+        let mut names = BTreeSet::new();
+        root.each("groups", MOST, |fields| {
+            let group = self.group(fields);
+            if !group.name.is_empty() && !names.insert(group.name.clone()) {
+                fields.problem("name", "another group of this file has this name");
+            }
+            Some(group)
+        })
+    }
+
+    fn group(&mut self, fields: &mut Fields<'_>) -> Group {
         let name = fields.required("name", name).unwrap_or_default();
-        if !name.is_empty() && !names.insert(name.clone()) {
-            fields.problem("name", "another group of this file has this name");
-        }
         let limit = fields
             .optional("limit", integer(0, u32::MAX.into()))
             .filter(|limit| *limit > 0)
             .map_or(usize::MAX, |limit| limit as usize);
+        // Only Thanos uses it; the schema of PrometheusRule has it for all.
+        fields.raw("partial_response_strategy");
         let shared = fields.optional("labels", decode_labels).unwrap_or_default();
-        let rules = fields.each("rules", MOST, |rule| {
-            Rule::decode(rule, &name, &shared, &library).map(|rule| Rule { limit, ..rule })
-        });
+        let rules = if self.may_inherit(fields, &name, &shared) {
+            fields.each("rules", MOST, |rule| {
+                Rule::decode(rule, &name, &shared, self).map(|rule| Rule { limit, ..rule })
+            })
+        } else {
+            Vec::new()
+        };
         let interval = fields.optional("interval", span).filter(|interval| interval.0 > 0);
-        Some(Group {
+        Group {
             name,
-            file: file.to_owned(),
+            file: self.file.to_owned(),
             interval,
             query_offset: fields.optional("query_offset", span).unwrap_or_default(),
             rules,
-        })
-    })
+        }
+    }
+
+    /// Bounds the product of a group's rules and labels, which is quadratic in the size of the file.
+    fn may_inherit(&mut self, group: &mut Fields<'_>, name: &str, labels: &Labels) -> bool {
+        let rules = group.raw("rules").and_then(serde_json::Value::as_array).map_or(0, Vec::len);
+        let each: usize =
+            labels.iter().map(|(name, value)| LABEL_BYTES + name.len() + value.len()).sum();
+        let inherited = (each + name.len()).saturating_mul(rules).saturating_add(self.inherited);
+        if inherited > MAX_INHERITED_BYTES {
+            let detail = format!(
+                "the names and labels of groups, copied to each of their rules, take more than {} MiB in this file; \
+                 use fewer or shorter ones, or split the file",
+                MAX_INHERITED_BYTES >> 20
+            );
+            group.problem("rules", detail);
+            return false;
+        }
+        self.inherited = inherited;
+        true
+    }
+
+    fn template(&mut self, text: &str) -> Result<Template, String> {
+        let actions = text.matches("{{").count();
+        if actions == 0 {
+            return self.library.compile(text, false);
+        }
+        if actions > MAX_ACTIONS {
+            return Err(format!("a template has at most {MAX_ACTIONS} actions; shorten it"));
+        }
+        let compile = || self.library.compile(&format!("{VARIABLES}{text}"), false);
+        // Starting a thread takes longer than compiling a short template.
+        let compiled = self.templates.entry(text.to_owned());
+        compiled
+            .or_insert_with(|| if actions > 20 { with_stack(compile) } else { compile() })
+            .clone()
+    }
 }
 
 /// Gives rules that are alike origins of their own.
 pub fn tell_apart(groups: &mut [Group]) {
-    let mut seen = BTreeSet::new();
+    let mut seen = BTreeMap::<String, usize>::new();
     for rule in groups.iter_mut().flat_map(|group| &mut group.rules) {
-        while !seen.insert(rule.origin.clone()) {
-            rule.origin.push('+');
-        }
+        let earlier = seen.entry(rule.origin.clone()).or_default();
+        // Alerts stored by 0.2.0 have a `+` for each earlier rule, which is quadratic for many.
+        rule.origin += &if *earlier <= 64 { "+".repeat(*earlier) } else { format!("+{earlier}") };
+        *earlier += 1;
     }
 }
 
@@ -136,7 +207,7 @@ impl Rule {
         fields: &mut Fields<'_>,
         group: &str,
         shared: &Labels,
-        library: &Library,
+        reader: &mut Reader<'_>,
     ) -> Option<Self> {
         // The short form has `name`, `query`, `duration` and `severity`.
         let is_short = fields.raw("alert").is_none() && fields.raw("name").is_some();
@@ -176,11 +247,8 @@ impl Rule {
         wrong.inspect(|wrong| fields.problem("record", *wrong));
         let templates = [("labels", &labels), ("annotations", &annotations)].map(|(key, all)| {
             let one = |(name, text): (&String, &String)| {
-                let compiled = library.compile(
-                    &if text.contains("{{") { format!("{VARIABLES}{text}") } else { text.clone() },
-                    false,
-                );
-                compiled
+                reader
+                    .template(text)
                     .map(|template| (name.clone(), template))
                     .map_err(|why| fields.problem(key, format!("{name}: {why}")))
                     .ok()

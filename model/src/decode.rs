@@ -3,7 +3,7 @@
 //! YAML files and JSON bodies both become a `serde_json::Value` first; the caller maps the
 //! JSON pointer of a problem back to a line, or hands it to the client as it is.
 
-use std::cell::RefCell;
+use std::{cell::RefCell, sync::LazyLock};
 
 use serde_json::{Map, Value};
 
@@ -202,6 +202,12 @@ impl<'a> Fields<'a> {
             return None;
         };
         Some((name, value))
+    }
+
+    /// Accepts all keys that were not read so far, for an object whose content is not ours to check.
+    pub fn ignore_rest(&mut self) {
+        static EMPTY: LazyLock<Map<String, Value>> = LazyLock::new(Map::new);
+        self.map = &EMPTY;
     }
 
     /// Reports every key that nobody asked for, with the nearest one that exists.

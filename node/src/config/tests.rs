@@ -4,6 +4,7 @@ mod history;
 #[cfg(feature = "pulsar")]
 mod pulsar;
 mod remarks;
+mod rules;
 mod secrets;
 mod short;
 mod sources;
