@@ -6,7 +6,10 @@ mod deliver;
 mod explain;
 mod group;
 mod hush;
+mod identity;
 mod notes;
+mod outlet;
+mod place;
 mod raise;
 #[cfg(test)]
 mod tests;
@@ -23,9 +26,10 @@ use crate::{Alert, Fingerprint, Incident, Matchers, Now, Plan, Silence};
 use deliver::Line;
 pub use deliver::{Letter, Outcome, Receipt};
 pub use explain::Explanation;
-pub use group::Group;
+pub use group::{Group, digest};
 pub use hush::Hush;
 pub use notes::{Acknowledgement, Note};
+use outlet::Outlet;
 
 /// The most alerts that are pending, firing or not yet told as resolved.
 pub const MOST_ALERTS: usize = 50_000;
@@ -36,6 +40,10 @@ const AFTERMATH: Millis = Millis::from_secs(900);
 /// A channel that fails is not told of what ended so long ago; if room is short, of what ended before [`AFTERMATH`].
 const PATIENCE: Millis = Millis::from_secs(3 * 86_400);
 const SILENCES_KEPT: Millis = Millis::from_secs(5 * 86_400);
+/// After a gap this long, posted alerts may have been rejected meanwhile.
+const STALL: Millis = Millis::from_secs(15);
+/// Time that clients then get to post again: two evaluations of Prometheus, and a margin.
+const REPOST_GRACE: Millis = Millis::from_secs(150);
 /// How often texts and values that have changed are stored, and what is over is forgotten.
 const TIDY: Millis = Millis::from_secs(5);
 
@@ -50,6 +58,15 @@ pub mod pages {
     pub const ALERT: &str = "alert/";
     pub(super) const GROUP: &str = "group/";
     pub(super) const INCIDENT: &str = "incident/";
+
+    /// The page by which queries see an alert that is not stored, and so has no incident.
+    #[must_use]
+    pub fn unstored(
+        id: crate::Fingerprint,
+        alert: &crate::Alert,
+    ) -> (String, std::sync::Arc<[u8]>) {
+        (format!("{ALERT}{id}"), super::page(&crate::Alert { incident: 0, ..alert.clone() }))
+    }
 
     /// The key under which an incident is filed.
     #[must_use]
@@ -69,16 +86,22 @@ pub struct Desk {
     // What follows from those.
     by_origin: BTreeMap<String, BTreeSet<Fingerprint>>,
     by_cause: BTreeMap<String, u64>,
+    /// Each alert's id under the fingerprint of its current labels, and under its subject.
+    by_identity: BTreeMap<Fingerprint, Vec<Fingerprint>>,
+    /// Orders changes of alerts and notifications; see [`Alert::sequence`].
+    sequence: u64,
     hushed: BTreeMap<Fingerprint, Hush>,
-    /// Alerts that fire and are in no group yet.
+    /// Alerts that are to be routed: they have begun to fire, or their labels have changed.
     unplaced: BTreeSet<Fingerprint>,
-    /// Groups with something to send.
+    /// Groups whose messages are not yet in the queues of `lines`.
     owing: BTreeSet<String>,
     lines: BTreeMap<String, Line>,
     dirty: Dirty,
     tidied: ShardTime,
     /// The term of the leader that runs it.
     term: u64,
+    led_since: ShardTime,
+    advanced: Option<ShardTime>,
     /// How many alerts found no room.
     turned_away: u64,
 }
@@ -127,13 +150,18 @@ impl Desk {
         desk.read_silences(pages);
         for (fingerprint, alert) in &desk.alerts {
             desk.by_origin.entry(alert.origin.clone()).or_default().insert(*fingerprint);
+            for identity in identity::identities(alert) {
+                desk.by_identity.entry(identity).or_default().push(*fingerprint);
+            }
             if let Some(incident) = desk.incidents.get_mut(&alert.incident) {
                 incident.firing += usize::from(alert.is_firing());
             }
         }
         desk.by_cause =
             desk.incidents.values().map(|incident| (incident.cause.clone(), incident.id)).collect();
-        desk.owing = desk.groups.keys().cloned().collect();
+        let outlets = desk.groups.values().flat_map(|group| group.outlets.values());
+        let alerts = desk.alerts.values().map(|alert| alert.sequence);
+        desk.sequence = outlets.map(Outlet::last_sequence).chain(alerts).max().unwrap_or_default();
         desk.replan(plan, now);
         (desk, unread)
     }
@@ -142,9 +170,16 @@ impl Desk {
         if key == pages::HEAD {
             self.head = read(bytes)?;
         } else if let Some(fingerprint) = key.strip_prefix(pages::ALERT) {
-            self.alerts.insert(fingerprint.parse().ok()?, read(bytes)?);
+            let mut alert: Alert = read(bytes)?;
+            alert.restore();
+            self.alerts.insert(fingerprint.parse().ok()?, alert);
         } else if let Some(slot) = key.strip_prefix(pages::GROUP) {
-            self.groups.insert(slot.to_owned(), read(bytes)?);
+            let mut group: Group = read(bytes)?;
+            // Version 0.2.0 stores each group under its base.
+            if group.base.is_empty() {
+                slot.clone_into(&mut group.base);
+            }
+            self.groups.insert(slot.to_owned(), group);
         } else if key.starts_with(pages::INCIDENT) {
             // It is counted anew, since its alerts may not have been written.
             let incident = Incident { firing: 0, ..read(bytes)? };
@@ -173,16 +208,8 @@ impl Desk {
 
     /// Makes it the desk of a leader. The secret is for its links, unless it has one.
     pub fn take_over(&mut self, term: u64, secret: String, now: Now) {
-        self.term = term;
-        // While nobody led, no client could send an alert again.
-        let is_overdue = |alert: &&mut Alert| {
-            alert.origin == Self::POSTED
-                && alert.expires.is_some_and(|at| now.time.since(at.time) > Millis::from_secs(15))
-        };
-        self.alerts
-            .values_mut()
-            .filter(is_overdue)
-            .for_each(|alert| alert.expires = Some(now.after(Millis::from_secs(90))));
+        (self.term, self.led_since) = (term, now.time);
+        self.extend_posted(now);
         if self.head.secret.is_empty() {
             // It is stored with the first group.
             self.head.secret = secret;
@@ -190,10 +217,23 @@ impl Desk {
         }
     }
 
+    /// Keeps posted alerts firing until their clients have had time to post again. While nothing could be stored, the
+    /// lack of a refresh was our fault.
+    fn extend_posted(&mut self, now: Now) {
+        for alert in self.alerts.values_mut().filter(|alert| alert.origin == Self::POSTED) {
+            let least = now.after(alert.lifetime.unwrap_or(REPOST_GRACE).min(REPOST_GRACE));
+            alert.expires = alert.expires.map(|at| if at.time < least.time { least } else { at });
+        }
+    }
+
     /// Lets time pass: ends what has expired, and decides who is owed a message.
     pub fn advance(&mut self, plan: &Plan, now: Now) {
+        if self.advanced.replace(now.time).is_some_and(|last| now.time.since(last) > STALL) {
+            self.extend_posted(now);
+        }
         self.expire(now);
-        self.place(plan, now);
+        self.confirm_improvements(now);
+        self.place(plan, now, false);
         self.hush(plan, now);
         self.look_at_groups(plan, now);
         if now.time.since(self.tidied) >= TIDY {
@@ -276,11 +316,13 @@ impl Desk {
 
     /// Those of one origin.
     pub fn alerts_of(&self, origin: &str) -> impl Iterator<Item = &Alert> {
-        self.by_origin
-            .get(origin)
-            .into_iter()
-            .flatten()
-            .filter_map(|fingerprint| self.alerts.get(fingerprint))
+        self.entries_of(origin).map(|(_, alert)| alert)
+    }
+
+    /// The same with their ids.
+    pub fn entries_of(&self, origin: &str) -> impl Iterator<Item = (Fingerprint, &Alert)> {
+        let ids = self.by_origin.get(origin).into_iter().flatten();
+        ids.filter_map(|id| Some((*id, self.alerts.get(id)?)))
     }
 
     /// One of them.

@@ -5,7 +5,7 @@ use std::{collections::BTreeSet, fmt::Write};
 use model::{Millis, ShardTime, WallTime};
 use serde::{Deserialize, Serialize};
 
-use crate::{Alert, Fingerprint, Labels, NAME, Now, shown};
+use crate::{Alert, Fingerprint, Labels, Level, NAME, Now, shown};
 
 /// The most moments of a timeline. Beyond it those after the first twenty go.
 const MOMENTS: usize = 100;
@@ -13,7 +13,6 @@ const MOMENTS: usize = 100;
 const MEMBERS: usize = 20;
 /// The same within so long is counted, not repeated.
 const TOGETHER: Millis = Millis::from_secs(60);
-const SEVERITIES: [&str; 4] = ["info", "unknown", "warning", "critical"];
 
 /// One cause, from its first alert until the last has ended.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
@@ -75,7 +74,7 @@ pub struct Moment {
 
 /// What alerts have in common that belong to one incident.
 pub(crate) fn cause_of(alert: &Alert) -> String {
-    if alert.label("health_status") == "UNKNOWN" {
+    if alert.label("health_status") == "UNKNOWN" && !alert.is_outage() {
         return "resources that cannot be checked".to_owned();
     }
     let places = ["cluster", "namespace", "service", "job"]
@@ -92,11 +91,7 @@ impl Incident {
     }
 
     pub(crate) fn join(&mut self, fingerprint: Fingerprint, alert: &Alert, now: Now) {
-        let rank = |severity: &str| SEVERITIES.iter().position(|known| *known == severity);
-        if self.title.is_empty() || rank(alert.label("severity")) > rank(&self.severity) {
-            (self.title, self.severity) =
-                (format!("{:.300}", alert.summary()), alert.label("severity").to_owned());
-        }
+        self.retitle(alert);
         if self.ended.take().is_some() {
             self.taken_by = None;
         }
@@ -114,10 +109,26 @@ impl Incident {
         );
     }
 
+    fn retitle(&mut self, alert: &Alert) {
+        if self.title.is_empty() || Level::of(alert.label("severity")) > Level::of(&self.severity) {
+            (self.title, self.severity) =
+                (format!("{:.300}", alert.summary()), alert.label("severity").to_owned());
+        }
+    }
+
+    /// Takes in new labels of one of its alerts.
+    pub(crate) fn relabel(&mut self, fingerprint: Fingerprint, alert: &Alert) {
+        self.retitle(alert);
+        for member in self.alerts.iter_mut().filter(|member| member.fingerprint == fingerprint) {
+            member.labels.clone_from(&alert.labels);
+        }
+    }
+
     pub(crate) fn leave(&mut self, alert: &Alert, now: Now) {
         self.firing = self.firing.saturating_sub(1);
         self.ended = Some(now).filter(|_| self.firing == 0);
-        self.note(now.wall, &format!("resolved: {}", alert.label(NAME)));
+        let what = if alert.is_outage() { alert.summary() } else { alert.label(NAME) };
+        self.note(now.wall, &format!("resolved: {what}"));
     }
 
     pub(crate) fn note(&mut self, at: WallTime, text: &str) {

@@ -5,6 +5,7 @@
 //!
 //! Invariants:
 //! - who may have been told that an alert fires is told that it has ended, whatever mutes it by then;
+//! - an alert keeps its id, acknowledgement and incident when its labels, routes or receivers change;
 //! - a message is sent twice only if the outcome of an attempt is unknown;
 //! - durations are measured in the time of the log, so that a clock that jumps moves no timer.
 
@@ -23,10 +24,10 @@ mod scalars;
 mod silence;
 pub mod template;
 
-pub use alert::{Alert, Posted, Wanted};
+pub use alert::{Alert, HEALTH, Level, Outage, Posted, Wanted, resource_subject};
 pub use desk::{
     Acknowledgement, Changes, Desk, Explanation, Group, Hush, INCIDENTS_KEPT, Letter, MOST_ALERTS,
-    Note, Outcome, Receipt, pages,
+    Note, Outcome, Receipt, digest, pages,
 };
 pub use incident::{Incident, Member, Moment};
 pub use labels::{Fingerprint, Labels, NAME, decode_labels, labels, shown};
@@ -35,5 +36,5 @@ pub use objective::{Burn, Objective};
 pub use people::{People, Schedule};
 pub use plan::{Channel, Now, Plan};
 pub use routing::{Route, Routing};
-pub use scalars::{span, truth};
+pub use scalars::{human_duration, span, truth};
 pub use silence::{Condition, Silence};

@@ -115,6 +115,7 @@ impl Objective {
                     ("severity", severity),
                 ];
                 (is_enough && rate(long) > most && rate(short) > most).then(|| Wanted {
+                    subject: Some(crate::Fingerprint::of(&labels(own))),
                     labels: labels(
                         own.into_iter()
                             .chain(self.labels.iter().map(|(name, value)| (&**name, &**value))),

@@ -16,13 +16,21 @@ pub struct Plan {
     pub people: People,
     /// The channels of each receiver.
     pub receivers: BTreeMap<String, Vec<Channel>>,
+    /// Channels of earlier configurations. They are only sent the end of incidents that are still open there.
+    pub retired: Vec<Channel>,
 }
 
 /// One way to reach a receiver.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, Default)]
 pub struct Channel {
     /// Such as `team/slack[0]`.
     pub name: String,
+    /// Digest of its kind, address and key. Identifies it when it is renamed or moved to another receiver.
+    pub destination: String,
+    /// Its address is a template, so that other labels may mean another destination.
+    pub is_templated: bool,
+    /// The service opens one incident for each group and adds later messages to it without paging.
+    pub opens_incidents: bool,
     /// Whether it is told that an alert has ended.
     pub send_resolved: bool,
     /// How many messages may be under way.
@@ -59,5 +67,10 @@ impl Now {
 impl Plan {
     pub(crate) fn channels(&self, receiver: &str) -> &[Channel] {
         self.receivers.get(receiver).map_or(&[], Vec::as_slice)
+    }
+
+    /// A channel of a receiver, or a retired one.
+    pub(crate) fn channel(&self, receiver: &str, name: &str) -> Option<&Channel> {
+        self.channels(receiver).iter().chain(&self.retired).find(|channel| channel.name == name)
     }
 }

@@ -59,3 +59,19 @@ pub fn truth(value: &Value) -> Result<bool, String> {
         _ => Err("expected true or false".to_owned()),
     }
 }
+
+/// Formats a duration for a message: `45 s`, `4 min`, `2 h 5 min`, `3 d 4 h`.
+#[must_use]
+pub fn human_duration(span: Millis) -> String {
+    let seconds = span.0 / 1_000;
+    let two_units = |large: u64, large_unit: &str, small: u64, small_unit: &str| match small {
+        0 => format!("{large} {large_unit}"),
+        _ => format!("{large} {large_unit} {small} {small_unit}"),
+    };
+    match seconds {
+        0..60 => format!("{seconds} s"),
+        60..3_600 => format!("{} min", seconds / 60),
+        3_600..86_400 => two_units(seconds / 3_600, "h", seconds / 60 % 60, "min"),
+        _ => two_units(seconds / 86_400, "d", seconds / 3_600 % 24, "h"),
+    }
+}

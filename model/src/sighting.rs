@@ -94,6 +94,9 @@ impl Sighting {
 }
 
 impl Fault {
+    /// The name of the fault by which a source shows maintenance that a person has announced.
+    pub const ANNOUNCED: &str = "maintenance";
+
     /// One that changes nothing yet; steps say what it does.
     #[must_use]
     pub fn new(name: &str, reason: impl Into<String>) -> Self {

@@ -106,11 +106,12 @@ impl Pager {
         {
             return Ok((Arc::clone(desk), is_led));
         }
-        let shards = self.0.shards.clone();
+        let (shards, unstored) = (self.0.shards.clone(), self.0.unstored.lock().clone());
         let open = self.0.handle.spawn_blocking(move || {
             let (version, now) =
                 (shards.book_version(), Now { wall: shards.now(), ..Now::default() });
-            let desk = Desk::open(&shards.open_pages(""), &settings.plan, now).0;
+            let pages = [shards.open_pages(""), unstored].concat();
+            let desk = Desk::open(&pages, &settings.plan, now).0;
             (version, settings, Arc::new(desk))
         });
         let opened = open.await.map_err(|why| Trouble::Unavailable(why.to_string()))?;

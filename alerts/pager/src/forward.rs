@@ -48,7 +48,7 @@ impl Peer {
 }
 
 pub(crate) async fn run((office, settings): (Arc<Office>, Arc<Settings>), number: usize) {
-    let mut sent: BTreeMap<Fingerprint, (bool, Instant)> = BTreeMap::new();
+    let mut sent: BTreeMap<Fingerprint, (Version, Instant)> = BTreeMap::new();
     loop {
         sleep(LOOK).await;
         let due: Vec<_> = {
@@ -59,10 +59,9 @@ pub(crate) async fn run((office, settings): (Arc<Office>, Arc<Settings>), number
             let own = desk.alerts().filter(|(_, alert)| {
                 alert.fired.is_some() && alert.origin != Desk::POSTED && alert.excuse.is_none()
             });
-            let due = own.filter(|(id, alert)| {
-                sent.get(id).is_none_or(|(fired, _)| *fired != alert.is_firing())
-            });
-            due.map(|(id, alert)| (id, alert.is_firing(), posted(alert, &settings, now))).collect()
+            let due = own
+                .filter(|(id, alert)| sent.get(id).is_none_or(|(sent, _)| *sent != version(alert)));
+            due.map(|(id, alert)| (id, version(alert), posted(alert, &settings, now))).collect()
         };
         if due.is_empty() || office.shared.shards.meta_barrier().await.is_err() {
             continue;
@@ -78,9 +77,16 @@ pub(crate) async fn run((office, settings): (Arc<Office>, Arc<Settings>), number
             {
                 break;
             }
-            sent.extend(batch.iter().map(|(id, fires, _)| (*id, (*fires, Instant::now()))));
+            sent.extend(batch.iter().map(|(id, version, _)| (*id, (*version, Instant::now()))));
         }
     }
+}
+
+/// Whether an alert fires, and its labels: an Alertmanager takes other labels for another alert.
+type Version = (bool, Fingerprint);
+
+fn version(alert: &Alert) -> Version {
+    (alert.is_firing(), Fingerprint::of(&alert.labels))
 }
 
 fn posted(alert: &Alert, settings: &Settings, now: WallTime) -> Value {

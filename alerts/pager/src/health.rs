@@ -1,92 +1,153 @@
-//! Alerts without a rule: one for each resource that is unwell by itself, with a count of those that follow from it.
+//! Alerts without a rule. A resource has at most two: its outage, which goes to its owner, and the monitor's failure to
+//! check it, which goes to those who run the monitor.
+//!
+//! Invariant: neither ends until the resource is healthy or removed.
+
+mod causes;
+#[cfg(test)]
+mod tests;
+mod text;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
     sync::Arc,
 };
 
-use alerts::{Alert, Desk, Fingerprint, NAME, Now, Wanted, labels};
-use model::{HealthStatus, Millis, Resource, ResourceId, ShardId};
-use raft::Shards;
+use alerts::{Alert, Desk, Fingerprint, Level, Now, Outage, Wanted, resource_subject};
+use causes::{Causes, Standing};
+use model::{HealthStatus, Millis, Resource, ResourceId, ResourceSpec, ShardId};
 
 use crate::Settings;
 
-/// The name of the alerts that health raises.
-pub const HEALTH: &str = "BellwetherHealth";
 const MINUTE: Millis = Millis::from_secs(60);
 /// A resource with a parent waits at least so long, in case the parent is the cause and is seen later.
 const FOR_PARENTS: Millis = Millis::from_secs(15);
 /// So many resources of a shard have an alert each for being UNKNOWN. The others share one.
 const UNKNOWNS: usize = 100;
-/// So many resources that follow from a cause are named.
-const NAMED: usize = 10;
-/// The longest chain of causes that is followed.
-const FURTHEST: usize = 100;
 
-type Impacts<'a> = BTreeMap<&'a ResourceId, (usize, Vec<String>)>;
+/// The resources as this node has them.
+pub(crate) struct Fleet<'a> {
+    /// Those that are not HEALTHY, of the shards with which this node has caught up.
+    pub(crate) unhealthy: Vec<(ShardId, Vec<Arc<Resource>>)>,
+    /// No shard is missing in `unhealthy`.
+    pub(crate) is_complete: bool,
+    pub(crate) lookup: &'a dyn Fn(&ResourceId) -> Option<Arc<Resource>>,
+    /// False while a node of version 0.2.0 may become leader, which would resolve alerts with the label `instance`.
+    pub(crate) is_upgraded: bool,
+}
 
-pub(crate) fn raise(
-    desk: &mut Desk,
-    shards: &Shards,
-    level: &BTreeSet<ShardId>,
-    settings: &Settings,
-    now: Now,
-) {
-    let unwell: Vec<_> = level.iter().map(|shard| (shard, shards.unwell_here(*shard))).collect();
-    let (impacts, mut unnamed) = (impacts(unwell.iter().flat_map(|(_, rows)| rows)), 0);
-    for (shard, rows) in &unwell {
-        let origin = format!("health/{shard}");
-        // Resources are UNKNOWN until their first check, and need no record for that. A clock that jumps ends no alert.
-        let alerted = desk
-            .alerts_of(&origin)
-            .filter(|alert| alert.is_firing() && alert.label("health_status") == "UNKNOWN");
-        let alerted: BTreeSet<_> = alerted.map(|alert| alert.label("resource_id")).collect();
-        let has_lasted = |row: &&Arc<Resource>| {
-            alerted.contains(row.id().as_str())
-                || now.wall.0.abs_diff(row.state.health_since.0) >= MINUTE.max(checks(row, 2)).0
-        };
-        let (mut unknown, known): (Vec<_>, Vec<_>) = rows.iter().partition(|row| {
-            row.status() == HealthStatus::Unknown && row.state.suppressed_by.is_none()
-        });
-        unknown.retain(has_lasted);
-        unknown.sort_by_key(|row| (!alerted.contains(row.id().as_str()), row.state.health_since));
-        unnamed += unknown.len().saturating_sub(UNKNOWNS);
-        let alerting = known
-            .into_iter()
-            .filter(|row| row.status() != HealthStatus::Maintenance)
-            .chain(unknown.into_iter().take(UNKNOWNS));
-        let is_known =
-            |alert: &&Alert| alert.active.is_some() && alert.label("health_status") != "UNKNOWN";
-        let former: BTreeMap<_, _> = desk
-            .alerts_of(&origin)
-            .filter(is_known)
-            .map(|alert| (alert.label("resource_id"), alert))
-            .collect();
-        let one = |row: &Arc<Resource>| {
-            let former =
-                former.get(row.id().as_str()).filter(|_| row.status() != HealthStatus::Unknown);
-            Wanted {
-                follows: former.map(|alert| Fingerprint::of(&alert.labels)),
-                ..want(row, shards, &impacts, settings)
+/// The inputs of one alert, by which the next pass sees that it need not be built again.
+struct Input {
+    spec: Arc<ResourceSpec>,
+    state: (HealthStatus, String, Standing, bool),
+}
+
+/// Raises and ends the alerts of resources under one configuration.
+#[derive(Default)]
+pub(crate) struct HealthAlerts {
+    /// By resource, and by whether the alert is its outage.
+    cache: BTreeMap<(ResourceId, bool), (Input, Fingerprint)>,
+}
+
+impl HealthAlerts {
+    pub(crate) fn raise(
+        &mut self,
+        desk: &mut Desk,
+        fleet: &Fleet<'_>,
+        settings: &Settings,
+        now: Now,
+    ) {
+        let mut causes = Causes::of(fleet.unhealthy.iter().flat_map(|(_, rows)| rows));
+        let (mut cached, mut unnamed) = (std::mem::take(&mut self.cache), 0);
+        for (shard, rows) in &fleet.unhealthy {
+            let origin = format!("health/{shard}");
+            let mut unchecked = unchecked(desk, &origin, rows, now);
+            unnamed += unchecked.drain(UNKNOWNS.min(unchecked.len())..).count();
+            let is_alerted = |row: &&Arc<Resource>| {
+                outage_level(row).is_some()
+                    || row.state.suppressed_by.is_some() && is_unchecked(row)
+            };
+            let mut wanted = BTreeSet::new();
+            for row in rows.iter().filter(is_alerted).chain(unchecked) {
+                let key = (row.id().clone(), outage_level(row).is_some());
+                let state =
+                    (row.status(), row.state.health.reason(), causes.take(row), fleet.is_upgraded);
+                let unchanged = cached.remove(&key).filter(|(input, id)| {
+                    Arc::ptr_eq(&input.spec, &row.spec)
+                        && input.state == state
+                        && desk.alert(*id).is_some_and(Alert::is_steady)
+                });
+                let id = unchanged
+                    .map(|(_, id)| id)
+                    .or_else(|| desk.want(&origin, want(row, &state.2, fleet, settings), now));
+                wanted.extend(id);
+                self.cache
+                    .extend(id.map(|id| (key, (Input { spec: Arc::clone(&row.spec), state }, id))));
             }
-        };
-        let mut wanted: Vec<_> = alerting.map(one).collect();
-        let unsure: BTreeMap<_, _> =
-            rows.iter().filter(|row| is_unsure(row)).map(|row| (row.id().as_str(), row)).collect();
-        wanted.extend(
-            desk.alerts_of(&origin)
-                .filter_map(|alert| carry_on(alert, unsure.get(alert.label("resource_id"))?)),
-        );
-        desk.raise(&origin, wanted, Millis(0), now);
+            let others = desk
+                .entries_of(&origin)
+                .filter(|(id, alert)| alert.active.is_some() && !wanted.contains(id));
+            for id in others.map(|(id, _)| id).collect::<Vec<_>>() {
+                continue_or_end(desk, id, fleet, now);
+            }
+            let unhealthy = rows.iter().filter(|row| !has_recovered(row));
+            let unhealthy: BTreeSet<_> = unhealthy.map(|row| row.id().as_str()).collect();
+            desk.withhold_ends(&origin, |resource| unhealthy.contains(resource));
+        }
+        if fleet.is_complete {
+            let summary = format!(
+                "{unnamed} more resources cannot be checked; see `bellwether get --status UNKNOWN`"
+            );
+            let many = (unnamed > 0)
+                .then(|| settings.own("BellwetherManyUnknown", "unknown", &[], summary));
+            desk.raise("health", many.into_iter().collect(), Millis(0), now);
+        }
     }
-    if level.len() == shards.shard_count() as usize {
-        let summary = format!(
-            "{unnamed} more resources cannot be checked; see `bellwether get --status UNKNOWN`"
-        );
-        let many =
-            (unnamed > 0).then(|| settings.own("BellwetherManyUnknown", "unknown", &[], summary));
-        desk.raise("health", many.into_iter().collect(), Millis(0), now);
+}
+
+/// The urgency of a resource's own outage, if it has one. A job that has stopped reporting is down.
+fn outage_level(row: &Resource) -> Option<Level> {
+    match row.status() {
+        HealthStatus::Critical => Some(Level::CRITICAL),
+        HealthStatus::Warning => Some(Level::WARNING),
+        HealthStatus::Unknown
+            if row.spec.check.ttl().is_some() && row.state.health.is_overdue() =>
+        {
+            Some(Level::CRITICAL)
+        }
+        HealthStatus::Unknown | HealthStatus::Maintenance | HealthStatus::Healthy => None,
     }
+}
+
+fn has_recovered(row: &Resource) -> bool {
+    row.state.health.beneath() == HealthStatus::Healthy
+}
+
+/// True if it is UNKNOWN by the monitor's fault. A push check is UNKNOWN until its first report, by nobody's.
+fn is_unchecked(row: &Resource) -> bool {
+    row.status() == HealthStatus::Unknown && row.spec.check.ttl().is_none()
+}
+
+/// The resources that have been unchecked for long enough to alert, those that already do first.
+fn unchecked<'a>(
+    desk: &Desk,
+    origin: &str,
+    rows: &'a [Arc<Resource>],
+    now: Now,
+) -> Vec<&'a Arc<Resource>> {
+    // Resources are UNKNOWN until their first check, and need no record for that. A clock that jumps ends no alert.
+    let alerted = desk
+        .alerts_of(origin)
+        .filter(|alert| alert.is_firing() && !alert.is_outage() && alert.excuse.is_none());
+    let alerted: BTreeSet<_> = alerted.map(|alert| alert.label("resource_id")).collect();
+    let has_lasted = |row: &&Arc<Resource>| {
+        alerted.contains(row.id().as_str())
+            || now.wall.0.abs_diff(row.state.health_since.0) >= MINUTE.max(checks(row, 2)).0
+    };
+    let found = rows.iter().filter(|row| is_unchecked(row) && row.state.suppressed_by.is_none());
+    let mut found: Vec<_> = found.filter(has_lasted).collect();
+    found.sort_by_key(|row| (!alerted.contains(row.id().as_str()), row.state.health_since));
+    found
 }
 
 /// The time of so many checks; none of a resource that is not probed.
@@ -98,99 +159,55 @@ fn checks(row: &Resource, count: u32) -> Millis {
     }
 }
 
-/// How many resources follow from each first cause.
-fn impacts<'a>(rows: impl Iterator<Item = &'a Arc<Resource>>) -> Impacts<'a> {
-    let causes: BTreeMap<_, _> =
-        rows.filter_map(|row| Some((row.id(), &row.state.suppressed_by.as_ref()?.0))).collect();
-    let mut all = Impacts::new();
-    for (id, cause) in &causes {
-        let first = std::iter::successors(Some(*cause), |cause| causes.get(cause).copied())
-            .take(FURTHEST)
-            .last()
-            .unwrap_or(cause);
-        let (count, named) = all.entry(first).or_default();
-        *count += 1;
-        named.extend((*count <= NAMED).then(|| id.to_string()));
-    }
-    all
-}
-
-fn want(row: &Resource, shards: &Shards, impacts: &Impacts<'_>, settings: &Settings) -> Wanted {
-    let (spec, status) = (&row.spec, row.status());
-    let own = spec.labels.iter().map(|(key, value)| (history::label_name(key), value.to_string()));
-    let severity = status.as_str().to_ascii_lowercase();
-    let [namespace, cluster, region] = [&spec.namespace, &spec.cluster_id, &spec.region]
-        .map(|one| one.as_deref().unwrap_or_default());
-    let ours = [
-        (NAME, HEALTH),
-        ("resource_id", spec.id.as_str()),
-        ("resource_type", spec.resource_type.as_str()),
-        ("health_status", status.as_str()),
-        ("severity", &severity),
-        ("namespace", namespace),
-        ("cluster_id", cluster),
-    ];
-    let mut all = labels(
-        [("region".to_owned(), region.to_owned())]
-            .into_iter()
-            .chain(own)
-            .chain(ours.map(|(name, value)| (name.to_owned(), value.to_owned()))),
-    );
-    if status == HealthStatus::Unknown {
-        all.extend(settings.monitoring_labels.clone());
-    }
-    let impact = impacts.get(row.id()).cloned().unwrap_or_default();
-    let (count, more) = (
-        if impact.0 == 0 { String::new() } else { impact.0.to_string() },
-        if impact.0 == 0 { String::new() } else { format!(" ({} more affected)", impact.0) },
-    );
-    let summary = format!("{} is {status}: {}{more}", spec.id, row.state.health.reason());
-    let runbook = spec.labels.get("runbook_url").map(ToString::to_string).unwrap_or_default();
-    let parents = spec.depends_on.iter().filter_map(|id| shards.here(id));
-    let judged = parents
-        .map(|parent| {
-            checks(&parent, parent.spec.policy.failures + 1).clamp(FOR_PARENTS, MINUTE.times(5))
-        })
-        .max();
+fn want(row: &Resource, standing: &Standing, fleet: &Fleet<'_>, settings: &Settings) -> Wanted {
+    let level = outage_level(row)
+        .map(|own| if standing.critical.is_some() { Level::CRITICAL } else { own });
+    let parents = row.spec.depends_on.iter().filter_map(fleet.lookup);
+    let judged = parents.map(|parent| {
+        checks(&parent, parent.spec.policy.failures + 1).clamp(FOR_PARENTS, MINUTE.times(5))
+    });
+    // The grace is for recovering after the cause, and not while the cause lasts.
+    let has_grace = row.state.suppressed_by.is_none();
     Wanted {
-        labels: all,
-        annotations: labels([
-            ("summary", summary),
-            ("description", spec.description.clone().unwrap_or_default()),
-            ("consequences", count),
-            ("runbook_url", runbook),
-        ]),
-        link: format!("{}/api/v1/infrastructure/resources/{}", settings.external_url, spec.id),
-        hold: settings.health_for.max(judged.unwrap_or_default()),
-        excuse: row
-            .state
-            .suppressed_by
-            .as_ref()
-            .map(|(cause, _)| format!("it follows from {cause}")),
-        grace: MINUTE.max(checks(row, row.spec.policy.successes + 1)),
-        impact,
+        labels: text::labels_of(row, level, fleet.is_upgraded, settings),
+        annotations: text::annotations(row, standing),
+        link: format!(
+            "{}/resources/{}",
+            settings.external_url,
+            text::path_segment(row.id().as_str())
+        ),
+        hold: settings.health_for.max(judged.max().unwrap_or_default()),
+        excuse: standing.excuse.clone(),
+        grace: if has_grace {
+            MINUTE.max(checks(row, row.spec.policy.successes + 1))
+        } else {
+            Millis(0)
+        },
+        subject: Some(resource_subject(row.id().as_str(), level.is_some())),
+        outage: level.map(|level| Outage { level, since: row.state.health_since }),
+        impact: standing.impact.clone(),
         ..Wanted::default()
     }
 }
 
-/// Whether what it shows is no sign of recovery.
-fn is_unsure(row: &Resource) -> bool {
-    matches!(row.status(), HealthStatus::Unknown | HealthStatus::Maintenance)
-        && row.state.health.beneath() != HealthStatus::Healthy
-}
-
-/// Keeps an alert firing whose resource cannot be checked any more, or is worked on.
-fn carry_on(alert: &Alert, row: &Resource) -> Option<Wanted> {
-    let is_worked_on = row.status() == HealthStatus::Maintenance;
-    let follows =
-        row.state.suppressed_by.as_ref().map(|(cause, _)| format!("it follows from {cause}"));
-    (alert.is_firing() && (is_worked_on || alert.label("health_status") != "UNKNOWN")).then(|| {
-        Wanted {
-            labels: alert.labels.clone(),
-            annotations: alert.annotations.clone(),
-            link: alert.link.clone(),
-            excuse: is_worked_on.then(|| "the resource is in maintenance".to_owned()).or(follows),
-            ..Wanted::default()
+/// Handles an alert that the state of its resource no longer calls for. Only recovery and removal end it.
+fn continue_or_end(desk: &mut Desk, id: Fingerprint, fleet: &Fleet<'_>, now: Now) {
+    let Some(alert) = desk.alert(id) else { return };
+    let row = ResourceId::new(alert.label("resource_id")).ok().and_then(|id| (fleet.lookup)(&id));
+    let unhealthy = row.as_ref().filter(|row| !has_recovered(row));
+    let Some(row) = unhealthy.filter(|_| alert.is_firing()) else {
+        let annotations = text::ending(alert, row.is_none(), now.wall);
+        return desk.resolve(id, annotations, row.is_none(), now);
+    };
+    let excuse = match &row.state.suppressed_by {
+        _ if row.status() == HealthStatus::Maintenance => {
+            Some("the resource is in maintenance".to_owned())
         }
-    })
+        Some((cause, _)) => Some(format!("it follows from {cause}")),
+        None if alert.is_outage() => None,
+        None => Some(
+            "the resource has been checked since, and the alert ends when it is healthy".to_owned(),
+        ),
+    };
+    desk.excuse(id, excuse);
 }

@@ -6,14 +6,19 @@ use alerts::{Changes, Desk, Letter, Note, Now, Outcome, Receipt, pages};
 use model::{Millis, ShardId, ShardTime, Term};
 use parking_lot::Mutex;
 use raft::{BookChange, Role};
-use receivers::Post;
 use tokio::{
     task::JoinSet,
     time::{Instant, sleep, sleep_until},
 };
-use tracing::{debug, error, info, warn};
+use tracing::{debug, error};
 
-use crate::{Evaluations, Settings, Shared, forward, health, heartbeat, rules, uptime, watchman};
+use crate::{
+    Evaluations, Settings, Shared, forward,
+    health::{Fleet, HealthAlerts},
+    heartbeat, rules,
+    send::{Lease, send},
+    uptime, watchman,
+};
 
 /// The least time between two looks at everything.
 const TICK: Duration = Duration::from_millis(250);
@@ -21,6 +26,8 @@ const TICK: Duration = Duration::from_millis(250);
 const HANDING: Duration = Duration::from_secs(12);
 /// The most bytes of one entry of the log, unless one page has more.
 const ENTRY: usize = 512 * 1_024;
+/// The first rules that version 0.2.0 does not know.
+const UPGRADED: u32 = 7;
 
 /// What the tasks of one term share.
 pub(crate) struct Office {
@@ -29,8 +36,8 @@ pub(crate) struct Office {
     /// The shards of which this node has had all that was committed, at some moment of this term. It may have less of
     /// others than its predecessor, and would resolve what is still wrong.
     pub(crate) level: Mutex<BTreeSet<ShardId>>,
-    /// When all that was decided was last stored.
-    pub(crate) stored: Mutex<Instant>,
+    /// Start of the last write that a majority confirmed in this term.
+    confirmed: Mutex<Instant>,
     term: Term,
     began: (ShardTime, Instant),
 }
@@ -48,7 +55,7 @@ pub(crate) async fn run(shared: Arc<Shared>) {
             error!(%fault, "alerting has failed, and begins again");
             sleep(Duration::from_secs(1)).await;
         }
-        *shared.evaluations.lock() = None;
+        (*shared.evaluations.lock(), *shared.stored.lock()) = (None, None);
         shared.counts.follow();
     }
 }
@@ -67,6 +74,7 @@ async fn store(shared: &Shared, change: BookChange) -> Option<ShardTime> {
 }
 
 async fn lead(shared: Arc<Shared>, term: Term) {
+    let elected = *shared.stored.lock().insert(Instant::now());
     // Once this is applied, so is all that any leader has stored before.
     let Some(time) = store(&shared, BookChange { term: Some(term), ..BookChange::default() }).await
     else {
@@ -92,7 +100,7 @@ async fn lead(shared: Arc<Shared>, term: Term) {
         shared,
         desk: Mutex::new(desk),
         level: Mutex::default(),
-        stored: Mutex::new(began.1),
+        confirmed: Mutex::new(elected),
         term,
         began,
     });
@@ -190,7 +198,7 @@ impl Office {
         (sends, receipts): (&mut JoinSet<Receipt>, &mut Vec<Receipt>),
     ) -> Option<()> {
         let (shards, mut next, mut version) = (&self.shared.shards, Instant::now(), None);
-        let mut applied = shards.meta_applied();
+        let (mut applied, mut health) = (shards.meta_applied(), HealthAlerts::default());
         while !newer.has_changed().ok()? {
             tokio::select! {
                 () = self.shared.stop.cancelled() => return None,
@@ -205,8 +213,9 @@ impl Office {
             }
             receipts.extend(std::iter::from_fn(|| sends.try_join_next()).flatten());
             let is_new = version.replace(shards.book_version()) != version;
-            let (letters, changes) =
-                tokio::task::block_in_place(|| self.decide(settings, receipts, is_new, &mut next));
+            let (letters, changes) = tokio::task::block_in_place(|| {
+                self.decide(settings, &mut health, receipts, is_new, &mut next)
+            });
             let stored = self.store(changes).await;
             if stored.is_none() {
                 // They may be stored as attempts, and were not made.
@@ -217,10 +226,15 @@ impl Office {
                 return None;
             }
             receipts.clear();
-            *self.stored.lock() = Instant::now();
+            *self.shared.stored.lock() = Some(Instant::now());
+            let lease = Lease { term: self.term, confirmed: *self.confirmed.lock() };
             for letter in letters {
-                let deadline = self.began.1 + letter.until.since(self.began.0).as_duration();
-                sends.spawn(send(Arc::clone(&self.shared), Arc::clone(settings), letter, deadline));
+                sends.spawn(send(
+                    Arc::clone(&self.shared),
+                    Arc::clone(settings),
+                    letter,
+                    Some(lease),
+                ));
             }
         }
         Some(())
@@ -229,6 +243,7 @@ impl Office {
     fn decide(
         &self,
         settings: &Settings,
+        health: &mut HealthAlerts,
         receipts: &[Receipt],
         is_new: bool,
         next: &mut Instant,
@@ -246,7 +261,13 @@ impl Office {
         }
         if is_due {
             let level = self.level.lock().clone();
-            health::raise(&mut desk, shards, &level, settings, now);
+            let fleet = Fleet {
+                unhealthy: level.iter().map(|shard| (*shard, shards.unwell_here(*shard))).collect(),
+                is_complete: level.len() == shards.shard_count() as usize,
+                lookup: &|id| shards.here(id),
+                is_upgraded: shards.rules_version() >= UPGRADED,
+            };
+            health.raise(&mut desk, &fleet, settings, now);
             desk.advance(&settings.plan, now);
             self.shared.counts.lead(&desk);
             // With very many alerts it takes a fifth of a processor, and no more.
@@ -257,11 +278,7 @@ impl Office {
 
     /// Whether a majority can store something.
     pub(crate) async fn probe(&self) -> bool {
-        self.shared
-            .shards
-            .write_book(BookChange { term: Some(self.term), ..BookChange::default() })
-            .await
-            .is_ok()
+        self.shared.confirm(self.term).await
     }
 
     pub(crate) async fn store(
@@ -286,54 +303,11 @@ impl Office {
             }
         }
         if bytes > 0 {
+            let began = Instant::now();
             store(&self.shared, change).await?;
+            *self.confirmed.lock() = began;
         }
         let leads = matches!(*self.shared.shards.meta_role().borrow(), Role::Leader(now) if now.term == self.term);
         leads.then_some(())
     }
-}
-
-async fn send(
-    shared: Arc<Shared>,
-    settings: Arc<Settings>,
-    letter: Letter,
-    deadline: Instant,
-) -> Receipt {
-    let (mut receipt, alerts, now) =
-        (letter.receipt.clone(), letter.alerts.len(), shared.shards.now());
-    let channel = receipt.channel.clone();
-    let prepare = move || {
-        let integration =
-            settings.integrations.get(&letter.receipt.channel).ok_or("it is not configured")?;
-        Post::new(Arc::clone(integration), letter, &settings.external_url, now)
-    };
-    receipt.outcome =
-        match tokio::time::timeout_at(deadline, tokio::task::spawn_blocking(prepare)).await {
-            Ok(Ok(Ok(post))) => {
-                post.faults.iter().for_each(|(key, why)| {
-                    warn!(channel, key, why, "a template has failed, and the usual text is sent");
-                });
-                // A task of its own, so that a fault of ours leaves a receipt.
-                let sending = tokio::spawn(async move { post.send(deadline).await });
-                sending.await.unwrap_or_else(|fault| Outcome::Unknown(fault.to_string()))
-            }
-            Ok(Ok(Err(why))) => Outcome::NotSent(why, None),
-            Ok(Err(_)) | Err(_) => {
-                Outcome::NotSent("the message could not be made in time".to_owned(), None)
-            }
-        };
-    match &receipt.outcome {
-        Outcome::Sent => info!(channel, alerts, "a notification was sent"),
-        Outcome::NotSent(why, _) => {
-            warn!(channel, why, "a notification was not sent, and is tried again");
-        }
-        Outcome::Refused(why) => {
-            error!(channel, why, "a notification was refused; mend the receiver, and reload");
-        }
-        Outcome::Unknown(why) => {
-            warn!(channel, why, "a notification may not have arrived, and is sent again");
-        }
-    }
-    shared.counts.sent(&receipt);
-    receipt
 }

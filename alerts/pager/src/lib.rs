@@ -2,7 +2,7 @@
 //! only then sends. Every node answers questions from its replica, and leaves notes for the leader.
 //!
 //! Invariants:
-//! - only one node sends, and a deposed one can store no attempt;
+//! - only one node sends stored alerts, and a deposed one can store no attempt;
 //! - all work runs on threads of its own, so that a flood of alerts delays no check.
 
 mod ask;
@@ -12,7 +12,9 @@ mod heartbeat;
 mod lead;
 mod metrics;
 mod rules;
+mod send;
 mod settings;
+mod unstored;
 mod uptime;
 mod watchman;
 
@@ -20,7 +22,6 @@ use std::{io, sync::Arc, time::Duration};
 
 use alerts::Desk;
 pub use ask::Trouble;
-pub use health::HEALTH;
 use history::History;
 use model::{Revision, WallTime};
 use parking_lot::Mutex;
@@ -31,12 +32,15 @@ use tokio::{
     runtime::{Builder, Handle, Runtime},
     sync::{Semaphore, watch},
     task::JoinHandle,
+    time::Instant,
 };
 use tokio_util::sync::CancellationToken;
 pub use uptime::{Outage, Standing, Summary};
 
 /// How long a stop waits for messages that are under way, so that the next leader need not send them again.
 const LAST_WORK: Duration = Duration::from_secs(4);
+/// A leader that has stored nothing for so long cannot alert.
+const STALL: Duration = Duration::from_secs(30);
 
 /// The alerting of this node. A cheap clone.
 #[derive(Clone)]
@@ -59,6 +63,10 @@ struct Shared {
     readers: Arc<Semaphore>,
     /// Those of this node, while it leads.
     evaluations: Mutex<Option<Evaluations>>,
+    /// When all that was decided was last stored, while this node leads.
+    stored: Mutex<Option<Instant>>,
+    /// The pages of this node's alerts that cannot be stored.
+    unstored: Mutex<Vec<(String, Arc<[u8]>)>>,
     counts: metrics::Counts,
 }
 
@@ -87,16 +95,30 @@ impl Pager {
             view: tokio::sync::Mutex::default(),
             readers: Arc::new(Semaphore::new(2)),
             evaluations: Mutex::default(),
+            stored: Mutex::default(),
+            unstored: Mutex::default(),
             counts: metrics::Counts::default(),
         });
+        runtime.spawn(
+            shared.stop.clone().run_until_cancelled_owned(unstored::run(Arc::clone(&shared))),
+        );
         let leading = runtime.spawn(lead::run(Arc::clone(&shared)));
         *shared.running.lock() = Some((runtime, Some(leading)));
         Ok(Self(shared))
     }
 
     /// Goes by other settings from now on. No alert and no timer is lost by that.
-    pub fn configure(&self, settings: Settings) {
-        self.0.settings.send_replace(Arc::new(settings));
+    pub fn configure(&self, mut settings: Settings) {
+        self.0.settings.send_modify(|current| {
+            settings.retain_removed_channels(current);
+            *current = Arc::new(settings);
+        });
+    }
+
+    /// Alerts while `shortage` describes a lack of memory on this node.
+    pub fn watch_memory(&self, shortage: impl Fn() -> Option<String> + Send + 'static) {
+        let report = unstored::report_memory(Arc::clone(&self.0), shortage);
+        self.0.handle.spawn(self.0.stop.clone().run_until_cancelled_owned(report));
     }
 
     /// What it goes by.
@@ -133,6 +155,17 @@ impl Pager {
 impl Shared {
     fn settings(&self) -> Arc<Settings> {
         Arc::clone(&self.settings.borrow())
+    }
+
+    /// True if this node leads, and cannot store what it has decided.
+    fn is_stalled(&self) -> bool {
+        self.stored.lock().is_some_and(|stored| stored.elapsed() >= STALL)
+    }
+
+    fn node_name(&self) -> String {
+        let (id, nodes) = (self.shards.node_id(), self.shards.nodes());
+        let record = nodes.iter().find(|(other, _)| *other == id);
+        record.map_or_else(|| id.to_string(), |(_, record)| record.facts.name.clone())
     }
 
     /// Does what reads much of the book or of the shards.

@@ -93,6 +93,10 @@ pub(crate) async fn run((office, settings): (Arc<Office>, Arc<Settings>), number
         let wait = Millis(interval.0 - now.wall.0.cast_unsigned() % interval.0);
         // The millisecond more keeps a slot from coming twice.
         sleep(wait.as_duration() + Duration::from_millis(1)).await;
+        // No samples are stored either, and their absence would resolve alerts.
+        if office.shared.is_stalled() {
+            continue;
+        }
         let (slot, began, mut errors) = (now.at(now.wall.plus(wait)), Instant::now(), Vec::new());
         let last = office
             .shared

@@ -21,6 +21,7 @@ pub use schema::schema;
 use serde_json::{Value, json};
 
 const MINUTE: Millis = Millis::from_secs(60);
+const MAX_RETIRED: usize = 1_000;
 
 /// All that alerting goes by.
 #[derive(Debug, Clone, Default)]
@@ -216,7 +217,7 @@ impl Settings {
         let external_url =
             explicit_external_url.clone().map_or_else(|| reading.own_url.clone(), String::from);
         Self {
-            plan: Plan { routing, people, receivers: channels },
+            plan: Plan { routing, people, receivers: channels, retired: Vec::new() },
             integrations: receivers
                 .into_values()
                 .flatten()
@@ -252,8 +253,28 @@ impl Settings {
         summary: String,
     ) -> Wanted {
         let mut all = labels([(NAME, name), ("severity", severity)].iter().chain(about).copied());
+        let subject = Some(alerts::Fingerprint::of(&all));
         all.extend(self.monitoring_labels.clone());
-        Wanted { labels: all, annotations: labels([("summary", summary)]), ..Wanted::default() }
+        let (annotations, link) =
+            (labels([("summary", summary)]), format!("{}/cluster", self.external_url));
+        Wanted { labels: all, annotations, link, subject, ..Wanted::default() }
+    }
+
+    /// Retains the channels of `former` that open incidents and are gone now, so that those can still be closed.
+    pub(crate) fn retain_removed_channels(&mut self, former: &Self) {
+        let mut known: std::collections::BTreeSet<_> =
+            self.integrations.values().map(|one| one.channel.destination.clone()).collect();
+        let latest_first = former.plan.receivers.values().flatten().chain(&former.plan.retired);
+        let removed = latest_first.filter(|one| {
+            one.opens_incidents && one.send_resolved && known.insert(one.destination.clone())
+        });
+        for channel in removed.take(MAX_RETIRED) {
+            let Some(integration) = former.integrations.get(&channel.name) else { continue };
+            let suffix = format!(" (removed, {:.6})", channel.destination);
+            let name = format!("{}{suffix}", channel.name.trim_end_matches(&suffix));
+            self.integrations.insert(name.clone(), Arc::clone(integration));
+            self.plan.retired.push(alerts::Channel { name, ..channel.clone() });
+        }
     }
 }
 

@@ -70,12 +70,9 @@ async fn of_nodes(office: &Office, settings: &Settings) -> Vec<Wanted> {
                 format!("the node {name} does not answer: {why}"),
             ));
         }
-        if survey
-            .reports
-            .get(id)
-            .and_then(|report| report.disk.as_ref())
-            .is_some_and(|disk| disk.full)
-        {
+        // The leader reports its own disk without storing the alert.
+        let disk = survey.reports.get(id).and_then(|report| report.disk.as_ref());
+        if disk.is_some_and(|disk| disk.full) && *id != shards.node_id() {
             wanted.push(settings.own(
                 "BellwetherDiskFull",
                 "critical",

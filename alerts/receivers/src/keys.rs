@@ -123,7 +123,12 @@ impl Key {
     }
 
     pub(crate) fn is_written(&self, fields: &mut Fields<'_>) -> bool {
-        [self.name].into_iter().chain(self.file).any(|key| fields.raw(key).is_some())
+        self.names().any(|key| fields.raw(key).is_some())
+    }
+
+    /// Its name, and that of the key for a file.
+    pub(crate) fn names(&self) -> impl Iterator<Item = &'static str> {
+        [self.name].into_iter().chain(self.file)
     }
 
     /// What an integration says, or else `global`, or else the default.

@@ -6,6 +6,7 @@
 //! - no error holds a URL or a secret.
 
 mod check;
+mod destination;
 mod http;
 mod keys;
 mod kinds;
@@ -152,8 +153,19 @@ impl<'a> Reading<'a> {
         let own =
             kind.keys.iter().filter(|key| key.is_written(fields)).map(|key| key.name).collect();
         let at_once = if kind.pace.0 == 0 { 16 } else { 2 };
+        let (destination, is_templated) = destination::of(fields, kind, self);
+        let opens_incidents = destination::INCIDENT_KINDS.contains(&kind.key);
         let integration = Integration {
-            channel: Channel { name, send_resolved, at_once, pace: kind.pace, timeout },
+            channel: Channel {
+                name,
+                destination,
+                is_templated,
+                opens_incidents,
+                send_resolved,
+                at_once,
+                pace: kind.pace,
+                timeout,
+            },
             kind,
             settings,
             own,

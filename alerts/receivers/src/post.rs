@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 use alerts::{
-    Alert, Labels, Letter, Outcome,
+    Alert, HEALTH, Labels, Letter, NAME, Outcome, human_duration,
     template::{self, Surroundings, fields, moment, pairs},
 };
 use model::WallTime;
@@ -77,7 +77,7 @@ impl Post {
             values: BTreeMap::new(),
             requests,
         };
-        if post.is_firing() {
+        if post.is_firing() && !post.letter.secret.is_empty() {
             post.link = format!(
                 "{}/acknowledge/{}?key={}",
                 post.external_url, post.letter.group_id, post.letter.secret
@@ -100,7 +100,46 @@ impl Post {
         Ok(post)
     }
 
-    /// What Alertmanager gives its templates, and `AcknowledgeURL`.
+    /// The incident's page in the dashboard; empty if the alert has none.
+    pub(crate) fn incident_url(&self, alert: &Alert) -> String {
+        match alert.incident {
+            0 => String::new(),
+            number => format!("{}/incidents/{number}", self.external_url),
+        }
+    }
+
+    /// The page of the message's incident, or the list of alerts if it has several.
+    pub(crate) fn dashboard_url(&self) -> String {
+        let mut alerts = self.letter.alerts.iter().map(|(_, alert)| alert);
+        let only = alerts.next().filter(|first| {
+            first.incident > 0 && alerts.all(|other| other.incident == first.incident)
+        });
+        only.map_or_else(
+            || format!("{}/alerts", self.external_url),
+            |alert| self.incident_url(alert),
+        )
+    }
+
+    /// True if all of its alerts ended by removal, which must not look like a recovery.
+    pub(crate) fn is_removal(&self) -> bool {
+        self.letter.alerts.iter().all(|(_, alert)| alert.is_removed)
+    }
+
+    /// A title for the alerts of resources, whose common name says nothing; empty for others.
+    fn headline(&self) -> String {
+        let part = |is_firing: bool| {
+            let all = self.letter.alerts.iter().map(|(_, alert)| alert);
+            let mut all = all.filter(|alert| alert.is_firing() == is_firing);
+            let summary = all.next().filter(|first| first.label(NAME) == HEALTH)?.summary();
+            Some(match all.count() {
+                0 => summary.to_owned(),
+                more => format!("{summary} (and {more} more)"),
+            })
+        };
+        [true, false].into_iter().filter_map(part).collect::<Vec<_>>().join("; ")
+    }
+
+    /// What Alertmanager gives its templates, and our own fields.
     fn data(&self) -> template::Value {
         let alerts = self.letter.alerts.iter().map(|(fingerprint, alert)| {
             fields([
@@ -111,6 +150,14 @@ impl Post {
                 ("EndsAt", moment(alert.times().1)),
                 ("GeneratorURL", (*alert.link).into()),
                 ("Fingerprint", fingerprint.to_string().into()),
+                ("Incident", template::Value::Int(alert.incident.cast_signed())),
+                ("IncidentURL", self.incident_url(alert).into()),
+                (
+                    "Duration",
+                    human_duration(alert.times().1.unwrap_or(self.now).since(alert.times().0))
+                        .into(),
+                ),
+                ("Removed", template::Value::Bool(alert.is_removed)),
             ])
         });
         fields([
@@ -122,6 +169,9 @@ impl Post {
             ("CommonAnnotations", pairs(&common(&self.letter, |alert| &alert.annotations))),
             ("ExternalURL", (*self.external_url).into()),
             ("AcknowledgeURL", (*self.link).into()),
+            ("DashboardURL", self.dashboard_url().into()),
+            ("Headline", self.headline().into()),
+            ("Removed", template::Value::Bool(self.is_removal())),
         ])
     }
 

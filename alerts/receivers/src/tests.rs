@@ -8,7 +8,7 @@ use std::{path::Path, sync::Arc, time::Duration};
 
 use alerts::{Alert, Fingerprint, Letter, Now, Outcome, labels, template::Library};
 use model::{
-    ShardTime, WallTime,
+    WallTime,
     decode::{Fields, Problems},
 };
 use serde_json::{Value, json};
@@ -51,11 +51,11 @@ fn letter(group: &str, alerts: Vec<Alert>) -> Letter {
         group_id: group.to_owned(),
         group_key: String::new(),
         group_labels: labels([("alertname", "Disk")]),
+        is_open: alerts.iter().any(Alert::is_firing),
         alerts: alerts.into_iter().map(|one| (Fingerprint::of(&one.labels), one)).collect(),
         secret: "key".to_owned(),
         is_late: false,
         may_repeat: false,
-        until: ShardTime(0),
     }
 }
 

@@ -1,4 +1,4 @@
-//! What each channel has been told of a group, and each attempt to tell it.
+//! Attempts to notify: when each is made, and what became of it.
 //!
 //! Invariant: an attempt is stored before it is made, and none follows it until its outcome is known or its time is
 //! over. So a resolve never overtakes its trigger.
@@ -8,60 +8,26 @@ use std::collections::BTreeSet;
 use model::{Millis, ShardTime};
 use serde::{Deserialize, Serialize};
 
-use super::{Desk, Group, group::digest};
+use super::{
+    Desk, Group,
+    group::digest,
+    outlet::{Attempt, Content, Ids, Outlet},
+};
 use crate::{Alert, Channel, Fingerprint, Labels, Now, Plan};
 
-const SECOND: Millis = Millis::from_secs(1);
-const LONGEST_PAUSE: Millis = Millis::from_secs(60);
-/// After a refusal, which the same message is likely to meet again.
-const AFTER_REFUSAL: Millis = Millis::from_secs(300);
 /// A channel that has failed for so long has its fallback told.
 const FALLBACK: Millis = Millis::from_secs(10);
 /// What a former leader has, after the time of its attempt, to say what became of it.
 const RECEIPT: Millis = Millis::from_secs(2);
 
-type Ids = BTreeSet<Fingerprint>;
-
-/// What one channel knows of one group.
-#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
-#[serde(default)]
-pub(super) struct Outlet {
-    pub(super) receiver: String,
-    /// Whether it is told of new alerts. One whose shift is over is told only of their end.
-    pub(super) is_current: bool,
-    /// It has been told that these fire.
-    pub(super) told: Ids,
-    pub(super) told_at: Option<Now>,
-    /// It is to be told of these, and may have been if `is_unsure`.
-    pub(super) pending: Ids,
-    is_unsure: bool,
-    /// Whether it has been told of anything that still fires.
-    has_heard: bool,
-    /// Since when it is owed a message.
-    pub(super) owed: Option<ShardTime>,
-    /// Whether that is so even if it knows all: `repeat_interval` is over.
-    is_reminded: bool,
-    attempt: Option<Attempt>,
-    attempts: u64,
-    /// The id of the last message, and what was in it, until it has arrived.
-    message: Option<(u64, String)>,
-    pub(super) failures: u32,
-    pub(super) error: Option<String>,
-    is_refused: bool,
-    retry_at: ShardTime,
-}
-
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-struct Attempt {
-    firing: Ids,
-    resolved: Ids,
-    until: ShardTime,
-    term: u64,
-}
+/// A repeat is recorded in the timelines of so many of its alerts.
+const MAX_REPEATS_RECORDED: usize = 20;
 
 /// What all groups share of a channel, as this leader has seen it.
 #[derive(Debug, Default)]
 pub(super) struct Line {
+    /// The groups that wait for it, by the time of their turn.
+    queue: BTreeSet<(ShardTime, String)>,
     /// The groups for which a message is under way.
     busy: BTreeSet<String>,
     free_at: ShardTime,
@@ -84,16 +50,16 @@ pub struct Letter {
     pub group_key: String,
     /// See [`Group::labels`].
     pub group_labels: Labels,
-    /// Those that fire, then those that have ended.
+    /// Those that fire, the most urgent first, then those that have ended.
     pub alerts: Vec<(Fingerprint, Alert)>,
     /// Who has it may acknowledge the group.
     pub secret: String,
+    /// The group still has unresolved alerts, though muted ones are not listed.
+    pub is_open: bool,
     /// All of it began and ended before anything arrived.
     pub is_late: bool,
     /// It may have arrived before.
     pub may_repeat: bool,
-    /// When the attempt is over at the latest.
-    pub until: ShardTime,
 }
 
 /// What became of an attempt.
@@ -130,150 +96,78 @@ impl Receipt {
     }
 }
 
-impl Outlet {
-    pub(super) fn to(receiver: &str) -> Self {
-        Self { receiver: receiver.to_owned(), ..Self::default() }
-    }
-
-    pub(super) fn known(&self) -> impl Iterator<Item = Fingerprint> {
-        let under_way =
-            self.attempt.iter().flat_map(|attempt| attempt.firing.iter().chain(&attempt.resolved));
-        self.told.iter().chain(&self.pending).chain(under_way).copied()
-    }
-
-    pub(super) fn is_done(&self) -> bool {
-        self.known().next().is_none()
-    }
-
-    /// Finds out whether it is owed a message. Says whether it has changed.
-    pub(super) fn consider(
-        &mut self,
-        channel: &Channel,
-        audible: &Ids,
-        repeat: Option<Millis>,
-        fires: &dyn Fn(Fingerprint) -> bool,
-        now: Now,
-    ) -> bool {
-        let before = (self.told.len(), self.pending.len(), self.owed);
-        if !channel.send_resolved {
-            self.told.retain(|id| fires(*id));
-        }
-        let new = if self.is_current { audible - &self.told } else { Ids::new() };
-        let is_time = |repeat| self.told_at.is_none_or(|at| now.time.since(at.time) >= repeat);
-        self.is_reminded = self.is_current && repeat.is_some_and(is_time);
-        if !new.is_empty()
-            || self.told.iter().chain(&self.pending).any(|id| !fires(*id))
-            || self.is_reminded
-        {
-            self.owed.get_or_insert(now.time);
-        }
-        self.pending.extend(new);
-        before != (self.told.len(), self.pending.len(), self.owed)
-    }
-
-    /// What a message would say now: those that fire, and those that have ended. None if there is nothing to say.
-    fn content(
-        &mut self,
-        channel: &Channel,
-        audible: &Ids,
-        fires: &dyn Fn(Fingerprint) -> bool,
-    ) -> Option<(Ids, Ids)> {
-        // A fallback that is no longer needed is spared what it has not heard yet.
-        let audible = if self.is_current { audible } else { &Ids::new() };
-        let is_unsure = self.is_unsure;
-        self.pending.retain(|id| is_unsure || audible.contains(id) || !fires(*id));
-        self.told.retain(|id| channel.send_resolved || fires(*id));
-        // What is muted still fires, and a group that has it is not resolved.
-        let (firing, resolved): (Ids, Ids) =
-            audible.iter().chain(&self.told).chain(&self.pending).partition(|id| fires(**id));
-        // An alert may have come back before its end could be told.
-        let is_news = !audible.is_subset(&self.told) || !resolved.is_empty();
-        (is_news || self.is_reminded && !audible.is_empty()).then_some((firing, resolved))
-    }
-
-    fn arrived(&mut self, attempt: Attempt, now: Now) {
-        self.pending.retain(|id| !attempt.firing.contains(id) && !attempt.resolved.contains(id));
-        *self = Self {
-            receiver: std::mem::take(&mut self.receiver),
-            is_current: self.is_current,
-            has_heard: !attempt.firing.is_empty(),
-            told: attempt.firing,
-            told_at: Some(now),
-            owed: (!self.pending.is_empty()).then_some(now.time),
-            pending: std::mem::take(&mut self.pending),
-            attempts: self.attempts,
-            ..Self::default()
-        };
-    }
-
-    fn failed(&mut self, attempt: &Attempt, outcome: &Outcome, now: Now) {
-        let back_off = SECOND.times(1 << self.failures.min(6)).min(LONGEST_PAUSE);
-        let (why, pause) = match outcome {
-            Outcome::Sent => return,
-            Outcome::NotSent(why, asked) => (why, asked.unwrap_or(back_off)),
-            Outcome::Refused(why) => (why, AFTER_REFUSAL),
-            Outcome::Unknown(why) => {
-                // It may believe either of each.
-                self.told.retain(|id| !attempt.resolved.contains(id));
-                self.pending.extend(attempt.firing.difference(&self.told).chain(&attempt.resolved));
-                self.is_unsure = true;
-                (why, back_off)
-            }
-        };
-        (self.failures, self.error) = (self.failures.saturating_add(1), Some(why.clone()));
-        (self.is_refused, self.retry_at) =
-            (matches!(outcome, Outcome::Refused(_)), now.time.plus(pause));
-    }
-}
-
 impl Desk {
     /// Begins the attempts that are due. Store the changes, then send the letters, then hand in their receipts.
     pub fn letters(&mut self, plan: &Plan, now: Now) -> Vec<Letter> {
-        let (mut letters, mut overdue) = (Vec::new(), Vec::new());
-        let mut groups = std::mem::take(&mut self.groups);
-        // Who has waited longest is first, or a slow channel might never come to some groups.
-        let since = |slot: &String| {
-            groups.get(slot)?.outlets.values().filter_map(|outlet| outlet.owed).min()
-        };
-        let mut owing: Vec<_> = std::mem::take(&mut self.owing)
-            .into_iter()
-            .filter_map(|slot| Some((since(&slot)?, slot)))
-            .collect();
-        owing.sort_by_key(|(since, _)| *since);
-        for (_, slot) in &owing {
-            let Some(group) = groups.get_mut(slot) else { continue };
-            let mut outlets = std::mem::take(&mut group.outlets);
-            for (name, outlet) in outlets.iter_mut().filter(|(_, outlet)| outlet.owed.is_some()) {
-                let line = self.lines.get(name);
-                let Some(channel) =
-                    plan.channels(&outlet.receiver).iter().find(|channel| channel.name == *name)
-                else {
-                    continue;
-                };
-                if line.is_some_and(|line| line.busy.contains(slot)) {
-                    continue;
-                }
-                if let Some(attempt) = &outlet.attempt {
-                    overdue.extend(
-                        (now.time >= attempt.until.plus(RECEIPT))
-                            .then(|| receipt(slot, group, name, (outlet.attempts, attempt.term))),
-                    );
-                } else if outlet.retry_at <= now.time
-                    && line.is_none_or(|line| {
-                        line.free_at <= now.time && line.busy.len() < channel.at_once
-                    })
-                {
-                    self.dirty.groups.insert(slot.clone());
-                    letters.extend(self.attempt((slot, group), channel, outlet, now));
+        for slot in std::mem::take(&mut self.owing) {
+            for (name, outlet) in
+                self.groups.get(&slot).into_iter().flat_map(|group| &group.outlets)
+            {
+                if let Some((at, _)) = self.turn_of(name, outlet, plan) {
+                    self.lines.entry(name.clone()).or_default().queue.insert((at, slot.clone()));
                 }
             }
-            group.outlets = outlets;
         }
-        (self.owing, self.groups) = (owing.into_iter().map(|(_, slot)| slot).collect(), groups);
-        for receipt in overdue {
-            self.settle(&receipt, now);
+        let waiting = self.lines.iter().filter(|(_, line)| !line.queue.is_empty());
+        let mut letters = Vec::new();
+        for name in waiting.map(|(name, _)| name.clone()).collect::<Vec<_>>() {
+            while self.serve_first(&name, plan, now, &mut letters).is_some() {}
         }
         letters
+    }
+
+    /// The time at which an outlet next needs its channel; none if it is owed nothing.
+    fn turn_of<'a>(
+        &self,
+        name: &str,
+        outlet: &Outlet,
+        plan: &'a Plan,
+    ) -> Option<(ShardTime, &'a Channel)> {
+        let (owed, channel) = (outlet.owed?, plan.channel(&outlet.receiver, name)?);
+        // A former leader starts its timeout once the attempt is stored, which was before this term at the latest.
+        let over = |attempt: &Attempt| {
+            attempt.until.max(self.led_since.plus(channel.timeout)).plus(RECEIPT)
+        };
+        Some((outlet.attempt.as_ref().map_or(owed.max(outlet.retry_at), over), channel))
+    }
+
+    /// Handles the first entry in a channel's queue. None if there is none, or it must wait.
+    fn serve_first(
+        &mut self,
+        name: &str,
+        plan: &Plan,
+        now: Now,
+        letters: &mut Vec<Letter>,
+    ) -> Option<()> {
+        let line = self.lines.get(name)?;
+        let (at, slot) = line.queue.first().filter(|(at, _)| *at <= now.time)?.clone();
+        let outlet = self.groups.get(&slot).and_then(|group| group.outlets.get(name));
+        // An outlet is queued again whenever its turn changes, so other entries are obsolete.
+        let turn = outlet.and_then(|outlet| self.turn_of(name, outlet, plan));
+        let turn = turn.filter(|(due, _)| *due == at && !line.busy.contains(&slot));
+        if turn.is_some_and(|(_, channel)| {
+            line.free_at > now.time || line.busy.len() >= channel.at_once
+        }) {
+            return None;
+        }
+        self.lines.get_mut(name)?.queue.pop_first();
+        let Some((_, channel)) = turn else { return Some(()) };
+        let mut group = self.groups.remove(&slot)?;
+        let mut outlet = group.outlets.remove(name).unwrap_or_default();
+        let overdue = outlet
+            .attempt
+            .as_ref()
+            .map(|attempt| receipt(&slot, &group, name, (outlet.attempts, attempt.term)));
+        if overdue.is_none() {
+            letters.extend(self.attempt((&slot, &group), channel, &mut outlet, now));
+        }
+        group.outlets.insert(name.to_owned(), outlet);
+        self.dirty.groups.insert(slot.clone());
+        self.groups.insert(slot, group);
+        if let Some(receipt) = overdue {
+            self.settle(&receipt, now);
+        }
+        Some(())
     }
 
     fn attempt(
@@ -283,22 +177,32 @@ impl Desk {
         outlet: &mut Outlet,
         now: Now,
     ) -> Option<Letter> {
-        let Some((firing, resolved)) =
-            outlet.content(channel, &self.audible(group), &|id| self.is_firing(id))
+        let audible = self.audible(group);
+        let state = self.state_of(&audible);
+        let Some(Content { firing, resolved, has_unlisted }) = outlet.content(channel, &state)
         else {
             (outlet.owed, outlet.is_refused, outlet.failures) = (None, false, 0);
             return None;
         };
         outlet.attempts += 1;
-        let content = digest(&format!("{firing:?} {resolved:?}"));
+        let content = digest(&format!("{firing:?} {resolved:?} {}", state.sequence));
         let former = outlet.message.take().filter(|(_, former)| *former == content);
-        let (may_repeat, number) = (
-            outlet.is_unsure,
-            outlet.message.insert(former.unwrap_or((outlet.attempts, content))).0,
-        );
+        let number = outlet.message.insert(former.unwrap_or((outlet.attempts, content))).0;
         let line = self.lines.entry(channel.name.clone()).or_default();
         line.busy.insert(slot.to_owned());
         line.free_at = now.time.plus(channel.pace);
+        for id in &firing {
+            if let Some(improved) =
+                self.alerts.get_mut(id).and_then(|alert| alert.improved.as_mut())
+            {
+                improved.was_sent = true;
+                self.dirty.alerts.insert(*id);
+            }
+        }
+        let listed = firing.iter().chain(&resolved);
+        let mut alerts: Vec<_> =
+            listed.filter_map(|id| Some((*id, self.alerts.get(id)?.clone()))).collect();
+        alerts.sort_by_key(|(_, alert)| std::cmp::Reverse((alert.is_firing(), alert.level)));
         let letter = Letter {
             receipt: receipt(slot, group, &channel.name, (outlet.attempts, self.term)),
             receiver: outlet.receiver.clone(),
@@ -306,17 +210,15 @@ impl Desk {
             group_id: group.id.clone(),
             group_key: group.key.clone(),
             group_labels: group.labels.clone(),
-            alerts: firing
-                .iter()
-                .chain(&resolved)
-                .filter_map(|id| Some((*id, self.alerts.get(id)?.clone())))
-                .collect(),
+            alerts,
             secret: self.secret_of(group),
+            is_open: has_unlisted || !firing.is_empty(),
             is_late: firing.is_empty() && !outlet.has_heard,
-            may_repeat,
-            until: now.time.plus(channel.timeout),
+            may_repeat: outlet.is_unsure,
         };
-        outlet.attempt = Some(Attempt { firing, resolved, until: letter.until, term: self.term });
+        let until = now.time.plus(channel.timeout);
+        outlet.attempt =
+            Some(Attempt { firing, resolved, until, term: self.term, sequence: self.sequence });
         Some(letter)
     }
 
@@ -325,6 +227,7 @@ impl Desk {
         let Receipt { channel, outcome, slot, .. } = receipt;
         let line = self.lines.entry(channel.clone()).or_default();
         let was_mine = receipt.attempt.1 == self.term && line.busy.remove(slot);
+        self.owing.insert(slot.clone());
         let group = self.groups.get_mut(slot).filter(|group| group.id == receipt.group_id);
         let Some(outlet) = group.and_then(|group| group.outlets.get_mut(channel)) else { return };
         let Some(attempt) =
@@ -332,21 +235,19 @@ impl Desk {
         else {
             return;
         };
-        let (receiver, what) = (
-            outlet.receiver.clone(),
-            if attempt.firing.is_empty() { "resolved" } else { "firing" },
-        );
-        let concerned: Vec<_> = attempt.firing.iter().chain(&attempt.resolved).copied().collect();
-        let text = match outcome {
-            Outcome::Sent => format!("sent to {channel}: {what}"),
-            Outcome::NotSent(why, _) | Outcome::Refused(why) => {
-                format!("not sent to {channel}: {why}")
-            }
-            Outcome::Unknown(why) => format!("may have been sent to {channel}: {why}"),
+        // Only the incidents that a message has news of are written again.
+        let is_news = |id: &&Fingerprint| {
+            !outlet.told.contains(id)
+                || self.alerts.get(id).is_some_and(|alert| alert.sequence > outlet.sequence)
         };
-        let is_news = outlet.failures < 3 || *outcome == Outcome::Sent;
+        let mut news: Ids = attempt.firing.iter().filter(is_news).copied().collect();
+        if news.is_empty() && attempt.resolved.is_empty() {
+            news.extend(attempt.firing.iter().take(MAX_REPEATS_RECORDED));
+        }
+        let (receiver, is_recorded) =
+            (outlet.receiver.clone(), outlet.failures < 3 || *outcome == Outcome::Sent);
         if *outcome == Outcome::Sent {
-            outlet.arrived(attempt, now);
+            outlet.arrived(&attempt, now);
             line.failing = None;
         } else {
             outlet.failed(&attempt, outcome, now);
@@ -359,10 +260,37 @@ impl Desk {
             line.free_at = line.free_at.max(now.time.plus(asked));
         }
         self.dirty.groups.insert(slot.clone());
-        self.owing.insert(slot.clone());
-        for id in self.record(concerned.into_iter().filter(|_| is_news), now, &text) {
-            if let Some(incident) = self.incident_mut(id).filter(|_| *outcome == Outcome::Sent) {
-                incident.notified.insert(receiver.clone());
+        if is_recorded {
+            self.record_attempt(
+                receipt,
+                &receiver,
+                [(attempt.resolved, "resolved"), (news, "firing")],
+                now,
+            );
+        }
+    }
+
+    fn record_attempt(
+        &mut self,
+        receipt: &Receipt,
+        receiver: &str,
+        alerts: [(Ids, &str); 2],
+        now: Now,
+    ) {
+        let Receipt { channel, outcome, .. } = receipt;
+        for (ids, what) in alerts {
+            let text = match outcome {
+                Outcome::Sent => format!("sent to {channel}: {what}"),
+                Outcome::NotSent(why, _) | Outcome::Refused(why) => {
+                    format!("not sent to {channel}: {why}")
+                }
+                Outcome::Unknown(why) => format!("may have been sent to {channel}: {why}"),
+            };
+            for id in self.record(ids, now, &text) {
+                if let Some(incident) = self.incident_mut(id).filter(|_| *outcome == Outcome::Sent)
+                {
+                    incident.notified.insert(receiver.to_owned());
+                }
             }
         }
     }
@@ -374,6 +302,7 @@ impl Desk {
             .filter(|outlet| is_reload || outlet.is_refused)
             .for_each(|outlet| outlet.retry_at = ShardTime(0));
         self.lines.values_mut().for_each(|line| line.free_at = ShardTime(0));
+        self.owing = self.groups.keys().cloned().collect();
     }
 
     /// Tells no channel that fails of these alerts any more.
@@ -409,6 +338,16 @@ impl Desk {
                 .is_some_and(|(down, owed)| now.time.since(down.max(owed)) >= FALLBACK)
         };
         outlet.owed.is_some() && (outlet.is_refused || outlet.failures > 3 || is_down())
+    }
+
+    /// True if a group's notifications reach nobody, because all of its channels and fallbacks fail.
+    #[must_use]
+    pub fn is_undeliverable(&self, now: Now) -> bool {
+        self.groups.values().any(|group| {
+            let mut current =
+                group.outlets.iter().filter(|(_, outlet)| outlet.is_current).peekable();
+            current.peek().is_some() && current.all(|(name, outlet)| self.fails(name, outlet, now))
+        })
     }
 
     /// The channels that are owed a message and fail, each with an error.

@@ -32,10 +32,7 @@ impl Desk {
         };
         let one = |(fingerprint, alert): (Fingerprint, &Alert)| {
             let mut reasons = self.of_alert(alert, hushes.get(&fingerprint), now);
-            let is_in = |group: &&Group| {
-                group.members.contains(&fingerprint)
-                    || group.known().any(|known| known == fingerprint)
-            };
+            let is_in = |group: &&Group| group.alerts().contains(&fingerprint);
             reasons.extend(
                 self.groups()
                     .filter(is_in)
@@ -70,7 +67,11 @@ impl Desk {
             .taken_by
             .as_ref()
             .map(|by| format!("{by} has acknowledged it, so it is neither repeated nor escalated"));
-        first.into_iter().chain(taken).collect()
+        let improved = alert.improved.as_ref().filter(|_| alert.is_firing()).map(|_| {
+            "it has improved, which is not notified; it stays on its routes for five minutes"
+                .to_owned()
+        });
+        first.into_iter().chain(taken).chain(improved).collect()
     }
 }
 
@@ -81,6 +82,12 @@ fn of_group(
     plan: &Plan,
     now: WallTime,
 ) -> Vec<String> {
+    if alert.is_firing() && !group.members.contains(&fingerprint) {
+        return vec![format!(
+            "it is no longer routed to {}, which is only sent its end",
+            group.receiver
+        )];
+    }
     let route = group.route.map(|place| &plan.routing.routes[place]);
     let path = route.map_or("that is gone", |route| &route.path);
     let mut lines = vec![format!(

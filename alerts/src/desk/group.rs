@@ -6,13 +6,18 @@ use model::{Millis, ShardTime, hexadecimal};
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
-use super::{Desk, deliver::Outlet};
-use crate::{Alert, Fingerprint, Labels, Now, Plan, Route, shown};
+use super::{
+    Desk,
+    outlet::{GroupState, Ids, Outlet},
+};
+use crate::{Alert, Fingerprint, Labels, Now, Plan};
 
 /// How often a group is looked at whose route is gone. It lasts until its alerts are told as resolved.
 const ORPHAN: Millis = Millis::from_secs(10);
+/// A retired channel is given up after so many failures, since nobody can repair it any more.
+const MAX_RETIRED_FAILURES: u32 = 10;
 
-/// The alerts of one route that have the same values of its `group_by`.
+/// Alerts of one route that have the same values of its `group_by`.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Group {
@@ -20,6 +25,10 @@ pub struct Group {
     pub id: String,
     /// Alertmanager's key of the group.
     pub key: String,
+    /// Digest of its route and labels.
+    pub(super) base: String,
+    /// It holds outages that began together, and takes no more after its first notification.
+    pub(super) is_batch: bool,
     /// The receiver of its route.
     pub receiver: String,
     /// The labels that its alerts share.
@@ -36,7 +45,7 @@ pub struct Group {
     /// Whether `group_wait` is over.
     pub(super) has_waited: bool,
     /// Those that were muted then.
-    held: BTreeSet<Fingerprint>,
+    pub(super) held: BTreeSet<Fingerprint>,
     /// Since when somebody should have taken it.
     pub(super) paged: Option<ShardTime>,
     /// How many steps of its escalation are done.
@@ -45,16 +54,19 @@ pub struct Group {
     pub(super) outlets: BTreeMap<String, Outlet>,
 }
 
-pub(super) fn digest(text: &str) -> String {
+/// A short cryptographic hash, in hexadecimal.
+#[must_use]
+pub fn digest(text: &str) -> String {
     hexadecimal(&Sha256::digest(text)[..16])
 }
 
-/// Where a group is kept. Its route's place in the tree is no part of it, so that it outlasts an edit elsewhere.
-fn slot(route: &Route, labels: &Labels) -> String {
-    digest(&format!("{:?}", (&route.path, &route.receiver, &route.mute, &route.active, labels)))
-}
-
 impl Group {
+    /// Its members, and the alerts that it has notified of before they were routed elsewhere.
+    #[must_use]
+    pub fn alerts(&self) -> BTreeSet<Fingerprint> {
+        self.members.iter().copied().chain(self.known()).collect()
+    }
+
     /// The alerts of which a receiver has heard, or is to.
     pub(super) fn known(&self) -> impl Iterator<Item = Fingerprint> {
         self.outlets.values().flat_map(Outlet::known)
@@ -62,59 +74,6 @@ impl Group {
 }
 
 impl Desk {
-    /// Sorts all alerts into groups anew. A group that loses its alerts so still tells of their end.
-    pub fn replan(&mut self, plan: &Plan, now: Now) {
-        for group in self.groups.values_mut() {
-            group.members.clear();
-            group.route = None;
-        }
-        self.unplaced = self.alerts.keys().copied().collect();
-        self.place(plan, now);
-    }
-
-    pub(super) fn place(&mut self, plan: &Plan, now: Now) {
-        for fingerprint in std::mem::take(&mut self.unplaced) {
-            let Some((alert, fired)) =
-                self.alerts.get(&fingerprint).and_then(|alert| Some((alert, alert.fired?)))
-            else {
-                continue;
-            };
-            for place in plan.routing.places(&alert.labels) {
-                let route = &plan.routing.routes[place];
-                let labels = route.group_of(&alert.labels);
-                let slot = slot(route, &labels);
-                if alert.is_firing() && !self.groups.contains_key(&slot) {
-                    let (id, key) = (
-                        digest(&format!("{slot} {now:?} {}", self.head.secret)),
-                        format!("{}:{}", route.path, shown(&labels)),
-                    );
-                    // What has fired for longer than that has waited enough.
-                    let next = if now.wall.since(fired.wall) > route.group_wait {
-                        now.time
-                    } else {
-                        now.time.plus(route.group_wait)
-                    };
-                    self.groups.insert(
-                        slot.clone(),
-                        Group {
-                            id,
-                            key,
-                            receiver: route.receiver.clone(),
-                            labels,
-                            next,
-                            ..Group::default()
-                        },
-                    );
-                    self.dirty.groups.insert(slot.clone());
-                }
-                if let Some(group) = self.groups.get_mut(&slot) {
-                    group.route = Some(place);
-                    group.members.extend(alert.is_firing().then_some(fingerprint));
-                }
-            }
-        }
-    }
-
     pub(super) fn look_at_groups(&mut self, plan: &Plan, now: Now) {
         let mut groups = std::mem::take(&mut self.groups);
         groups.retain(|slot, group| {
@@ -142,6 +101,11 @@ impl Desk {
         self.alerts.get(&id).is_some_and(Alert::is_firing)
     }
 
+    pub(super) fn state_of<'a>(&'a self, audible: &'a Ids) -> GroupState<'a> {
+        let sequences = audible.iter().filter_map(|id| Some(self.alerts.get(id)?.sequence));
+        GroupState { audible, sequence: sequences.max().unwrap_or_default(), alerts: &self.alerts }
+    }
+
     /// Says whether the group has changed in more than its clock.
     fn look_at(&mut self, group: &mut Group, plan: &Plan, now: Now) -> bool {
         let route = group.route.map(|place| &plan.routing.routes[place]);
@@ -158,6 +122,12 @@ impl Desk {
         }
         group.muted_by = muted_by;
         let audible = self.audible(group);
+        let state = self.state_of(&audible);
+        // A worsened alert or a new outage does not wait for `group_interval`.
+        if group.outlets.values().any(|outlet| outlet.is_behind(&state, group.is_batch)) {
+            let wait = route.filter(|_| group.members.len() > 1).map(|route| route.group_wait);
+            group.next = group.next.min(now.time.plus(wait.unwrap_or_default()));
+        }
         let is_due = now.time >= group.next || !group.held.is_disjoint(&audible);
         if is_due {
             let held = &group.members - &audible;
@@ -178,18 +148,35 @@ impl Desk {
         if !group.has_waited {
             return is_changed;
         }
-        let is_untaken = audible
-            .iter()
-            .any(|id| self.alerts.get(id).is_some_and(|alert| alert.taken_by.is_none()));
-        is_changed |= self.escalate(group, plan, is_untaken, now);
-        let repeat = route.filter(|_| is_untaken).map(|route| route.repeat_interval);
-        is_changed | self.serve(group, plan, (&audible, repeat), is_due, now)
+        let is_untaken =
+            |id: &&Fingerprint| self.alerts.get(id).is_some_and(|alert| alert.taken_by.is_none());
+        let untaken: Ids = audible.iter().filter(is_untaken).copied().collect();
+        is_changed |= self.escalate(group, plan, (&untaken, is_due), now);
+        let repeat = route.filter(|_| !untaken.is_empty()).map(|route| route.repeat_interval);
+        is_changed | self.choose_outlets(group, plan, (&audible, repeat), is_due, now)
     }
 
-    fn escalate(&mut self, group: &mut Group, plan: &Plan, is_untaken: bool, now: Now) -> bool {
+    fn escalate(
+        &mut self,
+        group: &mut Group,
+        plan: &Plan,
+        (untaken, is_due): (&Ids, bool),
+        now: Now,
+    ) -> bool {
         let Some(steps) = plan.people.escalations.get(&group.receiver) else { return false };
         let before = (group.paged, group.steps);
-        group.paged = is_untaken.then(|| group.paged.unwrap_or(now.time));
+        if untaken.is_empty() {
+            group.paged = None;
+        } else if group.paged.is_none() && is_due {
+            group.paged = Some(now.time);
+            // An alert that joins an acknowledged group starts at the first step.
+            let has_them = |outlet: &Outlet| {
+                outlet.receiver != group.receiver && !outlet.told.is_disjoint(untaken)
+            };
+            if !group.outlets.values().any(has_them) {
+                group.steps = 0;
+            }
+        }
         while let Some(step) = steps
             .get(group.steps)
             .filter(|step| group.paged.is_some_and(|since| now.time.since(since) >= step.after))
@@ -206,7 +193,7 @@ impl Desk {
     }
 
     /// Has each receiver owed what it lacks: at the group's time, or at once if it has just become one.
-    fn serve(
+    fn choose_outlets(
         &mut self,
         group: &mut Group,
         plan: &Plan,
@@ -226,7 +213,9 @@ impl Desk {
         while let Some(receiver) = receivers.get(place) {
             let fails = || {
                 group.outlets.iter().any(|(name, outlet)| {
-                    outlet.receiver == *receiver && self.fails(name, outlet, now)
+                    outlet.receiver == *receiver
+                        && outlet.is_current
+                        && self.fails(name, outlet, now)
                 })
             };
             let fallback = plan
@@ -240,24 +229,32 @@ impl Desk {
         for receiver in receivers.iter().filter(|_| !audible.is_empty()) {
             for channel in plan.channels(receiver) {
                 if !group.outlets.contains_key(&channel.name) {
-                    group.outlets.insert(channel.name.clone(), Outlet::to(receiver));
+                    group.outlets.insert(channel.name.clone(), Outlet::to(receiver, channel));
                 }
             }
         }
-        let mut is_changed = false;
-        group.outlets.retain(|name, outlet| {
-            let channel =
-                plan.channels(&outlet.receiver).iter().find(|channel| channel.name == *name);
-            let is_current = receivers.contains(&&*outlet.receiver);
+        let (mut is_changed, mut abandoned) = (false, Vec::new());
+        let state = self.state_of(audible);
+        for (name, outlet) in &mut group.outlets {
+            let is_retired = plan.retired.iter().any(|channel| channel.name == *name);
+            let is_hopeless =
+                is_retired && (outlet.is_refused || outlet.failures >= MAX_RETIRED_FAILURES);
+            let Some(channel) = plan.channel(&outlet.receiver, name).filter(|_| !is_hopeless)
+            else {
+                abandoned.push(name.clone());
+                continue;
+            };
+            let is_current = !is_retired && receivers.contains(&&*outlet.receiver);
             let is_turn = std::mem::replace(&mut outlet.is_current, is_current) != is_current;
-            is_changed |= is_turn || channel.is_none();
-            if let Some(channel) = channel.filter(|_| is_due || is_turn) {
-                is_changed |=
-                    outlet.consider(channel, audible, repeat, &|id| self.is_firing(id), now);
+            is_changed |= is_turn;
+            if is_due || is_turn {
+                is_changed |= outlet.consider(channel, &state, repeat, now);
             }
-            channel.is_some()
-        });
-        is_changed
+        }
+        for (name, outlet) in group.outlets.extract_if(.., |name, _| abandoned.contains(name)) {
+            self.abandon(&name, &outlet, now);
+        }
+        is_changed || !abandoned.is_empty()
     }
 
     /// Has those who were told of these alerts told again, now that nobody works on them.

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use model::WallTime;
 
 use super::Desk;
-use crate::{Alert, Fingerprint, NAME, Now, Plan};
+use crate::{Alert, Fingerprint, HEALTH, NAME, Now, Plan};
 
 /// What mutes an alert on all of its routes.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -16,6 +16,20 @@ pub struct Hush {
     pub inhibited_by: Option<Fingerprint>,
     /// See [`crate::Wanted::excuse`].
     pub excuse: Option<String>,
+}
+
+/// The values by which an inhibit rule pairs an alert with others; none if it takes no part.
+///
+/// The alerts of all resources share one name, and most lack labels such as `cluster`. Compared as in Alertmanager, one
+/// critical resource would mute every warning.
+fn pairing<'a>(alert: &'a Alert, equal: &[String]) -> Option<Vec<&'a str>> {
+    let is_of_resource = alert.label(NAME) == HEALTH;
+    let value = |name: &String| {
+        alert.label(if is_of_resource && name == NAME { "resource_id" } else { name })
+    };
+    let values: Vec<_> = equal.iter().map(value).collect();
+    let has_none = !values.is_empty() && values.iter().all(|value| value.is_empty());
+    (!(is_of_resource && has_none)).then_some(values)
 }
 
 impl Desk {
@@ -30,18 +44,21 @@ impl Desk {
         for (_, silence, matchers) in
             self.silences.values().filter(|(_, silence, _)| silence.state(now) == "active")
         {
-            for (id, _) in firing.iter().filter(|(_, alert)| matchers.admit(&alert.labels)) {
+            // An improvement does not end a silence that names the former severity.
+            let matches = |alert: &Alert| {
+                matchers.admit(&alert.labels)
+                    || alert.improved.is_some() && matchers.admit(&alert.routing_labels())
+            };
+            for (id, _) in firing.iter().filter(|(_, alert)| matches(alert)) {
                 all.entry(*id).or_default().silenced_by.push(silence.id.clone());
             }
         }
         for rule in &plan.routing.inhibitions {
-            let equal = |alert: &'_ Alert| {
-                rule.equal.iter().map(|name| alert.label(name).to_owned()).collect::<Vec<_>>()
-            };
             // An alert that is both source and target is inhibited only by one that is not.
             let mut sources = BTreeMap::new();
             for (id, alert) in firing.iter().filter(|(_, alert)| rule.source.admit(&alert.labels)) {
-                let (any, pure) = sources.entry(equal(alert)).or_insert((*id, None));
+                let Some(values) = pairing(alert, &rule.equal) else { continue };
+                let (any, pure) = sources.entry(values).or_insert((*id, None));
                 if pure.is_none() && !rule.target.admit(&alert.labels) {
                     (*any, *pure) = (*id, Some(*id));
                 }
@@ -50,7 +67,8 @@ impl Desk {
                 .iter()
                 .filter(|(_, alert)| !sources.is_empty() && rule.target.admit(&alert.labels))
             {
-                let by = sources.get(&equal(alert)).and_then(|(any, pure)| {
+                let source = pairing(alert, &rule.equal).and_then(|values| sources.get(&values));
+                let by = source.and_then(|(any, pure)| {
                     if rule.source.admit(&alert.labels) { *pure } else { Some(*any) }
                 });
                 if by.is_some() {
@@ -96,6 +114,10 @@ impl Desk {
         for (id, text) in news {
             if let Some(alert) = self.alerts.get_mut(&id).filter(|alert| alert.hushed != text) {
                 alert.hushed.clone_from(&text);
+                if text.is_none() && alert.taken_by.is_none() {
+                    self.sequence += 1;
+                    alert.sequence = self.sequence;
+                }
                 self.dirty.alerts.insert(id);
                 self.record(
                     [id],

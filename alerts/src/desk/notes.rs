@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use model::{Millis, ShardTime};
 use serde::{Deserialize, Serialize};
 
-use super::{Desk, Receipt, read};
+use super::{Desk, Group, Receipt, read};
 use crate::{Fingerprint, Now, Posted};
 
 /// Something that only the leader may do.
@@ -42,13 +42,7 @@ impl Desk {
             Some(Note::TakeIncident(id, how)) => self.acknowledge(&self.firing_in(id), &how, now),
             Some(Note::TakeGroup(id, how)) => {
                 let groups = self.groups.values().filter(|group| group.id == id);
-                self.acknowledge(
-                    &groups
-                        .flat_map(|group| group.members.iter().copied().chain(group.known()))
-                        .collect(),
-                    &how,
-                    now,
-                );
+                self.acknowledge(&groups.flat_map(Group::alerts).collect(), &how, now);
             }
             Some(Note::Release(id, by)) => {
                 self.hand(&self.firing_in(id), None, &format!("given back by {by}"), now);

@@ -5,10 +5,10 @@ use std::collections::BTreeSet;
 use model::Millis;
 
 use super::{Desk, MOST_ALERTS};
-use crate::{Alert, Fingerprint, Incident, Now, Posted, Wanted, incident::cause_of};
+use crate::{Fingerprint, Incident, Labels, Level, Now, Posted, Wanted, incident::cause_of};
 
 /// The origin of alerts whose own is no more.
-const ORPHAN: &str = "orphan";
+pub(super) const ORPHAN: &str = "orphan";
 
 impl Desk {
     /// The origin of alerts that clients send.
@@ -16,34 +16,64 @@ impl Desk {
     /// The origin of alerts about the monitor itself, for which there is always room.
     pub const OWN: &str = "own";
 
+    /// Takes in one alert that an origin wants now. Returns its id, unless it is not admitted.
+    pub fn want(&mut self, origin: &str, mut wanted: Wanted, now: Now) -> Option<Fingerprint> {
+        let id = self.admit(origin, &wanted)?;
+        let (impact, change) = (std::mem::take(&mut wanted.impact), self.revise(id, &wanted, now));
+        let alert = self.alerts.get_mut(&id)?;
+        if (&alert.annotations, &alert.value, &alert.link, alert.hold)
+            != (&wanted.annotations, &wanted.value, &wanted.link, wanted.hold)
+        {
+            self.dirty.texts.insert(id);
+        }
+        if alert.want(wanted, now) {
+            self.dirty.alerts.insert(id);
+        }
+        if let Some(change) = change.filter(|_| alert.is_firing())
+            && let Some(incident) = self.incidents.get_mut(&alert.incident)
+        {
+            incident.relabel(id, alert);
+            incident.note(now.wall, &format!("{change}: {}", alert.summary()));
+            self.dirty.incidents.insert(incident.id);
+        }
+        if alert.is_due(now) {
+            self.fire(id, now, now);
+        }
+        self.weigh(id, impact);
+        Some(id)
+    }
+
+    /// Leaves an alert as it is, but for the reason why it is muted.
+    pub fn excuse(&mut self, id: Fingerprint, excuse: Option<String>) {
+        if let Some(alert) = self.alerts.get_mut(&id).filter(|alert| alert.excuse != excuse) {
+            (alert.excuse, alert.excused_until) = (excuse, None);
+            self.dirty.alerts.insert(id);
+        }
+    }
+
+    /// Holds back "resolved" for the ended alerts of an origin whose resources have failed again before it was sent.
+    pub fn withhold_ends(&mut self, origin: &str, is_unhealthy: impl Fn(&str) -> bool) {
+        for id in self.by_origin.get(origin).into_iter().flatten() {
+            if let Some(alert) = self.alerts.get_mut(id) {
+                alert.is_end_withheld =
+                    alert.ended.is_some() && is_unhealthy(alert.label("resource_id"));
+            }
+        }
+    }
+
+    /// Ends an alert, with annotations that say how.
+    pub fn resolve(&mut self, id: Fingerprint, annotations: Labels, is_removed: bool, now: Now) {
+        if let Some(alert) = self.alerts.get_mut(&id) {
+            (alert.annotations, alert.is_removed) = (annotations, is_removed);
+        }
+        self.end(id, now);
+    }
+
     /// Takes in all that an origin wants now. What it wants no more fires for `keep` longer.
     pub fn raise(&mut self, origin: &str, wanted: Vec<Wanted>, keep: Millis, now: Now) {
         let mut unwanted = self.by_origin.get(origin).cloned().unwrap_or_default();
-        for mut one in wanted {
-            let Some(fingerprint) = self.admit(origin, &mut one) else { continue };
-            unwanted.remove(&fingerprint);
-            let impact = std::mem::take(&mut one.impact);
-            let former = one
-                .follows
-                .and_then(|id| self.alerts.get(&id))
-                .map(|former| (former.active, former.excuse.clone(), former.excused_until));
-            let Some(alert) = self.alerts.get_mut(&fingerprint) else { continue };
-            if let Some(former) = former.filter(|_| alert.active.is_none()) {
-                (alert.active, alert.excuse, alert.excused_until) = former;
-                self.dirty.alerts.insert(fingerprint);
-            }
-            if (&alert.annotations, &alert.value, alert.hold)
-                != (&one.annotations, &one.value, one.hold)
-            {
-                self.dirty.texts.insert(fingerprint);
-            }
-            if alert.want(one, now) {
-                self.dirty.alerts.insert(fingerprint);
-            }
-            if alert.is_due(now) {
-                self.fire(fingerprint, now, now);
-            }
-            self.weigh(fingerprint, impact);
+        for id in wanted.into_iter().filter_map(|one| self.want(origin, one, now)) {
+            unwanted.remove(&id);
         }
         for fingerprint in unwanted {
             let Some(alert) =
@@ -80,14 +110,15 @@ impl Desk {
 
     pub(super) fn post(&mut self, posted: Posted, now: Now) {
         let Posted { labels, annotations, link, starts_at, lasts } = posted;
-        if lasts.0 == 0 && !self.alerts.contains_key(&Fingerprint::of(&labels)) {
+        let wanted = Wanted { labels, annotations, link, ..Wanted::default() };
+        if lasts.0 == 0 && self.find(Self::POSTED, &wanted).is_none() {
             return;
         }
-        let mut wanted = Wanted { labels, annotations, link, ..Wanted::default() };
-        let Some(fingerprint) = self.admit(Self::POSTED, &mut wanted) else { return };
+        let Some(fingerprint) = self.admit(Self::POSTED, &wanted) else { return };
         let Some(alert) = self.alerts.get_mut(&fingerprint) else { return };
         alert.want(wanted, now);
-        alert.expires = Some(now.after(lasts));
+        alert.level = Level::of(alert.label("severity"));
+        (alert.expires, alert.lifetime) = (Some(now.after(lasts)), Some(lasts));
         self.dirty.alerts.insert(fingerprint);
         if lasts.0 == 0 {
             self.end(fingerprint, now);
@@ -97,26 +128,22 @@ impl Desk {
     }
 
     /// Has a record for what is wanted, unless there is no room or another origin has the same alert.
-    fn admit(&mut self, origin: &str, wanted: &mut Wanted) -> Option<Fingerprint> {
-        let fingerprint = Fingerprint::of(&wanted.labels);
+    fn admit(&mut self, origin: &str, wanted: &Wanted) -> Option<Fingerprint> {
+        let known = self.find(origin, wanted);
         // What nobody is told of leaves room for what somebody is.
         let room = if wanted.excuse.is_some() { MOST_ALERTS / 2 } else { MOST_ALERTS };
-        if origin != Self::OWN
-            && self.alerts.len() >= room
-            && !self.alerts.contains_key(&fingerprint)
-        {
+        if origin != Self::OWN && self.alerts.len() >= room && known.is_none() {
             self.turned_away += u64::from(wanted.excuse.is_none());
             return None;
         }
-        let alert = self.alerts.entry(fingerprint).or_insert_with(|| Alert {
-            labels: std::mem::take(&mut wanted.labels),
-            ..Alert::default()
-        });
+        let fingerprint = known.unwrap_or_else(|| self.create(wanted));
+        let alert = self.alerts.get_mut(&fingerprint)?;
         if alert.origin != origin {
             if alert.active.is_some() && alert.origin != ORPHAN {
                 return None;
             }
             let former = std::mem::replace(&mut alert.origin, origin.to_owned());
+            self.dirty.alerts.insert(fingerprint);
             self.leave_origin(&former, fingerprint);
             self.by_origin.entry(origin.to_owned()).or_default().insert(fingerprint);
         }
@@ -183,6 +210,8 @@ impl Desk {
                 incident.leave(alert, now);
                 self.dirty.incidents.insert(incident.id);
             }
+        } else if alert.is_end_withheld {
+            alert.ended = Some(now);
         }
         (alert.active, alert.expires, alert.excuse, alert.excused_until) = (None, None, None, None);
         (alert.taken_by, alert.taken_until, alert.hushed) = (None, None, None);
@@ -193,6 +222,7 @@ impl Desk {
     }
 
     pub(super) fn forget(&mut self, fingerprint: Fingerprint) {
+        self.index(fingerprint, false);
         if let Some(alert) = self.alerts.remove(&fingerprint) {
             self.leave_origin(&alert.origin, fingerprint);
             self.dirty.alerts.insert(fingerprint);
@@ -202,8 +232,9 @@ impl Desk {
     /// Ends what clients have not sent again, and acknowledgements whose time is over.
     pub(super) fn expire(&mut self, now: Now) {
         let (mut ended, mut lapsed) = (Vec::new(), BTreeSet::new());
-        for (fingerprint, alert) in &self.alerts {
+        for (fingerprint, alert) in &mut self.alerts {
             if alert.has_expired(now) && [Self::POSTED, ORPHAN].contains(&&*alert.origin) {
+                alert.is_removed = alert.origin == ORPHAN;
                 ended.push(*fingerprint);
             } else if alert.taken_until.is_some_and(|until| until <= now.time) {
                 lapsed.insert(*fingerprint);

@@ -39,10 +39,11 @@ impl Office {
         assert_eq!(problems.into_vec(), []);
         let channel = |name: &str| Channel {
             name: name.to_owned(),
+            destination: name.to_owned(),
             send_resolved: true,
             at_once: 4,
-            pace: Millis(0),
             timeout: Millis(5_000),
+            ..Channel::default()
         };
         let plan = Plan {
             routing,
@@ -51,6 +52,7 @@ impl Office {
                 .iter()
                 .map(|name| ((*name).to_owned(), vec![channel(name)]))
                 .collect(),
+            retired: Vec::new(),
         };
         let now = Now {
             time: ShardTime(1),
@@ -171,7 +173,7 @@ fn who_was_told_hears_of_the_end_though_it_is_silenced_and_the_end_of_a_silence_
     office.silence("a", 9_000);
     office.silence("c", 9_000);
     office.want(&["b", "c"]);
-    assert_eq!(office.pass(200), ["51 team +c-a", "180 team +b+c"]);
+    assert_eq!(office.pass(200), ["51 team -a", "180 team +b"]);
     let explained = office.desk.explain("c", &office.plan, office.now.wall);
     assert!(explained[0].reasons[0].contains("silenced by c"), "{explained:?}");
 }
@@ -250,7 +252,7 @@ fn what_nobody_takes_goes_to_who_is_on_call_and_all_hear_of_the_end() {
 }
 
 #[test]
-fn a_route_that_is_edited_away_still_resolves() {
+fn an_alert_whose_route_is_edited_away_is_sent_to_the_new_receiver_and_resolved_at_both() {
     let mut office = Office::new(
         json!({"route": {"routes": [{"matchers": ["alertname=a"], "receiver": "ann"}]}}),
     );
@@ -260,7 +262,7 @@ fn a_route_that_is_edited_away_still_resolves() {
     office.fail_over();
     assert_eq!(office.pass(10), ["1 team +a"]);
     office.want(&[]);
-    assert_eq!(office.pass(60), ["41 ann -a", "51 team -a"]);
+    assert_eq!(office.pass(60), ["51 ann -a", "51 team -a"]);
 }
 
 /// Alerts come and go while attempts fail in every way and leaders end between any two steps.
@@ -345,25 +347,90 @@ fn the_receipt_of_a_deposed_leader_says_nothing_of_its_successors_attempt() {
 }
 
 #[test]
-fn an_alert_that_changes_its_severity_or_its_rule_does_not_wait_again() {
-    let mut office = Office::new(json!({}));
-    let wanted = |name: &str, former: &str| {
-        let follows = Some(Fingerprint::of(&labels([("alertname", former)])));
-        vec![Wanted {
-            labels: labels([("alertname", name)]),
-            hold: Millis(30_000),
-            follows,
+fn editing_the_labels_of_a_rule_resolves_nothing_and_only_a_higher_severity_is_notified() {
+    let mut office = Office::new(json!({"route": {"group_by": ["..."]}}));
+    let mut edit = |origin: &'static str, severity: &str, team: &str| {
+        let wanted = Wanted {
+            labels: labels([("alertname", "a"), ("severity", severity), ("team", team)]),
+            subject: Some(Fingerprint::of(&labels([("alertname", "a")]))),
             ..Wanted::default()
-        }]
+        };
+        office.desk.keep_origins(|other| other == origin, Millis(20_000), office.now);
+        office.desk.raise(origin, vec![wanted], Millis(0), office.now);
+        let sent = office.pass(100);
+        office.fail_over();
+        sent
     };
-    for (name, former) in [("warm", "hot"), ("hot", "warm"), ("warm", "hot"), ("hot", "warm")] {
-        assert!(office.pass(10).is_empty());
-        office.desk.raise("test", wanted(name, former), Millis(0), office.now);
-    }
-    office.desk.keep_origins(|origin| origin != "test", Millis(20_000), office.now);
-    assert_eq!(office.pass(15), ["11 team +hot"]);
-    office.desk.raise("moved", wanted("hot", ""), Millis(0), office.now);
+    assert_eq!(edit("first", "warning", "shop"), ["11 team +a"]);
+    assert!(edit("second", "warning", "bank").is_empty());
+    assert_eq!(edit("third", "critical", "bank"), ["1 team +a"]);
+    assert!(edit("fourth", "warning", "bank").is_empty());
+    assert_eq!(edit("fifth", "P1", "bank"), ["1 team +a"]);
+    office.desk.keep_origins(|_| false, Millis(0), office.now);
+    assert_eq!(office.pass(100).len(), 1);
+    assert!(office.desk.alerts().all(|(_, alert)| alert.is_removed));
+    assert_eq!(office.desk.last_incident(), 1);
+}
+
+#[test]
+fn an_alert_that_joins_an_acknowledged_group_is_escalated_from_the_first_step() {
+    let steps = json!([{"receiver": "team", "steps": [{"after": "30s", "notify": "ann"}]}]);
+    let mut office = Office::new(json!({"escalations": steps}));
+    office.want(&["a"]);
+    assert_eq!(office.pass(50), ["11 team +a", "41 ann +a"]);
+    let how = Acknowledgement { by: "bob".to_owned(), comment: String::new(), lasts: None };
+    office.note(&Note::TakeIncident(1, how));
+    office.pass(1);
+    office.want(&["a", "b"]);
+    assert_eq!(office.pass(60), ["20 team +a+b", "50 ann +a+b"]);
+}
+
+#[test]
+fn an_incident_at_a_pager_stays_open_while_a_silenced_alert_of_its_group_fires() {
+    let mut office = Office::new(json!({}));
+    office.plan.receivers.values_mut().flatten().for_each(|one| one.opens_incidents = true);
+    office.want(&["a", "b"]);
+    office.pass(20);
+    office.silence("a", 9_000);
+    office.want(&["a"]);
+    assert!(office.pass(200).is_empty());
+    office.want(&[]);
+    assert_eq!(office.pass(60), ["31 team -a-b"]);
+}
+
+#[test]
+fn a_posted_alert_outlasts_a_time_in_which_it_could_not_be_refreshed() {
+    let mut office = Office::new(json!({}));
+    let (annotations, link, starts_at) = (crate::Labels::new(), String::new(), office.now.wall);
+    let labels = labels([("alertname", "a")]);
+    office.note(&Note::Post(vec![crate::Posted {
+        labels,
+        annotations,
+        link,
+        starts_at,
+        lasts: Millis(240_000),
+    }]));
+    assert_eq!(office.pass(230), ["11 team +a"]);
+    office.fail_over();
     assert!(office.pass(100).is_empty());
+    office.now = office.now.after(Millis::from_secs(3_600));
+    assert_eq!(office.pass(150), ["1 team +a"], "only the repeat");
+    assert_eq!(office.pass(60), ["31 team -a"]);
+}
+
+#[test]
+fn notifications_are_undeliverable_while_neither_a_receiver_nor_its_fallback_takes_them() {
+    let mut office = Office::new(json!({"fallbacks": [{"receiver": "team", "notify": "spare"}]}));
+    office.broken.insert("team", Outcome::Refused(String::new()));
+    office.broken.insert("spare", Outcome::NotSent(String::new(), None));
+    office.want(&["a"]);
+    office.pass(5);
+    assert!(!office.desk.is_undeliverable(office.now));
+    office.pass(30);
+    assert!(office.desk.is_undeliverable(office.now));
+    office.broken.remove("spare");
+    office.pass(60);
+    assert!(!office.desk.is_undeliverable(office.now));
 }
 
 #[test]

@@ -153,15 +153,19 @@ impl Rule {
             };
             self.templates[which].iter().map(one).collect::<Labels>()
         });
+        own.insert(NAME.to_owned(), self.name.clone());
+        // Without the rule's own labels, so that editing them does not resolve the alert.
+        let subject = Some(crate::Fingerprint::of(&own));
         own.remove(series::NAME);
         Wanted {
+            subject,
             labels: labels(
                 own.into_iter().chain(added).chain([(NAME.to_owned(), self.name.clone())]),
             ),
             annotations,
             value: promql::text(value(series)),
             link: format!(
-                "{}/api/v1/query?query={}",
+                "{}/explore?expr={}",
                 asking.external_url,
                 gotmpl::url_encode(&self.expr)
             ),

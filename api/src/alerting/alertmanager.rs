@@ -99,7 +99,7 @@ impl<'a> Choice<'a> {
             .settings
             .plan
             .routing
-            .matching(&alert.labels)
+            .matching(&alert.routing_labels())
             .map(|route| &*route.receiver)
             .collect();
         (self.receiver.admits("") || receivers.iter().any(|name| self.receiver.admits(name))).then(|| {
@@ -204,7 +204,8 @@ impl Sent {
 
 /// As in Alertmanager, the valid ones are stored even if the answer is 400.
 pub(super) async fn post(Asked(api): Asked, request: Request) -> Result<StatusCode, Refusal> {
-    let (_under_way, pager) = (crate::layer::spared(&api, 0)?, pager(&api)?);
+    // Accepted also while memory is short: an alert that is not refreshed would be announced as resolved.
+    let pager = pager(&api)?;
     let (sent, mut wrong) = (lenient::<Vec<Sent>>(&api, request, BODY).await?, None);
     let (now, usual) = (api.shards().now(), pager.settings().resolve_timeout);
     let checked = sent

@@ -223,6 +223,9 @@ pub(crate) async fn why_not(
     let row = ResourceId::new(&id).ok().and_then(|id| api.shards().here(&id));
     let mut remarks = Vec::from_iter(row.map(|row| {
         let more = match row.status() {
+            HealthStatus::Unknown if alerts.is_empty() && row.spec.check.ttl().is_some() => {
+                "; that alerts once its ttl has passed without a report"
+            }
             HealthStatus::Maintenance => "; nobody is told of what is in maintenance",
             HealthStatus::Unknown if alerts.is_empty() => {
                 "; that alerts after a minute or two checks"

@@ -34,7 +34,8 @@ fn firing<'a>(desk: &'a Desk, id: &str, query: Option<&str>) -> Vec<&'a Alert> {
     let groups = desk.groups().filter(|group| {
         group.id == id && bool::from(desk.secret_of(group).as_bytes().ct_eq(key.as_bytes()))
     });
-    groups.flat_map(|group| &group.members).filter_map(|member| desk.alert(*member)).collect()
+    let alerts = groups.flat_map(alerts::Group::alerts).filter_map(|id| desk.alert(id));
+    alerts.filter(|alert| alert.is_firing()).collect()
 }
 
 async fn desk(api: &ApiState) -> Result<Arc<Desk>, ApiError> {

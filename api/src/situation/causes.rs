@@ -35,8 +35,13 @@ impl<'a> Paging<'a> {
         let Some(desk) = desk else { return paging };
         for (_, alert) in desk.alerts().filter(|(_, alert)| alert.is_firing()) {
             let Some(incident) = desk.incidents().get(&alert.incident) else { continue };
-            if alert.label("alertname") == pager::HEALTH {
-                paging.by_resource.insert(alert.label("resource_id"), incident);
+            if alert.label("alertname") == alerts::HEALTH {
+                // A resource may also have an alert for being UNKNOWN.
+                let known =
+                    paging.by_resource.entry(alert.label("resource_id")).or_insert(incident);
+                if alert.is_outage() {
+                    *known = incident;
+                }
             } else if is_open && !["info", "none"].contains(&&*incident.severity) {
                 paging.others.insert(incident.id, incident);
             }

@@ -138,6 +138,14 @@ impl Resource {
 
 impl Health {
     /// Takes in what its source sees.
+    /// Returns true during maintenance that a person has announced, by a window or by an annotation. A source also
+    /// shows MAINTENANCE by itself, for example while an autoscaler removes a node.
+    #[must_use]
+    pub fn is_announced_maintenance(&self) -> bool {
+        let mut faults = self.seen.iter().flat_map(|seen| seen.counting());
+        self.maintenance.is_some() || faults.any(|(_, fault)| &*fault.name == Fault::ANNOUNCED)
+    }
+
     pub(super) fn sighted(&mut self, policy: &Policy, now: ShardTime, sighting: &Sighting) {
         let seen = Seen::after(self.seen.as_deref(), sighting, now);
         self.seen = Some(Box::new(seen));

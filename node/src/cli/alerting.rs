@@ -149,7 +149,10 @@ async fn alerts(args: &AlertsArgs, client: &Client, output: &Output) -> Result<V
             text(&row["labels"], "severity"),
             &age_of(text(row, "startsAt"), now()),
             state.as_deref().unwrap_or("firing"),
-            &row["incident"].to_string(),
+            &row["incident"]
+                .as_u64()
+                .filter(|number| *number > 0)
+                .map_or_else(|| "-".to_owned(), |number| number.to_string()),
             &texts(&row["receivers"], "name").join(","),
             row["annotations"]["summary"].as_str().unwrap_or(&alerts::shown(&labels)),
         ]);

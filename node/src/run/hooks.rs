@@ -22,7 +22,8 @@ pub(super) fn hooks(
     [draining, shutdown]: [CancellationToken; 2],
 ) -> Hooks {
     let [declaring, reloading, knowing, reading] = [(); 4].map(|()| Arc::clone(reloader));
-    let roomy = shards.clone();
+    let (roomy, watched) = (shards.clone(), memory.clone());
+    pager.watch_memory(move || watched.shortage(0));
     Hooks {
         registry: metrics.registry(shards, &memory, (history, pager)),
         pager: Some(pager.clone()),

@@ -49,6 +49,12 @@ impl Shards {
         })
     }
 
+    /// The version of the rules that all nodes of the cluster know; see [`model::health::RULES`].
+    #[must_use]
+    pub fn rules_version(&self) -> u32 {
+        self.groups().meta().replica.state.read().head.rules_version
+    }
+
     /// The open pages whose keys begin so, as this node has them.
     #[must_use]
     pub fn open_pages(&self, prefix: &str) -> Vec<(String, Arc<[u8]>)> {

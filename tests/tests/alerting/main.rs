@@ -4,6 +4,8 @@ mod amtool;
 mod counters;
 mod delivery;
 mod mail;
+mod messages;
+mod own_failures;
 mod paging;
 mod receivers;
 mod rules;

@@ -130,7 +130,7 @@ async fn what_nobody_takes_is_escalated_and_a_link_takes_it_only_by_its_button()
 }
 
 #[tokio::test]
-async fn neither_maintenance_nor_a_lost_check_resolves_an_alert_and_unknown_is_for_the_monitoring()
+async fn neither_maintenance_nor_silence_resolves_an_alert_and_a_missed_job_goes_to_its_owner()
 -> Result<()> {
     let to = willing()?;
     let routes = json!({"group_by": ["..."], "routes": [{"matchers": ["team=monitoring"], "receiver": "monitoring"}]});
@@ -148,13 +148,13 @@ async fn neither_maintenance_nor_a_lost_check_resolves_an_alert_and_unknown_is_f
     client.put_until_acknowledged("host:lost", &brief, "brief", PATIENCE).await?;
     printed(node.cli(&["maintenance", "add", "work", "host:worked-on", "--for", "1h"])?)?;
     says(&node, &["why-not", "host:worked-on"], "the resource is in maintenance").await?;
-    assert_eq!(
-        calls(&to, "/monitoring", 1).await?[0].body["commonLabels"]["health_status"],
-        "UNKNOWN"
-    );
-    assert_eq!(to.calls("/team").len(), 2);
+    says(&node, &["alerts"], "host:lost is UNKNOWN: no report for 1s").await?;
+    client.put_until_acknowledged("host:never", &brief, "never", PATIENCE).await?;
+    let missed = &calls(&to, "/team", 3).await?[2].body["commonLabels"];
+    assert_eq!(["resource_id", "severity"].map(|name| &missed[name]), ["host:never", "critical"]);
     report(&client, "host:worked-on", "ok").await?;
-    assert_eq!(calls(&to, "/team", 3).await?[2].body["status"], "resolved");
+    assert_eq!(calls(&to, "/team", 4).await?[3].body["status"], "resolved");
+    ensure!(to.calls("/monitoring").is_empty());
     Ok(())
 }
 

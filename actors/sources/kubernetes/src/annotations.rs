@@ -84,7 +84,7 @@ impl Overrides {
         if let Some(until) = self.until.filter(|until| *until > now) {
             // They go on by their times, and count once it is over.
             sighting.faults.iter_mut().for_each(|fault| fault.steps.clear());
-            let fault = Fault::new("maintenance", format!("maintenance until {}", shown(until)));
+            let fault = Fault::new(Fault::ANNOUNCED, format!("maintenance until {}", shown(until)));
             sighting.faults.insert(0, fault.then(Millis(0), HealthStatus::Maintenance));
             let left = until.since(now).as_duration();
             again = Some(again.map_or(left, |again| again.min(left)));

@@ -37,6 +37,7 @@ fn check_topic(topic: &str) -> Result<(), String> {
 
 async fn send(post: &Post) -> Sent {
     let (priority, tag) = match post.severity() {
+        _ if post.is_removal() => (2, "heavy_minus_sign"),
         _ if !post.is_firing() => (2, "white_check_mark"),
         "critical" => (5, "rotating_light"),
         _ => (3, "warning"),
@@ -48,7 +49,7 @@ async fn send(post: &Post) -> Sent {
         "message": cut(&format!("{}{}", post.remarks(true), post.text("message")), 3_500),
         "priority": priority,
         "tags": [tag],
-        "actions": Vec::from_iter(post.is_firing().then(|| json!({"action": "view", "label": "Acknowledge", "url": post.link}))),
+        "actions": Vec::from_iter((!post.link.is_empty()).then(|| json!({"action": "view", "label": "Acknowledge", "url": post.link}))),
     });
     let mut answer = call(
         post.request(Method::POST, post.text("url"))

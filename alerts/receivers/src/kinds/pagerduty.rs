@@ -149,7 +149,7 @@ fn details(post: &Post) -> Value {
             bytes += alert.to_string().len();
             bytes <= MAX_LIST
         };
-        details[key] = alerts().map(alert_json).take_while(fits).collect();
+        details[key] = alerts().map(|one| alert_json(post, one)).take_while(fits).collect();
         details[format!("num_{key}")] = alerts().count().into();
     }
     for (name, value) in post.value("details").as_object().into_iter().flatten() {

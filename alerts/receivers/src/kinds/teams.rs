@@ -31,7 +31,11 @@ async fn send(post: &Post) -> Sent {
         run["type"] = json!(if post.is_plain(key) { "TextRun" } else { "TextBlock" });
         if post.is_plain(key) { json!({"type": "RichTextBlock", "inlines": [run]}) } else { run }
     };
-    let colour = if post.is_firing() { "Attention" } else { "Good" };
+    let colour = match post.is_firing() {
+        true => "Attention",
+        false if post.is_removal() => "Default",
+        false => "Good",
+    };
     let title = block(
         "title",
         json!({"text": cut(post.text("title"), 1_000), "weight": "Bolder", "size": "Medium", "color": colour}),
@@ -42,7 +46,7 @@ async fn send(post: &Post) -> Sent {
         json!({"text": format!("{}{}", post.remarks(false), cut(post.text("text"), 12_000))}),
     );
     let actions = Vec::from_iter(
-        post.is_firing()
+        (!post.link.is_empty())
             .then(|| json!({"type": "Action.OpenUrl", "title": "Acknowledge", "url": post.link})),
     );
     let card = json!({"type": "AdaptiveCard", "version": "1.2", "body": [title, text], "actions": actions, "msteams": {"width": "full"}});

@@ -42,11 +42,11 @@ fn body(post: &Post) -> Value {
         .as_u64()
         .filter(|most| *most > 0)
         .map_or(usize::MAX, |most| most as usize);
-    let alerts = letter.alerts.iter().take(most).map(alert_json);
+    let alerts = letter.alerts.iter().take(most).map(|one| alert_json(post, one));
     json!({
         "version": "4",
         "receiver": letter.receiver,
-        "status": status(post.is_firing()),
+        "status": status(letter.is_open),
         "alerts": alerts.collect::<Value>(),
         "truncatedAlerts": letter.alerts.len().saturating_sub(most),
         "groupKey": letter.group_key,
@@ -61,7 +61,7 @@ fn body(post: &Post) -> Value {
 }
 
 /// An alert in Alertmanager's JSON.
-pub(super) fn alert_json((fingerprint, alert): &(Fingerprint, Alert)) -> Value {
+pub(super) fn alert_json(post: &Post, (fingerprint, alert): &(Fingerprint, Alert)) -> Value {
     let (began, ended) = alert.times();
     json!({
         "status": status(alert.is_firing()),
@@ -71,6 +71,9 @@ pub(super) fn alert_json((fingerprint, alert): &(Fingerprint, Alert)) -> Value {
         "endsAt": ended.map_or_else(|| "0001-01-01T00:00:00Z".to_owned(), |at| at.to_string()),
         "generatorURL": alert.link,
         "fingerprint": fingerprint.to_string(),
+        "incident": Some(alert.incident).filter(|number| *number > 0),
+        "incidentURL": post.incident_url(alert),
+        "removed": alert.is_removed,
     })
 }
 

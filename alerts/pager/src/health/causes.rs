@@ -1,0 +1,110 @@
+//! Decides which resource pages for a chain of dependencies.
+//!
+//! Invariant: a CRITICAL resource is suppressed only by announced maintenance, or by a cause that pages as urgently.
+
+use std::{collections::BTreeMap, sync::Arc};
+
+use alerts::Level;
+use model::{Resource, ResourceId};
+
+use super::outage_level;
+
+/// So many consequences of a cause are named.
+const MAX_NAMED: usize = 10;
+/// A longer chain of causes counts as a cycle.
+const MAX_DEPTH: usize = 100;
+
+/// What the dependencies of a resource mean for its alert.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub(super) struct Standing {
+    /// Why it does not page.
+    pub(super) excuse: Option<String>,
+    /// The number of consequences that it pages for, and the most urgent of them.
+    pub(super) impact: (usize, Vec<String>),
+    /// The first of them that is critical.
+    pub(super) critical: Option<String>,
+    /// Its cause, if that does not page for it.
+    pub(super) silent_cause: Option<String>,
+}
+
+/// The standing of each resource that has a cause or a consequence.
+pub(super) struct Causes(BTreeMap<ResourceId, Standing>);
+
+/// The level of the `severity` label that a resource's owner has set.
+fn fixed_level(row: &Resource) -> Option<Level> {
+    let level = Level::of(row.spec.labels.get("severity")?);
+    (level != Level::UNRANKED).then_some(level)
+}
+
+/// How urgently a resource would page by itself.
+fn urgency(row: &Resource) -> Level {
+    outage_level(row).map_or(Level::UNRANKED, |own| fixed_level(row).unwrap_or(own))
+}
+
+fn cause_of(row: &Resource) -> Option<&ResourceId> {
+    row.state.suppressed_by.as_ref().map(|(cause, _)| cause)
+}
+
+impl Causes {
+    pub(super) fn of<'a>(rows: impl Iterator<Item = &'a Arc<Resource>> + Clone) -> Self {
+        let mut suppressed: Vec<_> = rows.clone().filter(|row| cause_of(row).is_some()).collect();
+        let rows = rows.filter(|_| !suppressed.is_empty());
+        let by_id: BTreeMap<&ResourceId, &Resource> = rows.map(|row| (row.id(), &**row)).collect();
+        suppressed.sort_by_cached_key(|row| (std::cmp::Reverse(urgency(row)), row.id()));
+        let mut all: BTreeMap<ResourceId, Standing> = BTreeMap::new();
+        for row in &suppressed {
+            let pager = pager_of(row, &by_id);
+            if pager == row.id() {
+                continue;
+            }
+            all.entry(row.id().clone()).or_default().excuse =
+                cause_of(row).map(|cause| format!("it follows from {cause}"));
+            let standing = all.entry(pager.clone()).or_default();
+            standing.impact.0 += 1;
+            standing
+                .impact
+                .1
+                .extend((standing.impact.0 <= MAX_NAMED).then(|| row.id().to_string()));
+            if urgency(row) == Level::CRITICAL {
+                standing.critical.get_or_insert_with(|| row.id().to_string());
+            }
+        }
+        // One that pages for others is not excused, though its own cause would have covered it alone.
+        for row in suppressed {
+            let standing = all.entry(row.id().clone()).or_default();
+            if standing.excuse.is_none() || standing.impact.0 > 0 {
+                let cause = cause_of(row).and_then(|cause| by_id.get(cause));
+                standing.excuse = None;
+                standing.silent_cause = cause.map(|cause| {
+                    format!("{} is {}: {}", cause.id(), cause.status(), cause.state.health.reason())
+                });
+            }
+        }
+        Self(all)
+    }
+
+    pub(super) fn take(&mut self, row: &Resource) -> Standing {
+        self.0.remove(row.id()).unwrap_or_default()
+    }
+}
+
+/// The resource that answers for a suppressed one: its first cause, unless that would not page urgently enough. Then
+/// it is the furthest cause that would, or the resource itself.
+fn pager_of<'a>(row: &'a Resource, by_id: &BTreeMap<&ResourceId, &'a Resource>) -> &'a ResourceId {
+    let next = |row: &&'a Resource| by_id.get(cause_of(row)?).copied();
+    let chain: Vec<&Resource> = std::iter::successors(Some(row), next).take(MAX_DEPTH).collect();
+    let Some(first) = chain.last().filter(|_| chain.len() < MAX_DEPTH) else { return row.id() };
+    // This cause has recovered, and its consequences have not heard of that yet.
+    if let Some(recovered) = cause_of(first) {
+        return recovered;
+    }
+    let level = urgency(row);
+    let is_routine = outage_level(first).is_none() && level < Level::CRITICAL;
+    if is_routine || first.state.health.is_announced_maintenance() {
+        return first.id();
+    }
+    let pages = |cause: &&&Resource| {
+        outage_level(cause).is_some() && fixed_level(cause).is_none_or(|fixed| fixed >= level)
+    };
+    chain.iter().rfind(pages).map_or(row.id(), |cause| cause.id())
+}

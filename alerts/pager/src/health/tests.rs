@@ -1,0 +1,287 @@
+//! The path from health to notifications, with a clock, resources and a store that the test controls.
+
+mod examples;
+mod model_test;
+
+use std::{collections::BTreeMap, path::Path, sync::Arc};
+
+use alerts::{
+    Acknowledgement, Condition, Desk, Letter, Note, Now, Outcome, People, Plan, Silence, pages,
+};
+use model::{
+    CheckSpec, Generation, Health, HealthStatus, Incarnation, Metrics, Millis, Owner, Resource,
+    ResourceId, ResourceSpec, ResourceType, Revision, Sequence, ShardId, ShardTime, Term, WallTime,
+    check::Runs,
+    decode::{Fields, Problems},
+    health::{Input, RULES},
+    resource::{Identity, ResourceState},
+    schedule::Epoch,
+    sighting::{Fault, Sighting},
+    slots::Ledger,
+};
+use serde_json::{Value, json};
+
+use super::{Fleet, HealthAlerts};
+use crate::{Alertmanager, Settings};
+
+fn chat(name: &str) -> Value {
+    json!({"name": name, "webhook_configs": [{"url": format!("http://127.0.0.1/{name}")}]})
+}
+
+fn pagerduty(name: &str, key: &str) -> Value {
+    json!({"name": name, "pagerduty_configs": [{"routing_key": key}]})
+}
+
+/// Groups wait 10 s, and are looked at every 5 minutes. The first receiver is the default.
+fn settings(mut config: Value) -> Settings {
+    config["route"]["receiver"] = config["receivers"][0]["name"].clone();
+    config["route"]["group_wait"] = json!("10s");
+    let problems = Problems::default();
+    let (file, people) = Fields::new(&config, "", &problems).unwrap().whole(|root| {
+        let file = Alertmanager::decode(root, Path::new("routes.yml"));
+        let people =
+            People::decode(root, &file.receivers.keys().map(String::as_str).collect::<Vec<_>>());
+        (file, people)
+    });
+    assert_eq!(problems.into_vec(), []);
+    let channels = file
+        .receivers
+        .iter()
+        .map(|(name, all)| (name.clone(), all.iter().map(|one| one.channel.clone()).collect()));
+    Settings {
+        plan: Plan {
+            receivers: channels.collect(),
+            routing: file.routing,
+            people,
+            retired: Vec::new(),
+        },
+        integrations: file
+            .receivers
+            .into_values()
+            .flatten()
+            .map(|one| (one.channel.name.clone(), one))
+            .collect(),
+        monitoring_labels: alerts::labels([("team", "monitoring")]),
+        ..Settings::default()
+    }
+}
+
+fn id(name: &str) -> ResourceId {
+    ResourceId::new(&format!("host:{name}")).unwrap()
+}
+
+struct Simulation {
+    settings: Settings,
+    desk: Desk,
+    health: HealthAlerts,
+    rows: BTreeMap<ResourceId, Arc<Resource>>,
+    store: BTreeMap<String, Arc<[u8]>>,
+    bytes_written: usize,
+    now: Now,
+}
+
+impl Simulation {
+    fn new(config: Value) -> Self {
+        let now = Now {
+            time: ShardTime(1),
+            wall: WallTime::parse_rfc3339("2027-01-04T08:00:00Z").unwrap(),
+        };
+        let (desk, health, rows, store) = Default::default();
+        Self { settings: settings(config), desk, health, rows, store, bytes_written: 0, now }
+    }
+
+    /// Changes a resource, which is declared if it is new.
+    fn edit(&mut self, name: &str, change: impl FnOnce(&mut Resource)) {
+        let now = self.now;
+        let row = self.rows.entry(id(name)).or_insert_with(|| Arc::new(declared(name, now)));
+        let (row, before) = (Arc::make_mut(row), now.wall);
+        let status = row.status();
+        change(row);
+        if row.status() != status {
+            row.state.health_since = before;
+        }
+    }
+
+    fn input(&mut self, name: &str, input: &Input) {
+        let time = self.now.time;
+        self.edit(name, |row| {
+            row.state.health.observe(&row.spec.policy, time, input);
+        });
+    }
+
+    /// UNKNOWN means that its source has gone blind, MAINTENANCE that the source shows it by itself.
+    fn set(&mut self, name: &str, status: HealthStatus) {
+        let fault = Fault::new("state", "as the test says").then(Millis(0), status);
+        let input = match status {
+            HealthStatus::Unknown => Input::Silent("no result".to_owned()),
+            HealthStatus::Healthy => Input::Seen(Sighting::well("")),
+            _ => Input::Seen(Sighting::well("").with(fault)),
+        };
+        self.input(name, &input);
+    }
+
+    fn label(&mut self, name: &str, key: &str, value: &str) {
+        self.edit(name, |row| {
+            let mut spec = (*row.spec).clone();
+            spec.labels.insert(key, value.into());
+            row.spec = Arc::new(spec);
+        });
+    }
+
+    fn suppress(&mut self, name: &str, cause: &str) {
+        self.edit(name, |row| row.state.suppressed_by = Some((id(cause), Revision(1))));
+    }
+
+    fn silence(&mut self, name: &str, seconds: u64) {
+        let matcher = Condition {
+            name: "resource_id".to_owned(),
+            value: id(name).to_string(),
+            is_regex: false,
+            is_equal: true,
+        };
+        let silence = Silence {
+            id: name.to_owned(),
+            matchers: vec![matcher],
+            starts_at: self.now.wall,
+            ends_at: self.now.wall.plus(Millis::from_secs(seconds)),
+            updated_at: self.now.wall,
+            created_by: "ann".to_owned(),
+            comment: String::new(),
+        };
+        self.store.insert(
+            format!("{}{name}", pages::SILENCE),
+            serde_json::to_vec(&silence).unwrap().into(),
+        );
+        self.desk.read_silences(&Vec::from_iter(self.store.clone()));
+    }
+
+    /// The open incident of a resource.
+    fn incident(&self, name: &str) -> Option<&alerts::Incident> {
+        self.desk
+            .incidents()
+            .values()
+            .find(|one| one.cause == id(name).as_str() && one.ended.is_none())
+    }
+
+    fn acknowledge(&mut self, name: &str) {
+        let how = Acknowledgement { by: "ann".to_owned(), comment: String::new(), lasts: None };
+        let note = Note::TakeIncident(self.incident(name).map_or(0, |one| one.id), how);
+        self.desk.take_note(String::new(), &serde_json::to_vec(&note).unwrap(), self.now);
+        self.save();
+    }
+
+    fn reload(&mut self, config: Value) {
+        let mut next = settings(config);
+        next.retain_removed_channels(&self.settings);
+        (self.settings, self.health) = (next, HealthAlerts::default());
+        self.desk.replan(&self.settings.plan, self.now);
+        self.desk.retry(true);
+    }
+
+    /// Loses all that is not stored.
+    fn fail_over(&mut self) {
+        let (desk, unread) =
+            Desk::open(&Vec::from_iter(self.store.clone()), &self.settings.plan, self.now);
+        assert!(unread.is_empty());
+        (self.desk, self.health) = (desk, HealthAlerts::default());
+        self.desk.take_over(self.now.time.0, "secret".to_owned(), self.now);
+    }
+
+    fn save(&mut self) {
+        for (key, value) in self.desk.changes().open {
+            self.bytes_written += value.as_ref().map_or(0, |value| value.len());
+            self.store.remove(&key);
+            self.store.extend(value.map(|value| (key, value)));
+        }
+    }
+
+    /// One pass of the leader, so many seconds later.
+    fn step(&mut self, seconds: u64) -> Vec<Letter> {
+        self.now = self.now.after(Millis::from_secs(seconds));
+        let unhealthy = self.rows.values().filter(|row| row.status() != HealthStatus::Healthy);
+        let fleet = Fleet {
+            unhealthy: vec![(ShardId(0), unhealthy.cloned().collect())],
+            is_complete: true,
+            lookup: &|id| self.rows.get(id).cloned(),
+            is_upgraded: true,
+        };
+        self.health.raise(&mut self.desk, &fleet, &self.settings, self.now);
+        self.desk.advance(&self.settings.plan, self.now);
+        let letters = self.desk.letters(&self.settings.plan, self.now);
+        self.save();
+        letters
+    }
+
+    /// The messages of so many seconds, which all arrive.
+    fn run(&mut self, seconds: u64) -> Vec<Letter> {
+        let mut all = Vec::new();
+        for _ in 0..seconds {
+            for letter in self.step(1) {
+                self.desk.settle(&letter.receipt.clone().with(Outcome::Sent), self.now);
+                all.push(letter);
+            }
+            self.save();
+        }
+        all
+    }
+
+    /// The same as sorted lines.
+    fn lines(&mut self, seconds: u64) -> Vec<String> {
+        let mut lines: Vec<_> = self.run(seconds).iter().map(line).collect();
+        lines.sort();
+        lines
+    }
+}
+
+/// A message as a line such as `chat +db:critical -web`.
+fn line(letter: &Letter) -> String {
+    let one = |(_, alert): &(_, alerts::Alert)| {
+        let name = alert.label("resource_id").trim_start_matches("host:");
+        if alert.is_firing() {
+            format!("+{name}:{}", alert.label("severity"))
+        } else {
+            format!("-{name}")
+        }
+    };
+    let mut alerts: Vec<_> = letter.alerts.iter().map(one).collect();
+    alerts.sort();
+    format!("{} {}", letter.receiver, alerts.join(" "))
+}
+
+fn declared(name: &str, now: Now) -> Resource {
+    let spec = ResourceSpec::fed(id(name), ResourceType::Host, name, "feed");
+    let incarnation = Incarnation::default();
+    Resource {
+        identity: Identity {
+            owner: Owner::Api,
+            incarnation,
+            generation: Generation(1),
+            config_version: 0,
+        },
+        state: ResourceState {
+            health: Health::by(RULES),
+            metrics: Metrics::default(),
+            last_updated: now.wall,
+            heard: now.time,
+            pushed_at: None,
+            health_since: now.wall,
+            sequence: Sequence(0),
+            changed: (Revision(0), 0),
+            ledger: Ledger::new(Epoch::new(0, now.time, spec.interval, &spec.id)),
+            suppressed_by: None,
+            term: Term(1),
+            missed: None,
+        },
+        spec: Arc::new(spec),
+    }
+}
+
+/// Makes it a resource with this check.
+fn check(kind: &'static str, document: Value, runs: Runs) -> impl FnOnce(&mut Resource) {
+    move |row| {
+        row.spec = Arc::new(ResourceSpec {
+            check: CheckSpec::new(kind, &document, runs),
+            ..(*row.spec).clone()
+        })
+    }
+}

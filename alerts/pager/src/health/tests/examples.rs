@@ -1,0 +1,279 @@
+//! One situation each.
+
+use std::collections::BTreeSet;
+
+use model::HealthStatus::{Critical, Healthy, Maintenance, Unknown, Warning};
+
+use super::*;
+
+const NONE: [&str; 0] = [];
+
+fn one_chat() -> Simulation {
+    Simulation::new(json!({"receivers": [chat("chat")]}))
+}
+
+fn by_severity() -> Simulation {
+    Simulation::new(json!({
+        "route": {"routes": [{"matchers": ["severity=critical"], "receiver": "pager"}]},
+        "receivers": [chat("chat"), pagerduty("pager", "a"), chat("boss")],
+        "escalations": [{"receiver": "pager", "steps": [{"after": "1m", "notify": "boss"}]}],
+    }))
+}
+
+fn keys(letters: &[Letter]) -> BTreeSet<String> {
+    letters.iter().map(|letter| letter.group_id.clone()).collect()
+}
+
+#[test]
+fn getting_worse_pages_at_once_and_all_who_were_notified_hear_only_of_the_real_end() {
+    let mut sim = by_severity();
+    sim.set("db", Warning);
+    assert_eq!(sim.lines(20), ["chat +db:warning"]);
+    sim.set("db", Critical);
+    assert_eq!(sim.lines(1), ["pager +db:critical"]);
+    sim.acknowledge("db");
+    for status in [Warning, Critical, Unknown, Warning, Critical] {
+        sim.set("db", status);
+        assert_eq!(sim.lines(50), NONE, "{status}");
+        sim.fail_over();
+    }
+    assert_eq!(sim.incident("db").unwrap().state(), "acknowledged");
+    sim.set("db", Healthy);
+    assert_eq!(sim.lines(300), ["chat -db", "pager -db"]);
+}
+
+#[test]
+fn a_relapse_after_a_lasting_improvement_pages_and_escalates_again_under_the_same_key() {
+    let mut sim = by_severity();
+    sim.set("db", Critical);
+    let first = sim.run(20);
+    sim.acknowledge("db");
+    sim.set("db", Warning);
+    assert_eq!(sim.lines(290), NONE);
+    assert_eq!(sim.lines(20), ["chat +db:warning"]);
+    sim.set("db", Critical);
+    assert_eq!(keys(&sim.run(2)), keys(&first));
+    assert_eq!(sim.lines(60), ["boss +db:critical"]);
+}
+
+#[test]
+fn a_peak_that_is_over_before_its_notification_pages_nobody() {
+    let mut sim = by_severity();
+    sim.set("db", Critical);
+    assert_eq!(sim.lines(5), NONE);
+    sim.set("db", Warning);
+    assert_eq!(sim.lines(100), ["chat +db:warning"]);
+}
+
+#[test]
+fn a_later_outage_has_its_own_wait_key_and_escalation() {
+    let mut sim = by_severity();
+    sim.set("db", Critical);
+    let first = sim.run(80);
+    sim.acknowledge("db");
+    sim.set("web", Critical);
+    let second = sim.run(60);
+    assert_eq!(
+        second.iter().map(|one| (&*one.receiver, one.alerts.len())).collect::<Vec<_>>(),
+        [("pager", 1)]
+    );
+    assert!(keys(&first).is_disjoint(&keys(&second)) && first[0].group_key != second[0].group_key);
+    assert_eq!(sim.lines(20), ["boss +web:critical"]);
+}
+
+#[test]
+fn outages_that_begin_together_share_a_chat_message_but_a_pager_key_only_in_a_mass_failure() {
+    let mut sim = by_severity();
+    ["a", "b", "c"].into_iter().for_each(|name| sim.set(name, Warning));
+    assert_eq!(sim.lines(20), ["chat +a:warning +b:warning +c:warning"]);
+    (0..300).for_each(|number| sim.set(&format!("n{number}"), Critical));
+    let mut sizes: Vec<_> = sim.run(30).iter().map(|letter| letter.alerts.len()).collect();
+    sizes.sort_unstable();
+    assert_eq!((sizes.iter().sum::<usize>(), sizes.len(), sizes[8], sizes[10]), (300, 11, 1, 250));
+}
+
+#[test]
+fn what_is_stored_for_one_more_failure_does_not_grow_with_the_open_incidents() {
+    let [few, many] = [10, 1_000].map(|open| {
+        let mut sim = one_chat();
+        (0..open).for_each(|number| sim.set(&format!("n{number}"), Critical));
+        sim.run(12);
+        sim.bytes_written = 0;
+        sim.set("last", Critical);
+        assert_eq!(sim.lines(12), ["chat +last:critical"]);
+        sim.bytes_written
+    });
+    assert!(many < few + few / 10, "{few} and {many} bytes");
+}
+
+#[test]
+fn edits_of_labels_routes_and_receivers_neither_page_again_nor_leave_an_incident_open() {
+    let config = |name: &str, key: &str, group_by: &str| json!({"route": {"group_by": [group_by]}, "receivers": [pagerduty(name, key)]});
+    let mut sim = Simulation::new(config("pager", "a", "team"));
+    sim.set("db", Critical);
+    let first = sim.run(20);
+    sim.label("db", "team", "shop");
+    assert_eq!(sim.lines(5), NONE);
+    for (name, group_by) in [("pager", "..."), ("renamed", "alertname")] {
+        sim.reload(config(name, "a", group_by));
+        assert_eq!(sim.lines(400), NONE);
+    }
+    sim.reload(config("renamed", "b", "alertname"));
+    assert_eq!(sim.lines(5), ["renamed +db:critical"], "another service has not heard of it");
+    sim.reload(json!({"receivers": [{"name": "nobody"}]}));
+    sim.set("db", Healthy);
+    let ends = sim.run(300);
+    let destinations: BTreeSet<_> = ends
+        .iter()
+        .map(|one| &sim.settings.integrations[&one.receipt.channel].channel.destination)
+        .collect();
+    assert!(ends.iter().all(|one| !one.is_open) && destinations.len() == 2, "{ends:?}");
+    assert_eq!(keys(&ends), keys(&first));
+}
+
+#[test]
+fn an_outage_that_version_0_2_has_notified_goes_on_unnoticed() {
+    let mut sim = one_chat();
+    sim.set("db", Critical);
+    let first = sim.run(20);
+    for page in sim.store.values_mut() {
+        let mut text: Value = serde_json::from_slice(page).unwrap();
+        let record = text.as_object_mut().unwrap();
+        record.retain(|key, _| {
+            !["subject", "level", "outage_since", "base", "is_batch"].contains(&&**key)
+        });
+        record
+            .get_mut("labels")
+            .and_then(Value::as_object_mut)
+            .map(|labels| labels.remove("instance"));
+        let outlets =
+            record.get_mut("outlets").and_then(Value::as_object_mut).into_iter().flatten();
+        outlets.for_each(|(_, outlet)| outlet["destination"] = json!(""));
+        *page = text.to_string().into_bytes().into();
+    }
+    sim.fail_over();
+    assert_eq!(sim.lines(400), NONE);
+    sim.set("db", Healthy);
+    assert_eq!(keys(&sim.run(300)), keys(&first));
+}
+
+#[test]
+fn the_usual_inhibit_rules_do_not_pair_different_resources() {
+    for equal in [
+        json!(["alertname", "cluster"]),
+        json!(["instance"]),
+        json!(["cluster", "service"]),
+        json!(["rack"]),
+    ] {
+        let rule = json!({"source_matchers": ["severity=critical"], "target_matchers": ["severity=warning"], "equal": equal});
+        let mut sim =
+            Simulation::new(json!({"receivers": [chat("chat")], "inhibit_rules": [rule]}));
+        for (name, status) in [("db", Critical), ("web", Warning)] {
+            sim.set(name, status);
+            sim.label(name, "rack", "7");
+        }
+        let expected =
+            if equal[0] == "rack" { "chat +db:critical" } else { "chat +db:critical +web:warning" };
+        assert_eq!(sim.lines(20), [expected], "{equal}");
+    }
+}
+
+#[test]
+fn a_silenced_outage_is_not_listed_and_is_sent_again_when_the_silence_ends() {
+    let mut sim = one_chat();
+    ["db", "web"].into_iter().for_each(|name| sim.set(name, Critical));
+    sim.run(20);
+    sim.silence("db", 600);
+    sim.set("web", Healthy);
+    let end = sim.run(590);
+    assert_eq!((end.len(), end[0].alerts.len(), end[0].is_open), (1, 1, true));
+    assert_eq!(sim.lines(11), ["chat +db:critical"]);
+}
+
+#[test]
+fn a_job_pages_its_owner_with_the_owners_labels_once_its_ttl_has_passed() {
+    let mut sim = one_chat();
+    sim.edit("backup", check("push", json!({}), Runs::Reported(Millis::from_secs(90_000))));
+    for (key, value) in [("team", "dba"), ("severity", "page"), ("namespace", "night")] {
+        sim.label("backup", key, value);
+    }
+    assert_eq!(sim.lines(200), NONE);
+    sim.input("backup", &Input::Silent("no report for 25h".to_owned()));
+    let (_, alert) = &sim.run(12)[0].alerts[0];
+    assert_eq!(
+        ["team", "severity", "namespace"].map(|name| alert.label(name)),
+        ["dba", "page", "night"]
+    );
+    sim.set("backup", Healthy);
+    assert!(
+        sim.run(300)[0].alerts[0].1.summary().starts_with("host:backup is reporting again after ")
+    );
+}
+
+#[test]
+fn the_alert_that_a_resource_cannot_be_checked_is_not_resolved_while_it_is_down() {
+    let mut sim = one_chat();
+    sim.set("db", Unknown);
+    assert_eq!(sim.run(80)[0].alerts[0].1.label("team"), "monitoring");
+    sim.set("db", Critical);
+    assert_eq!(sim.lines(400), ["chat +db:critical"]);
+    sim.set("db", Healthy);
+    assert_eq!(sim.lines(300), ["chat -db", "chat -db"]);
+}
+
+#[test]
+fn a_critical_consequence_is_suppressed_only_by_a_cause_that_pages_as_urgently_or_was_announced() {
+    let announced = Fault::new(Fault::ANNOUNCED, "until noon").then(Millis(0), Maintenance);
+    let causes: [(&dyn Fn(&mut Simulation), &[&str]); 6] = [
+        (&|sim| sim.set("node", Warning), &["pager +node:critical"]),
+        (&|sim| sim.set("node", Maintenance), &["pager +db:critical"]),
+        (&|sim| sim.input("node", &Input::MaintenanceBegan("work".to_owned())), &[]),
+        (&|sim| sim.input("node", &Input::Seen(Sighting::well("").with(announced.clone()))), &[]),
+        (&|sim| sim.set("node", Unknown), &["pager +db:critical"]),
+        (
+            &|sim| {
+                sim.set("node", Critical);
+                sim.label("node", "severity", "warning");
+            },
+            &["chat +node:warning", "pager +db:critical"],
+        ),
+    ];
+    for (number, (cause, expected)) in causes.into_iter().enumerate() {
+        let mut sim = by_severity();
+        cause(&mut sim);
+        for (name, status, parent) in
+            [("pod", Warning, "node"), ("db", Critical, "node"), ("api", Critical, "db")]
+        {
+            sim.set(name, status);
+            sim.suppress(name, parent);
+        }
+        assert_eq!(sim.lines(30), expected, "cause {number}");
+    }
+}
+
+#[test]
+fn an_alert_names_its_target_without_secrets_and_ends_as_a_recovery_or_a_removal() {
+    let mut sim = one_chat();
+    for name in ["shop", "old"] {
+        sim.edit(
+            name,
+            check("http", json!({"url": "https://shop.example/?token=abc"}), Runs::Anywhere),
+        );
+        sim.set(name, Critical);
+    }
+    let (_, alert) = &sim.run(240)[0].alerts[0];
+    assert_eq!(alert.annotations["target"], "https://shop.example/?token=***");
+    assert!(alert.link.starts_with("/resources/host:"), "{}", alert.link);
+    sim.set("shop", Healthy);
+    sim.rows.remove(&id("old"));
+    let ends: BTreeSet<_> = sim.run(300)[0]
+        .alerts
+        .iter()
+        .map(|(_, one)| (one.is_removed, one.summary().to_owned()))
+        .collect();
+    let expected = [
+        (false, "host:shop is back up after 4 min"),
+        (true, "host:old was removed from monitoring, still failing after 4 min"),
+    ];
+    assert_eq!(ends, expected.map(|(is_removed, text)| (is_removed, text.to_owned())).into());
+}

@@ -1,0 +1,250 @@
+//! Random histories of health, label edits, reloads, silences, acknowledgements, failed attempts and failovers. They
+//! are judged by what the receivers have been sent, and by the true state of the resources.
+
+use alerts::Level;
+use rand::{RngExt, SeedableRng, rngs::StdRng, seq::IndexedRandom};
+
+use super::*;
+
+const NAMES: [&str; 4] = ["a", "b", "c", "d"];
+const STEP_SECONDS: u64 = 3;
+/// An outage must be notified this long after its last change. It is well below `group_interval`.
+const NOTIFY_WITHIN: Millis = Millis::from_secs(90);
+/// An improved outage stays with those who were paged for it.
+const IMPROVEMENT_HOLD: Millis = Millis::from_secs(300);
+
+/// What the receivers believe to fire, and at which level, by destination, key and resource.
+type Beliefs = BTreeMap<(String, String, String), Level>;
+
+/// The facts about a resource that the rules need.
+#[derive(Default, Clone, Copy)]
+struct Truth {
+    changed: ShardTime,
+    silenced_until: ShardTime,
+    /// The last moment at which its outage was critical.
+    critical: Option<ShardTime>,
+    /// It was acknowledged while critical, and has stayed so.
+    is_acknowledged: bool,
+}
+
+fn random_config(random: &mut StdRng) -> Value {
+    let mut pick = |all: &[&'static str]| *all.choose(random).unwrap();
+    let pager = pick(&["pager", "renamed"]);
+    json!({
+        "route": {"group_by": [pick(&["alertname", "team", "severity", "..."])], "routes": [
+            {"matchers": [pick(&["severity=critical", "team=shop", "team=~.+"])], "receiver": pager},
+        ]},
+        "receivers": [chat("chat"), pagerduty(pager, pick(&["one", "one", "two"])), chat("boss")],
+        "escalations": [{"receiver": pager, "steps": [{"after": "2m", "notify": "boss"}]}],
+        "inhibit_rules": [{"source_matchers": ["severity=critical"], "target_matchers": ["severity=warning"], "equal": ["alertname", "instance"]}],
+    })
+}
+
+struct History {
+    sim: Simulation,
+    random: StdRng,
+    truths: BTreeMap<&'static str, Truth>,
+    beliefs: Beliefs,
+    /// How often an outage was required to have been notified.
+    checked: usize,
+}
+
+impl History {
+    fn status(&self, name: &str) -> HealthStatus {
+        self.sim.rows.get(&id(name)).map_or(HealthStatus::Healthy, |row| row.status())
+    }
+
+    fn is_recovered(&self, resource: &str) -> bool {
+        let row = self.sim.rows.get(&ResourceId::new(resource).unwrap());
+        row.is_none_or(|row| row.state.health.beneath() == HealthStatus::Healthy)
+    }
+
+    fn disturb(&mut self) {
+        use HealthStatus::{Critical, Healthy, Unknown, Warning};
+        let (name, now) = (*NAMES.choose(&mut self.random).unwrap(), self.sim.now.time);
+        let is_critical = self.status(name) == Critical;
+        let truth = self.truths.entry(name).or_default();
+        let event = match self.random.random_range(0..150) {
+            0..8 => {
+                let all = [Healthy, Healthy, Warning, Warning, Critical, Critical, Unknown];
+                let status = *all.choose(&mut self.random).unwrap();
+                self.sim.set(name, status);
+                (truth.changed, truth.is_acknowledged) = (now, false);
+                format!("{name} is {status}")
+            }
+            8..11 => {
+                let team = ["shop", "bank"].choose(&mut self.random).unwrap();
+                self.sim.label(name, "team", team);
+                truth.changed = now;
+                format!("{name} has team={team}")
+            }
+            11 => {
+                let config = random_config(&mut self.random);
+                self.sim.reload(config.clone());
+                self.truths.values_mut().for_each(|truth| truth.changed = now);
+                format!("reload {} {}", config["route"], config["receivers"][1])
+            }
+            12 => {
+                let seconds = self.random.random_range(10..400);
+                self.sim.silence(name, seconds);
+                truth.silenced_until = now.plus(Millis::from_secs(seconds));
+                format!("{name} is silenced for {seconds} s")
+            }
+            13..16 => {
+                self.sim.acknowledge(name);
+                truth.is_acknowledged = is_critical && self.sim.incident(name).is_some();
+                format!("{name} is acknowledged")
+            }
+            16..19 => {
+                self.sim.fail_over();
+                "failover".to_owned()
+            }
+            19 if self.random.random_bool(0.3) => {
+                self.sim.rows.remove(&id(name));
+                truth.is_acknowledged = false;
+                format!("{name} is removed")
+            }
+            _ => return,
+        };
+        self.trace(&event);
+    }
+
+    /// The test runner shows this for a history that fails.
+    #[expect(clippy::print_stdout, reason = "it is captured")]
+    fn trace(&self, event: &str) {
+        println!("{:5} s  {event}", self.sim.now.time.0 / 1_000);
+    }
+
+    /// Checks a message, and updates what its receiver believes.
+    fn receive(&mut self, letter: &Letter) -> Result<(), String> {
+        let channel = &self.sim.settings.integrations[&letter.receipt.channel].channel;
+        let key = |resource: &str| {
+            (channel.destination.clone(), letter.group_id.clone(), resource.to_owned())
+        };
+        for (_, alert) in &letter.alerts {
+            let resource = alert.label("resource_id");
+            let truth = self.truths[resource.trim_start_matches("host:")];
+            if !alert.is_firing() && !self.is_recovered(resource) {
+                return Err(format!("{resource} is resolved while it is unhealthy"));
+            } else if !alert.is_firing() {
+                self.beliefs.remove(&key(resource));
+            } else if truth.silenced_until > self.sim.now.time {
+                return Err(format!("{resource} is listed while it is silenced"));
+            } else {
+                let believed = self.beliefs.entry(key(resource)).or_default();
+                *believed = Level::of(alert.label("severity")).max(*believed);
+            }
+        }
+        let of_key = self.beliefs.range(key("")..key("~"));
+        let open = of_key.filter(|(_, level)| **level >= Level::WARNING).count();
+        let closes = letter.alerts.iter().all(|(_, alert)| !alert.is_firing());
+        if open > 0 && (!letter.is_open || closes && channel.opens_incidents) {
+            return Err(format!("{} is closed with an outage in it", channel.name));
+        }
+        Ok(())
+    }
+
+    /// An outage that has been steady and unmuted is known to the receiver of its route.
+    fn check(&mut self, name: &'static str) -> Result<(), String> {
+        let (now, status) = (self.sim.now.time, self.status(name));
+        let truth = self.truths.entry(name).or_default();
+        let severity = match status {
+            HealthStatus::Critical => "critical",
+            HealthStatus::Warning => "warning",
+            // An outage keeps its severity while the resource cannot be checked.
+            HealthStatus::Unknown => {
+                truth.critical = truth.critical.and(Some(now));
+                return Ok(());
+            }
+            _ => return Ok(()),
+        };
+        let level = Level::of(severity);
+        truth.critical = if level == Level::CRITICAL { Some(now) } else { truth.critical };
+        if truth.is_acknowledged
+            && self.sim.desk.alerts().all(|(_, alert)| {
+                alert.label("resource_id") != id(name).as_str() || alert.taken_by.is_none()
+            })
+        {
+            return Err(format!("{name} has lost its acknowledgement"));
+        }
+        if now.since(truth.changed.max(truth.silenced_until)) < NOTIFY_WITHIN {
+            return Ok(());
+        }
+        let may_be_held = level < Level::CRITICAL
+            && truth
+                .critical
+                .is_some_and(|at| now.since(at).0 < IMPROVEMENT_HOLD.0 + NOTIFY_WITHIN.0);
+        let team = self.sim.rows[&id(name)].spec.labels.get("team").map_or("", |team| team);
+        let (plan, labels) =
+            (&self.sim.settings.plan, alerts::labels([("severity", severity), ("team", team)]));
+        let destination = &plan.receivers[&plan.routing.matching(&labels).next().unwrap().receiver]
+            [0]
+        .destination;
+        let is_known = self.beliefs.iter().any(|((at, _, resource), believed)| {
+            resource == id(name).as_str()
+                && *believed >= level
+                && (at == destination || may_be_held)
+        });
+        self.checked += 1;
+        if is_known {
+            Ok(())
+        } else {
+            Err(format!("{name} is {status}, and its receiver does not know"))
+        }
+    }
+
+    fn step(&mut self, is_calm: bool) -> Result<(), String> {
+        if !is_calm {
+            self.disturb();
+        }
+        for letter in self.sim.step(STEP_SECONDS) {
+            let lost = String::new();
+            let (has_arrived, outcome) =
+                match self.random.random_range(0..if is_calm { 1 } else { 20 }) {
+                    17 => (false, Outcome::NotSent(lost, None)),
+                    18 => (false, Outcome::Unknown(lost)),
+                    19 => (true, Outcome::Unknown(lost)),
+                    _ => (true, Outcome::Sent),
+                };
+            self.trace(&format!(
+                "{} as {:.6}: {outcome:?}, arrived: {has_arrived}",
+                line(&letter),
+                letter.group_id
+            ));
+            if has_arrived {
+                self.receive(&letter)?;
+            }
+            // The outcome is stored only by the next pass, so that a failover may lose it.
+            self.sim.desk.settle(&letter.receipt.with(outcome), self.sim.now);
+        }
+        NAMES.into_iter().try_for_each(|name| self.check(name))
+    }
+}
+
+/// Returns how often the rule for notifications applied.
+fn run(seed: u64) -> Result<usize, String> {
+    let mut random = StdRng::seed_from_u64(seed);
+    let sim = Simulation::new(random_config(&mut random));
+    let mut history =
+        History { sim, random, truths: BTreeMap::new(), beliefs: Beliefs::new(), checked: 0 };
+    (0..700)
+        .try_for_each(|step| history.step(false).map_err(|why| format!("step {step}: {why}")))?;
+    NAMES.into_iter().for_each(|name| history.sim.set(name, HealthStatus::Healthy));
+    (0..130).try_for_each(|_| history.step(true))?;
+    match history.beliefs.first_key_value() {
+        Some(((_, _, resource), _)) => {
+            Err(format!("a receiver still believes that {resource} is down"))
+        }
+        None => Ok(history.checked),
+    }
+}
+
+#[test]
+fn every_unmuted_outage_is_notified_and_nothing_is_resolved_while_it_is_unhealthy() {
+    let number = |name| std::env::var(name).ok().and_then(|text| text.parse::<u64>().ok());
+    let first = number("BELLWETHER_SEED").unwrap_or(0);
+    let seeds = first..first + number("BELLWETHER_HISTORIES").unwrap_or(40);
+    let checked: usize =
+        seeds.map(|seed| run(seed).unwrap_or_else(|why| panic!("seed {seed}: {why}"))).sum();
+    assert!(checked > 0);
+}

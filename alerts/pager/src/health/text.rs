@@ -1,0 +1,103 @@
+//! Labels and annotations of the alerts of resources.
+
+use alerts::{Alert, HEALTH, Labels, Level, NAME, human_duration, labels};
+use model::{Resource, WallTime};
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
+
+use super::causes::Standing;
+use crate::Settings;
+
+/// The keys by which kinds of check name what they probe.
+const TARGET_KEYS: [&str; 4] = ["url", "address", "host", "name"];
+
+/// `level` is that of its outage; none for the alert that it cannot be checked.
+pub(super) fn labels_of(
+    row: &Resource,
+    level: Option<Level>,
+    has_instance: bool,
+    settings: &Settings,
+) -> Labels {
+    let (spec, id) = (&row.spec, row.id().as_str());
+    let mut all = labels([
+        ("severity", if level == Some(Level::CRITICAL) { "critical" } else { "warning" }),
+        ("instance", if has_instance { id } else { "" }),
+        ("namespace", field_or_label(spec.namespace.as_deref(), row, "namespace")),
+        ("cluster_id", field_or_label(spec.cluster_id.as_deref(), row, "cluster_id")),
+        ("region", field_or_label(spec.region.as_deref(), row, "region")),
+    ]);
+    all.extend(labels(
+        spec.labels.iter().map(|(key, value)| (history::label_name(key), value.to_string())),
+    ));
+    all.extend(labels([
+        (NAME, HEALTH),
+        ("resource_id", id),
+        ("resource_type", spec.resource_type.as_str()),
+        ("health_status", row.status().as_str()),
+    ]));
+    if level.is_none() {
+        all.insert("severity".to_owned(), "unknown".to_owned());
+        all.extend(settings.monitoring_labels.clone());
+    }
+    all
+}
+
+/// [`history::label_name`] renames a label that has the name of a field, and routes would not find it.
+fn field_or_label<'a>(field: Option<&'a str>, row: &'a Resource, name: &str) -> &'a str {
+    field.or_else(|| Some(row.spec.labels.get(name)?)).unwrap_or_default()
+}
+
+pub(super) fn annotations(row: &Resource, standing: &Standing) -> Labels {
+    let (spec, reason, (count, named)) = (&row.spec, row.state.health.reason(), &standing.impact);
+    let more = match &standing.critical {
+        _ if *count == 0 => String::new(),
+        Some(critical) if row.status() == model::HealthStatus::Warning => {
+            format!(" ({count} more affected; {critical} is down)")
+        }
+        _ => format!(" ({count} more affected)"),
+    };
+    let unnamed = match count - named.len() {
+        0 => String::new(),
+        rest => format!(" and {rest} more"),
+    };
+    let document = spec.check.document();
+    let target = TARGET_KEYS.iter().find_map(|key| document[key].as_str());
+    let because = if reason.is_empty() { "" } else { ": " };
+    labels([
+        ("summary", format!("{} is {}{because}{reason}{more}", spec.id, row.status())),
+        ("reason", reason),
+        ("target", target.map(model::hidden::url).unwrap_or_default()),
+        ("description", spec.description.clone().unwrap_or_default()),
+        ("cause", standing.silent_cause.clone().unwrap_or_default()),
+        ("consequences", if *count == 0 { String::new() } else { count.to_string() }),
+        ("affected", named.join(", ") + &unnamed),
+        (
+            "runbook_url",
+            spec.labels.get("runbook_url").map(ToString::to_string).unwrap_or_default(),
+        ),
+    ])
+}
+
+/// The annotations of an alert whose resource has recovered or was removed.
+pub(super) fn ending(alert: &Alert, is_removed: bool, now: WallTime) -> Labels {
+    let what = match alert.label("health_status") {
+        _ if is_removed => "was removed from monitoring, still failing",
+        "UNKNOWN" if alert.is_outage() => "is reporting again",
+        "UNKNOWN" => "is checked again and healthy",
+        _ if alert.level == Level::CRITICAL => "is back up",
+        _ => "is healthy again",
+    };
+    let lasted = human_duration(now.since(alert.times().0));
+    let mut all = alert.annotations.clone();
+    all.insert(
+        "summary".to_owned(),
+        format!("{} {what} after {lasted}", alert.label("resource_id")),
+    );
+    all
+}
+
+/// An id as a part of the dashboard's address.
+pub(super) fn path_segment(id: &str) -> impl std::fmt::Display {
+    const KEPT: &AsciiSet =
+        &NON_ALPHANUMERIC.remove(b':').remove(b'-').remove(b'_').remove(b'.').remove(b'@');
+    utf8_percent_encode(id, KEPT)
+}

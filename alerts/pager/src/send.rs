@@ -1,0 +1,93 @@
+//! Makes one attempt to notify.
+//!
+//! Invariant: an attempt ends within its channel's timeout of a moment at which this node still led. A successor waits
+//! that long before it sends anything for the same group, so a resolve never overtakes its trigger.
+
+use std::{sync::Arc, time::Duration};
+
+use alerts::{Letter, Outcome, Receipt};
+use model::Term;
+use raft::BookChange;
+use receivers::Post;
+use tokio::time::Instant;
+use tracing::{error, info, warn};
+
+use crate::{Settings, Shared};
+
+/// Proof of leadership: a write that began at `confirmed` was committed in `term`.
+#[derive(Clone, Copy)]
+pub(crate) struct Lease {
+    pub(crate) term: Term,
+    pub(crate) confirmed: Instant,
+}
+
+impl Shared {
+    /// True if a majority stores an empty change in this term.
+    pub(crate) async fn confirm(&self, term: Term) -> bool {
+        self.shards
+            .write_book(BookChange { term: Some(term), ..BookChange::default() })
+            .await
+            .is_ok()
+    }
+}
+
+/// `lease` is none for an alert that is not stored, which no other node sends.
+pub(crate) async fn send(
+    shared: Arc<Shared>,
+    settings: Arc<Settings>,
+    letter: Letter,
+    lease: Option<Lease>,
+) -> Receipt {
+    let (receipt, alerts) = (letter.receipt.clone(), letter.alerts.len());
+    let outcome = attempt(&shared, settings, letter, lease)
+        .await
+        .unwrap_or_else(|why| Outcome::NotSent(why, None));
+    let channel = &receipt.channel;
+    match &outcome {
+        Outcome::Sent => info!(channel, alerts, "a notification was sent"),
+        Outcome::NotSent(why, _) => {
+            warn!(channel, why, "a notification was not sent, and is retried")
+        }
+        Outcome::Refused(why) => {
+            error!(channel, why, "a notification was rejected; fix the receiver, and reload")
+        }
+        Outcome::Unknown(why) => {
+            warn!(channel, why, "a notification may not have arrived, and is sent again")
+        }
+    }
+    let receipt = receipt.with(outcome);
+    shared.counts.sent(&receipt);
+    receipt
+}
+
+async fn attempt(
+    shared: &Shared,
+    settings: Arc<Settings>,
+    letter: Letter,
+    lease: Option<Lease>,
+) -> Result<Outcome, String> {
+    let (channel, now) = (letter.receipt.channel.clone(), shared.shards.now());
+    let integration =
+        Arc::clone(settings.integrations.get(&channel).ok_or("it is not configured")?);
+    let timeout = integration.channel.timeout.as_duration();
+    let prepare = move || Post::new(integration, letter, &settings.external_url, now);
+    let post = tokio::task::spawn_blocking(prepare).await.map_err(|fault| fault.to_string())??;
+    for (key, why) in &post.faults {
+        warn!(channel, key, why, "a template has failed, and the usual text is sent");
+    }
+    let deadline = start(shared, lease, timeout).await.ok_or("the leader has changed")? + timeout;
+    // A task of its own, so that a fault of ours leaves a receipt.
+    let sending = tokio::spawn(async move { post.send(deadline).await });
+    Ok(sending.await.unwrap_or_else(|fault| Outcome::Unknown(fault.to_string())))
+}
+
+/// The moment from which the timeout runs. If storing and rendering took long, leadership is confirmed again, so that
+/// the receiver still has nearly all of its time.
+async fn start(shared: &Shared, lease: Option<Lease>, timeout: Duration) -> Option<Instant> {
+    let now = Instant::now();
+    match lease {
+        Some(lease) if now - lease.confirmed < timeout / 10 => Some(lease.confirmed),
+        Some(lease) => shared.confirm(lease.term).await.then_some(now),
+        None => Some(now),
+    }
+}

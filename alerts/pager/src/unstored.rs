@@ -1,0 +1,122 @@
+//! Pages when the cluster cannot store alerts: the disk is full, or there is no quorum.
+//!
+//! Every node runs this on a desk of its own, in memory only. Its alerts name the node, so no two nodes send the same.
+
+use std::{sync::Arc, time::Duration};
+
+use alerts::{Desk, Note, Now, Posted, Wanted, pages};
+use futures_util::future::join_all;
+use model::{Millis, ShardTime};
+use tokio::time::{Instant, sleep, timeout};
+
+use crate::{Settings, Shared, send::send};
+
+const IDLE_INTERVAL: Duration = Duration::from_secs(5);
+const ACTIVE_INTERVAL: Duration = Duration::from_secs(1);
+const QUORUM_TIMEOUT: Duration = Duration::from_secs(10);
+/// A full disk does not pass by itself, and stops all checks of a single node.
+const DISK_HOLD: Millis = Millis::from_secs(10);
+/// Longer than a restart or an election takes.
+const HOLD: Millis = Millis::from_secs(60);
+/// So that what comes and goes is one alert.
+const KEEP: Millis = Millis::from_secs(15);
+const DISK_FULL: &str = "BellwetherDiskFull";
+
+pub(crate) async fn run(shared: Arc<Shared>) {
+    let (began, mut desk) = (Instant::now(), Desk::default());
+    let now =
+        || Now { time: ShardTime(0).plus(Millis::of(began.elapsed())), wall: shared.shards.now() };
+    desk.take_over(0, uuid::Uuid::new_v4().simple().to_string(), now());
+    let mut settings = shared.settings();
+    loop {
+        let is_active = desk.alerts().any(|(_, alert)| alert.active.is_some())
+            || desk.groups().next().is_some();
+        sleep(if is_active { ACTIVE_INTERVAL } else { IDLE_INTERVAL }).await;
+        if !Arc::ptr_eq(&std::mem::replace(&mut settings, shared.settings()), &settings) {
+            desk.replan(&settings.plan, now());
+            desk.retry(true);
+        }
+        let was_full = desk
+            .alerts()
+            .any(|(_, alert)| alert.is_firing() && alert.label(alerts::NAME) == DISK_FULL);
+        let wanted = problem(&shared, &settings, was_full).await;
+        if wanted.is_some() {
+            desk.read_silences(&shared.shards.open_pages(pages::SILENCE));
+        }
+        desk.raise(Desk::OWN, Vec::from_iter(wanted), KEEP, now());
+        desk.advance(&settings.plan, now());
+        let sends = desk.letters(&settings.plan, now()).into_iter().map(|mut letter| {
+            // Neither an acknowledgement nor an incident can be stored.
+            letter.secret.clear();
+            letter.alerts.iter_mut().for_each(|(_, alert)| alert.incident = 0);
+            send(Arc::clone(&shared), Arc::clone(&settings), letter, None)
+        });
+        for receipt in join_all(sends).await {
+            desk.settle(&receipt, now());
+        }
+        desk.changes();
+        let active = desk.alerts().filter(|(_, alert)| alert.active.is_some());
+        let pages: Vec<_> = active.map(|(id, alert)| pages::unstored(id, alert)).collect();
+        if *shared.unstored.lock() != pages {
+            *shared.unstored.lock() = pages;
+            *shared.view.lock().await = None;
+        }
+    }
+}
+
+/// The reason why alerts cannot be stored, unless another node leads and can report it.
+async fn problem(shared: &Shared, settings: &Settings, was_full: bool) -> Option<Wanted> {
+    let (shards, name) = (&shared.shards, shared.node_name());
+    let has_leader = matches!(timeout(QUORUM_TIMEOUT, shards.meta_barrier()).await, Ok(Ok(())));
+    let leads = shards.meta_role().borrow().is_leader();
+    let alert = |alert: &str, hold: Millis, summary: String| {
+        Some(Wanted { hold, ..settings.own(alert, "critical", &[("node", &name)], summary) })
+    };
+    if let Some(disk) =
+        shards.disk_room().filter(|disk| disk.full && (was_full || leads || !has_leader))
+    {
+        let summary = format!(
+            "the disk of the node {name} is full, so it stores no check results and no alerts; free space in {}",
+            disk.path.display()
+        );
+        return alert(DISK_FULL, DISK_HOLD, summary);
+    }
+    let why = if shards.disk_hangs() && (leads || !has_leader) {
+        "its disk does not respond"
+    } else if !has_leader {
+        "it cannot reach a quorum"
+    } else if shared.is_stalled() {
+        "its writes are not committed"
+    } else {
+        return None;
+    };
+    let summary = format!(
+        "the node {name} cannot store alerts, so outages may go unnoticed: {why}; see `bellwether cluster status`"
+    );
+    alert("BellwetherAlertingDown", HOLD, summary)
+}
+
+/// Posts an alert while this node is short of memory, which no other node can see.
+pub(crate) async fn report_memory(shared: Arc<Shared>, shortage: impl Fn() -> Option<String>) {
+    const INTERVAL: Duration = Duration::from_secs(20);
+    let mut since = None;
+    loop {
+        sleep(INTERVAL).await;
+        let (found, now) = (shortage(), shared.shards.now());
+        since = found.as_ref().and(since.or(Some(now)));
+        let Some((found, since)) = found.zip(since).filter(|(_, since)| now.since(*since) >= HOLD)
+        else {
+            continue;
+        };
+        let name = shared.node_name();
+        let summary = format!(
+            "the node {name} is short of memory and rejects queries: {found}; raise node.memory_limit"
+        );
+        let Wanted { labels, annotations, link, .. } =
+            shared.settings().own("BellwetherMemoryShort", "warning", &[("node", &name)], summary);
+        let posted =
+            Posted { labels, annotations, link, starts_at: since, lasts: Millis::of(INTERVAL * 4) };
+        // It is posted again; if nothing can be stored, that has an alert of its own.
+        let _ = shared.leave(&Note::Post(vec![posted])).await;
+    }
+}

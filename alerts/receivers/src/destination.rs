@@ -1,0 +1,39 @@
+//! Identifies where a channel delivers, whatever it is called in the configuration.
+
+use alerts::{Labels, digest};
+use model::decode::Fields;
+
+use crate::{Reading, keys::Setting, kinds::Kind};
+
+/// The keys that choose a recipient, in any kind. Others only change what is sent.
+const ADDRESS_KEYS: [&str; 10] = [
+    "url",
+    "api_url",
+    "webhook_url",
+    "routing_key",
+    "service_key",
+    "api_key",
+    "channel",
+    "chat_id",
+    "topic",
+    "to",
+];
+/// The kinds whose service opens one incident for each key.
+pub(crate) const INCIDENT_KINDS: [&str; 3] =
+    ["pagerduty_configs", "opsgenie_configs", "servicenow_configs"];
+
+/// Returns the digest of an integration's address, and whether a template makes that address.
+pub(crate) fn of(fields: &mut Fields<'_>, kind: &Kind, reading: &Reading<'_>) -> (String, bool) {
+    let mut address = Labels::from([(String::new(), kind.key.to_owned())]);
+    for key in kind.keys.iter().filter(|key| ADDRESS_KEYS.contains(&key.name)) {
+        // A file counts by its name as written, so that nodes agree and a secret can be rotated.
+        let written = key.names().find_map(|name| fields.raw(name));
+        let global = || match reading.globals.get(key.global?.0)? {
+            Setting::Plain(value) => Some(value),
+            _ => None,
+        };
+        address
+            .extend(written.or_else(global).map(|value| (key.name.to_owned(), value.to_string())));
+    }
+    (digest(&format!("{address:?}")), address.values().any(|value| value.contains("{{")))
+}

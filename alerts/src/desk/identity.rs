@@ -1,0 +1,125 @@
+//! Keeps an alert the same while its labels and its severity change.
+//!
+//! Invariant: an alert's id is the fingerprint of the labels that it began with, and never changes.
+
+use model::Millis;
+
+use super::{Desk, raise::ORPHAN};
+use crate::{Alert, Fingerprint, Level, Now, Wanted, alert::Improvement, labels};
+
+/// An improvement counts once it has lasted this long. A relapse before that pages nobody again.
+const IMPROVEMENT_HOLD: Millis = Millis::from_secs(300);
+
+/// The keys under which an alert is found in `by_identity`.
+pub(super) fn identities(alert: &Alert) -> impl Iterator<Item = Fingerprint> + use<> {
+    [Fingerprint::of(&alert.labels)].into_iter().chain(alert.subject)
+}
+
+impl Desk {
+    /// The record that continues with `wanted`: one with the same labels or the same subject, an active one first.
+    pub(super) fn find(&self, origin: &str, wanted: &Wanted) -> Option<Fingerprint> {
+        let under = |identity: Option<Fingerprint>| {
+            let ids = identity.and_then(|identity| self.by_identity.get(&identity));
+            ids.into_iter().flatten().filter_map(|id| Some((*id, self.alerts.get(id)?)))
+        };
+        // As in Prometheus, a rule's pending alert starts its `for` again when a label changes.
+        let continues = |alert: &Alert| {
+            [origin, ORPHAN].contains(&&*alert.origin) && (alert.is_outage() || alert.is_firing())
+        };
+        let same_labels = under(Some(Fingerprint::of(&wanted.labels)));
+        let same_subject = under(wanted.subject).filter(|(_, alert)| continues(alert));
+        let found = same_labels.chain(same_subject).min_by_key(|(_, alert)| alert.active.is_none());
+        found.map(|(id, _)| id)
+    }
+
+    /// Creates the record of a new alert.
+    pub(super) fn create(&mut self, wanted: &Wanted) -> Fingerprint {
+        let mut id = Fingerprint::of(&wanted.labels);
+        // An alert that began with these labels may have others by now.
+        while self.alerts.contains_key(&id) {
+            id = id.next();
+        }
+        let (labels, subject) = (wanted.labels.clone(), wanted.subject);
+        self.alerts.insert(id, Alert { labels, subject, ..Alert::default() });
+        self.index(id, true);
+        id
+    }
+
+    /// Adds an alert to `by_identity`, or removes it.
+    pub(super) fn index(&mut self, id: Fingerprint, is_present: bool) {
+        for identity in self.alerts.get(&id).map(identities).into_iter().flatten() {
+            let ids = self.by_identity.entry(identity).or_default();
+            ids.retain(|other| *other != id);
+            ids.extend(is_present.then_some(id));
+            if ids.is_empty() {
+                self.by_identity.remove(&identity);
+            }
+        }
+    }
+
+    /// Gives an alert the labels and the level that are wanted now, and returns the line for its timeline.
+    pub(super) fn revise(
+        &mut self,
+        id: Fingerprint,
+        wanted: &Wanted,
+        now: Now,
+    ) -> Option<&'static str> {
+        let alert = self.alerts.get_mut(&id)?;
+        let severity = wanted.labels.get("severity").map_or("", String::as_str);
+        let level = wanted.outage.map_or_else(|| Level::of(severity), |outage| outage.level);
+        let former = alert.improved.as_ref().map_or(alert.level, |improved| improved.level);
+        let is_relabelled = alert.labels != wanted.labels;
+        if !is_relabelled && level == former && alert.subject == wanted.subject {
+            return None;
+        }
+        // A change between severities that cannot be compared may be for the worse.
+        let is_unranked = [level, alert.level].contains(&Level::UNRANKED);
+        let is_worse = level > alert.level || is_unranked && severity != alert.label("severity");
+        let is_relapse =
+            level > former && alert.improved.as_ref().is_some_and(|improved| improved.was_sent);
+        if level < alert.level && alert.is_outage() && alert.is_firing() {
+            let peak = ["severity", "health_status"].map(|name| (name, alert.label(name)));
+            let improved =
+                Improvement { since: now.time, level, peak_labels: labels(peak), was_sent: false };
+            alert.improved.get_or_insert(improved).level = level;
+        } else {
+            (alert.level, alert.improved) = (level, None);
+        }
+        if (is_worse || is_relapse) && alert.fired.is_some() {
+            self.sequence += 1;
+            alert.sequence = self.sequence;
+        }
+        self.index(id, false);
+        let alert = self.alerts.get_mut(&id)?;
+        (alert.labels, alert.subject) = (wanted.labels.clone(), wanted.subject);
+        // The acknowledgement was for a lesser problem.
+        let was_acknowledged = is_worse && alert.taken_by.take().is_some();
+        alert.taken_until.take_if(|_| was_acknowledged);
+        let incident = self.incidents.get_mut(&alert.incident);
+        if let Some(incident) = incident.filter(|_| was_acknowledged) {
+            incident.taken_by = None;
+        }
+        self.index(id, true);
+        self.dirty.alerts.insert(id);
+        self.unplaced.insert(id);
+        match level {
+            _ if was_acknowledged => Some("got worse, and must be acknowledged again"),
+            _ if is_worse || level > former => Some("got worse"),
+            _ if level < former => Some("improved"),
+            _ => is_relabelled.then_some("labels changed"),
+        }
+    }
+
+    /// Routes outages by their current severity once they have stayed better.
+    pub(super) fn confirm_improvements(&mut self, now: Now) {
+        for (id, alert) in &mut self.alerts {
+            let has_lasted =
+                |improved: &mut Improvement| now.time.since(improved.since) >= IMPROVEMENT_HOLD;
+            if let Some(improved) = alert.improved.take_if(has_lasted) {
+                alert.level = improved.level;
+                self.dirty.alerts.insert(*id);
+                self.unplaced.insert(*id);
+            }
+        }
+    }
+}

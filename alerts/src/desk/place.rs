@@ -1,0 +1,310 @@
+//! Sorts alerts into groups.
+//!
+//! Alerts of rules and clients share a group for each route and values of `group_by`, as in Alertmanager. Outages of
+//! resources share one only until its first notification: such a group is a *batch*. A later outage starts another
+//! batch, with its own `group_wait`, escalation and key at the receiver.
+//!
+//! Invariant: an alert stays in the group that has notified of it wherever possible, so that an edit of labels, routes
+//! or receivers neither pages again nor loses the key under which an incident is open.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::{Desk, Group, Outlet, group::digest};
+use crate::{Alert, Channel, Fingerprint, Labels, Now, Plan, Route, shown};
+
+/// Bounds the size of a message, and what is stored when one outage of a mass failure ends.
+const MAX_BATCH: usize = 250;
+/// A receiver that opens incidents gets a batch for each outage, until so many wait at once. Further ones share a
+/// batch, so that a mass failure does not page thousands of times.
+const MAX_SEPARATE: usize = 10;
+
+/// An alert and one of its routes.
+struct Placement {
+    alert: Fingerprint,
+    route: usize,
+    labels: Labels,
+    /// See [`Group::base`].
+    base: String,
+}
+
+/// How closely a group that knows an alert must fit its route.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Fit {
+    Route,
+    Receiver,
+    Any,
+}
+
+/// The groups that take new alerts, by base and by whether they are batches.
+type Open = BTreeMap<(String, bool), Vec<String>>;
+
+/// The route's place in the tree is no part of it, so that it outlasts an edit elsewhere.
+fn base(route: &Route, labels: &Labels) -> String {
+    digest(&format!("{:?}", (&route.path, &route.receiver, &route.mute, &route.active, labels)))
+}
+
+impl Group {
+    fn is_open(&self, plan: &Plan) -> bool {
+        let is_unsent = self.paged.is_none() && !self.outlets.values().any(Outlet::was_attempted);
+        // A muted outage would share the key of a later one, and page nobody when it is unmuted.
+        let is_muted = || self.has_waited && self.outlets.is_empty();
+        !self.is_batch || is_unsent && !(opens_incidents(plan, &self.receiver) && is_muted())
+    }
+}
+
+fn opens_incidents(plan: &Plan, receiver: &str) -> bool {
+    plan.channels(receiver).iter().any(|channel| channel.opens_incidents)
+}
+
+impl Desk {
+    /// Routes all alerts by a new plan. A group that loses its alerts still notifies of their end.
+    pub fn replan(&mut self, plan: &Plan, now: Now) {
+        self.groups.values_mut().for_each(|group| group.route = None);
+        self.unplaced = self.alerts.keys().copied().collect();
+        self.place(plan, now, true);
+        let mut groups = std::mem::take(&mut self.groups);
+        for (slot, group) in &mut groups {
+            self.rebind(slot, group, plan, now);
+        }
+        (self.owing, self.groups) = (groups.keys().cloned().collect(), groups);
+    }
+
+    pub(super) fn place(&mut self, plan: &Plan, now: Now, is_replan: bool) {
+        if self.unplaced.is_empty() {
+            return;
+        }
+        let unplaced = std::mem::take(&mut self.unplaced);
+        let known = self.take_out(&unplaced);
+        let mut rest = Vec::new();
+        for id in unplaced {
+            self.drop_unnotified_peak(id, known.get(&id));
+            rest.extend(self.placements(id, plan));
+        }
+        // Better fits go first for all alerts, so that one that moves cannot take the group of those that stay.
+        for fit in [Fit::Route, Fit::Receiver].into_iter().chain(is_replan.then_some(Fit::Any)) {
+            let mut shared: BTreeSet<String> = self
+                .open_groups(plan)
+                .into_keys()
+                .filter(|(_, is_batch)| !is_batch)
+                .map(|(base, _)| base)
+                .collect();
+            rest.retain(|one| {
+                let mut slots = known.get(&one.alert).into_iter().flatten();
+                let found = slots.find(|slot| self.fits(slot, one, fit, (plan, &shared)));
+                found.inspect(|slot| self.join(slot, one, plan, now, &mut shared)).is_none()
+            });
+        }
+        let mut open = self.open_groups(plan);
+        for one in rest {
+            if let Some(slot) = self.open_group(&one, &mut open, plan, now) {
+                self.join(&slot, &one, plan, now, &mut BTreeSet::new());
+            }
+        }
+    }
+
+    /// Removes alerts from their groups. Returns the groups that each was in, or that have notified of it.
+    fn take_out(
+        &mut self,
+        alerts: &BTreeSet<Fingerprint>,
+    ) -> BTreeMap<Fingerprint, BTreeSet<String>> {
+        let mut known: BTreeMap<_, BTreeSet<String>> = BTreeMap::new();
+        for (slot, group) in &mut self.groups {
+            let members: Vec<_> = group.members.extract_if(.., |id| alerts.contains(id)).collect();
+            let others = group.known().chain(group.held.iter().copied());
+            for id in others.filter(|id| alerts.contains(id)).chain(members) {
+                known.entry(id).or_default().insert(slot.clone());
+            }
+        }
+        known
+    }
+
+    /// A peak of which nobody was notified must not page after the outage has improved.
+    fn drop_unnotified_peak(&mut self, id: Fingerprint, slots: Option<&BTreeSet<String>>) {
+        let Some(alert) = self.alerts.get_mut(&id) else { return };
+        let groups = slots.into_iter().flatten().filter_map(|slot| self.groups.get(slot));
+        let mut outlets = groups.flat_map(|group| group.outlets.values());
+        let sequence = alert.sequence;
+        if let Some(improved) =
+            alert.improved.take_if(|_| !outlets.any(|outlet| outlet.has_sent(id, sequence)))
+        {
+            alert.level = improved.level;
+            self.dirty.alerts.insert(id);
+        }
+    }
+
+    fn placements(&self, id: Fingerprint, plan: &Plan) -> Vec<Placement> {
+        let Some(alert) = self.alerts.get(&id).filter(|alert| alert.fired.is_some()) else {
+            return Vec::new();
+        };
+        let labels = alert.routing_labels();
+        let one = |place: usize| {
+            let route = &plan.routing.routes[place];
+            let labels = route.group_of(&labels);
+            Placement { alert: id, route: place, base: base(route, &labels), labels }
+        };
+        plan.routing.places(&labels).into_iter().map(one).collect()
+    }
+
+    /// Whether an alert can stay in a group. `shared` has the bases of the groups that are no batches.
+    fn fits(
+        &self,
+        slot: &str,
+        one: &Placement,
+        fit: Fit,
+        (plan, shared): (&Plan, &BTreeSet<String>),
+    ) -> bool {
+        let (Some(group), Some(alert)) = (self.groups.get(slot), self.alerts.get(&one.alert))
+        else {
+            return false;
+        };
+        if group.base == one.base {
+            return true;
+        }
+        let receiver = &plan.routing.routes[one.route].receiver;
+        let is_templated = || plan.channels(receiver).iter().any(|channel| channel.is_templated);
+        let is_free = alert.is_firing()
+            && group.members.is_empty()
+            && (alert.is_outage() || !shared.contains(&one.base))
+            && (group.labels == one.labels || !is_templated());
+        is_free && (fit == Fit::Any || fit == Fit::Receiver && group.receiver == *receiver)
+    }
+
+    /// Puts an alert into a group, which takes on its route.
+    fn join(
+        &mut self,
+        slot: &str,
+        one: &Placement,
+        plan: &Plan,
+        now: Now,
+        shared: &mut BTreeSet<String>,
+    ) {
+        let (Some(group), Some(alert)) = (self.groups.get_mut(slot), self.alerts.get(&one.alert))
+        else {
+            return;
+        };
+        let route = &plan.routing.routes[one.route];
+        if group.base != one.base {
+            if group.receiver != route.receiver {
+                (group.paged, group.steps, group.next) = (None, 0, now.time);
+            }
+            (group.base, group.labels) = (one.base.clone(), one.labels.clone());
+            (group.receiver, group.is_batch) = (route.receiver.clone(), alert.is_outage());
+            shared.extend((!group.is_batch).then(|| one.base.clone()));
+            self.dirty.groups.insert(slot.to_owned());
+        }
+        if group.has_waited {
+            group.next = group.next.min(now.time.plus(route.group_interval));
+        }
+        group.route = Some(one.route);
+        group.members.extend(alert.is_firing().then_some(one.alert));
+    }
+
+    fn open_groups(&self, plan: &Plan) -> Open {
+        let mut open = Open::new();
+        for (slot, group) in self.groups.iter().filter(|(_, group)| group.is_open(plan)) {
+            open.entry((group.base.clone(), group.is_batch)).or_default().push(slot.clone());
+        }
+        open
+    }
+
+    /// Finds or creates the group for an alert that no group knows.
+    fn open_group(
+        &mut self,
+        one: &Placement,
+        open: &mut Open,
+        plan: &Plan,
+        now: Now,
+    ) -> Option<String> {
+        let alert = self.alerts.get(&one.alert).filter(|alert| alert.is_firing())?;
+        let route = &plan.routing.routes[one.route];
+        let slots = open.entry((one.base.clone(), alert.is_outage())).or_default();
+        let size = |slot: &String| self.groups.get(slot).map_or(0, |group| group.members.len());
+        let found = if !alert.is_outage() {
+            slots.first()
+        } else if opens_incidents(plan, &route.receiver) && slots.len() <= MAX_SEPARATE {
+            slots.iter().find(|slot| size(slot) == 0)
+        } else {
+            let fullest_first = slots.iter().rev().filter(|slot| size(slot) < MAX_BATCH);
+            fullest_first.min_by_key(|slot| std::cmp::Reverse(size(slot).max(1)))
+        };
+        if let Some(slot) = found {
+            return Some(slot.clone());
+        }
+        let group = self.new_group(one, alert, route, now);
+        let is_plain = !group.is_batch && !self.groups.contains_key(&one.base);
+        let slot = if is_plain { one.base.clone() } else { group.id.clone() };
+        self.groups.insert(slot.clone(), group);
+        self.dirty.groups.insert(slot.clone());
+        slots.push(slot.clone());
+        Some(slot)
+    }
+
+    fn new_group(&self, one: &Placement, alert: &Alert, route: &Route, now: Now) -> Group {
+        let id = digest(&format!("{} {} {now:?} {}", one.base, one.alert, self.head.secret));
+        let mut key = format!("{}:{}", route.path, shown(&one.labels));
+        // Consumers of webhooks open one incident for each key.
+        if alert.is_outage() && !one.labels.contains_key("resource_id") {
+            key = format!("{key}:{id:.8}");
+        }
+        let has_waited = now.wall.since(alert.fired.unwrap_or(now).wall) > route.group_wait;
+        Group {
+            id,
+            key,
+            base: one.base.clone(),
+            is_batch: alert.is_outage(),
+            receiver: route.receiver.clone(),
+            labels: one.labels.clone(),
+            next: if has_waited { now.time } else { now.time.plus(route.group_wait) },
+            ..Group::default()
+        }
+    }
+
+    /// Matches a group's outlets to the channels of a new plan by destination, since names change with edits.
+    fn rebind(&mut self, slot: &str, group: &mut Group, plan: &Plan, now: Now) {
+        let mut outlets = Vec::from_iter(std::mem::take(&mut group.outlets));
+        outlets.sort_by_key(|(_, outlet)| outlet.receiver != group.receiver);
+        for (name, mut outlet) in outlets {
+            let former = outlet.receiver.clone();
+            let same_name = plan.channel(&former, &name);
+            // Version 0.2.0 stores no destination.
+            if let Some(channel) = same_name.filter(|_| outlet.destination.is_empty()) {
+                outlet.destination.clone_from(&channel.destination);
+            }
+            let of = |receiver| channels_of(plan, receiver);
+            let unchanged = same_name.map(|channel| (&*former, channel));
+            let found = (unchanged.filter(|_| former == group.receiver).into_iter())
+                .chain(of(&group.receiver))
+                .chain(unchanged)
+                .chain(plan.receivers.keys().flat_map(|receiver| of(receiver)))
+                .chain(plan.retired.iter().map(|channel| (&*former, channel)))
+                .find(|(_, channel)| {
+                    channel.destination == outlet.destination
+                        && !group.outlets.contains_key(&channel.name)
+                });
+            if found.is_none_or(|(_, channel)| channel.name != name) {
+                self.dirty.groups.insert(slot.to_owned());
+            }
+            if let Some((receiver, channel)) = found {
+                receiver.clone_into(&mut outlet.receiver);
+                group.outlets.insert(channel.name.clone(), outlet);
+            } else {
+                self.abandon(&name, &outlet, now);
+            }
+        }
+    }
+
+    /// Records that a channel will not be notified of the end of its alerts.
+    pub(super) fn abandon(&mut self, name: &str, outlet: &Outlet, now: Now) {
+        let text = format!(
+            "{name} was removed or changed, and will not be sent the end: close it there by hand"
+        );
+        self.record(outlet.told.iter().copied(), now, &text);
+    }
+}
+
+fn channels_of<'a>(
+    plan: &'a Plan,
+    receiver: &'a str,
+) -> impl Iterator<Item = (&'a str, &'a Channel)> {
+    plan.channels(receiver).iter().map(move |channel| (receiver, channel))
+}
