@@ -14,7 +14,7 @@ use tokio::time::{Instant, timeout_at};
 use crate::{
     Integration,
     http::{Answer, call},
-    keys::Setting,
+    keys::{BLANK, Setting},
 };
 
 type Requests = Box<dyn Fn(Method, &str) -> RequestBuilder + Send + Sync>;
@@ -239,7 +239,7 @@ impl Post {
             (self.letter.is_late, "This began and ended before you could be reached.\n"),
             (self.letter.may_repeat && !keeps_key, "This may be a repeat.\n"),
             (
-                !self.faults.is_empty(),
+                self.faults.values().any(|why| why != BLANK),
                 "A template has failed, and the log says why. This is the usual text.\n",
             ),
         ];
