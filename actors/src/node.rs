@@ -65,7 +65,7 @@ impl Actors {
         let sinks = Sinks::new(sinks, publish_metrics);
         let shown = sinks.clone();
         shards.lend_sinks(Box::new(move || shown.health()));
-        let (pool, pace) = (Pool::new(places), Pace::of_this_machine());
+        let (pool, pace) = (Pool::new(places, shards.stalls()), Pace::of_this_machine());
         let collector = report::collect(shards.clone(), metrics.clone());
         let sinks_of_shards = sinks.clone();
         let common =

@@ -2,19 +2,15 @@
 //!
 //! Invariant: a target is never blamed for the time in which this node did not get to run.
 
-mod stalls;
-
 use std::{sync::Arc, time::Duration};
 
 use kit::{Finding, Probe};
 use model::{Miss, Outcome};
-use raft::failpoint;
+use raft::{Stalls, failpoint};
 use tokio::{
     sync::Semaphore,
     time::{Instant, timeout_at},
 };
-
-use self::stalls::Stalls;
 
 /// A probe ends by its own deadline; one that does not is ended so much later, and is our fault.
 const SLACK: Duration = Duration::from_secs(1);
@@ -27,10 +23,10 @@ pub struct Pool {
 }
 
 impl Pool {
-    /// A pool for so many. Needs a runtime around it.
+    /// A pool for so many.
     #[must_use]
-    pub fn new(places: usize) -> Self {
-        Self { places: Arc::new(Semaphore::new(places)), stalls: Stalls::watch() }
+    pub fn new(places: usize, stalls: Stalls) -> Self {
+        Self { places: Arc::new(Semaphore::new(places)), stalls }
     }
 
     /// Runs a probe for at most `timeout`. One that finds no place before its next slot is due is
@@ -119,7 +115,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn semantics_4_a_late_start_is_never_the_targets_fault() {
-        let finding = run(&Pool::new(1), 10).await;
+        let finding = run(&Pool::new(1, Stalls::watch()), 10).await;
         assert!(matches!(finding, Finding::Concluded { outcome, .. } if outcome.is_passed()));
     }
 
@@ -143,7 +139,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_probe_without_a_place_is_missed_for_overload_at_its_slots_end() {
-        let pool = Pool::new(1);
+        let pool = Pool::new(1, Stalls::watch());
         let (first, second) = tokio::join!(run(&pool, 1_000), run(&pool, 100));
         assert!(matches!(first, Finding::Concluded { .. }));
         assert!(matches!(second, Finding::Missed { reason: Miss::Overload, .. }));
@@ -160,7 +156,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_probe_that_never_ends_is_ended_and_gives_its_place_back() {
-        let (pool, began) = (Pool::new(1), Instant::now());
+        let (pool, began) = (Pool::new(1, Stalls::watch()), Instant::now());
         let finding =
             pool.run(Arc::new(Hung), Duration::from_secs(1), began + Duration::from_secs(9)).await;
         assert!(matches!(finding, Finding::Missed { reason: Miss::Crashed, .. }), "{finding:?}");

@@ -74,6 +74,14 @@ impl Reporter {
         }
     }
 
+    /// Counts skipped slots. They need no report: the next one ends them as missed for `overload`.
+    pub(crate) fn count_shed(&self, slots: u64) {
+        if slots > 0 {
+            let reason = ReasonLabel { reason: Miss::Overload.as_str() };
+            self.metrics.missed.get_or_create(&reason).inc_by(slots);
+        }
+    }
+
     fn count(&self, resource: &Declared, body: &ReportBody) {
         let outcome = match body {
             ReportBody::Result { outcome: Outcome::Passed { .. }, .. } => "ok",

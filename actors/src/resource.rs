@@ -10,14 +10,14 @@ mod silence;
 #[cfg(test)]
 mod tests;
 
-use std::{any::Any, panic::AssertUnwindSafe, sync::Arc};
+use std::{any::Any, panic::AssertUnwindSafe, pin::pin, sync::Arc};
 
 use futures_util::FutureExt;
 use kit::{Finding, Probe};
 use model::{Millis, Miss};
 use ractor::{Actor, ActorProcessingErr, ActorRef};
 use raft::{ReportBody, failpoint};
-use tokio::time::Instant;
+use tokio::time::{Instant, timeout};
 use tokio_util::sync::{CancellationToken, DropGuard};
 use tracing::warn;
 
@@ -28,6 +28,7 @@ use crate::{
     node::BuildProbe,
     pool::Pool,
     report::{News, Reporter, body_of},
+    scheduler::Permit,
 };
 use calm::{Calm, Kind};
 use crashes::Crashes;
@@ -37,7 +38,7 @@ use silence::{Reason, Silence};
 /// What a resource actor is told.
 pub(crate) enum ResourceMessage {
     /// A slot of a schedule epoch is due; the next one is due at `until`.
-    Run { epoch: u32, slot: u64, due: Instant, until: Instant },
+    Run { epoch: u32, slot: u64, due: Instant, until: Instant, permit: Option<Permit> },
     /// The slot in flight has its end. Says how the probe ended, unless it was left out.
     Ended { probed: Option<Probed> },
     /// The resource was declared anew.
@@ -138,18 +139,19 @@ impl Actor for ResourceActor {
             ResourceMessage::Run { slot, due, until, .. } if state.in_flight.is_some() => {
                 state.newest = Some(slot);
                 // The probe before it ends with its own slot: at most a moment from now.
-                state.waiting = Some((slot, due, until));
+                let skipped = state.waiting.replace((slot, due, until));
+                state.tools.reporter.count_shed(skipped.is_some().into());
             }
-            ResourceMessage::Run { slot, due, until, .. } => {
+            ResourceMessage::Run { slot, due, until, permit, .. } => {
                 state.newest = Some(slot);
                 failpoint!("actor-panics");
-                state.start(&myself, slot, due, until);
+                state.start(&myself, slot, due, until, permit);
             }
             ResourceMessage::Ended { probed } => {
                 state.in_flight = None;
                 state.take_in(probed);
                 if let Some((slot, due, until)) = state.waiting.take() {
-                    state.start(&myself, slot, due, until);
+                    state.start(&myself, slot, due, until, None);
                 }
             }
             ResourceMessage::Redeclared(resource) => state.redeclare(resource),
@@ -223,6 +225,7 @@ impl ResourceState {
         slot: u64,
         due: Instant,
         until: Instant,
+        permit: Option<Permit>,
     ) {
         let (resource, tools) = (Arc::clone(&self.resource), Arc::clone(&self.tools));
         let (myself, given_up) = (myself.clone(), CancellationToken::new());
@@ -237,7 +240,7 @@ impl ResourceState {
         let (probe, calm, silence) = (Arc::clone(&self.probe), self.calm, self.silence.clone());
         self.in_flight = Some(Flight::begin(given_up.clone(), async move {
             let slot = Slot { resource, number: slot, due, until, given_up };
-            let ended = slot.probe_and_report(&tools, probe, calm, &silence).await;
+            let ended = slot.probe_and_report(&tools, probe, calm, &silence, permit).await;
             let _ = myself.cast(ResourceMessage::Ended { probed: Some(ended) });
         }));
     }
@@ -260,10 +263,12 @@ impl Slot {
         probe: Arc<dyn Probe>,
         calm: Calm,
         silence: &Silence,
+        mut permit: Option<Permit>,
     ) -> Probed {
         let (began, metrics) = (Instant::now(), &tools.reporter.metrics);
         metrics.lateness.observe(began.saturating_duration_since(self.due).as_secs_f64());
         let probing = self.given_up.run_until_cancelled(self.probe(tools, probe));
+        let probing = release_if_slow(&mut permit, probing);
         let Some((finding, crashed)) = probing.await else { return Ok(Told::Nothing) };
         let check = CheckLabel { check: self.resource.spec.check.kind().to_owned() };
         metrics.duration.get_or_create(&check).observe(began.elapsed().as_secs_f64());
@@ -300,6 +305,18 @@ impl Slot {
             }
         }
     }
+}
+
+/// Runs a probe. A slow target must not keep other checks from starting, so its permit goes early.
+async fn release_if_slow<T>(permit: &mut Option<Permit>, probing: impl Future<Output = T>) -> T {
+    let mut probing = pin!(probing);
+    if let Some(limit) = permit.as_ref().map(|permit| permit.probe_limit) {
+        match timeout(limit, &mut probing).await {
+            Ok(done) => return done,
+            Err(_) => *permit = None,
+        }
+    }
+    probing.await
 }
 
 /// What a panic said.

@@ -4,6 +4,7 @@
 //! evenly. A slot that comes late runs late, until its next one is due. First and late slots are
 //! paced, because a start brings those of all resources at once.
 
+mod admission;
 mod pace;
 #[cfg(test)]
 mod tests;
@@ -17,6 +18,7 @@ use tokio::{sync::mpsc, task::JoinHandle};
 use tokio_util::sync::{CancellationToken, DropGuard};
 
 use crate::{declared::Declared, report::Reporter, resource::ResourceMessage};
+pub(crate) use admission::Permit;
 pub(crate) use pace::Pace;
 use raft::Leadership;
 pub(crate) use wheel::Entry;

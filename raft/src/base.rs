@@ -6,4 +6,5 @@ pub(crate) mod clock;
 pub(crate) mod error;
 pub(crate) mod failpoint;
 pub(crate) mod name;
+pub(crate) mod stalls;
 pub(crate) mod timing;

@@ -11,12 +11,13 @@ pub(crate) mod members;
 pub(crate) mod peer;
 pub(crate) mod report;
 mod silence;
+pub(crate) mod slowdown;
 pub(crate) mod workers;
 
-use std::sync::Arc;
+use std::{sync::Arc, time::Duration};
 
 use model::{Millis, NodeId, ShardId, ShardTime, Term};
-use openraft::{Config, SnapshotPolicy, impls::BasicNode};
+use openraft::{Config, LinearizerOption, SnapshotPolicy, impls::BasicNode};
 use tokio::{
     sync::{mpsc, oneshot, watch},
     task::JoinHandle,
@@ -26,7 +27,7 @@ use crate::{
     base::{
         clock::Clock,
         error::{OpenError, ProposeError},
-        timing::{ANSWER, ELECTION, LEASE, millis},
+        timing::{LEASE, MAX_SLOWDOWN, millis},
     },
     bug,
     command::Envelope,
@@ -43,6 +44,7 @@ use handover::{HandOver, Turns};
 use machine::{Machine, Raft, Replica};
 use peer::{Arriving, Doubts, Heard, Memory, PeerTransport, Peers, Pieces};
 use silence::Silence;
+use slowdown::Slowdown;
 use workers::Workers;
 
 /// Commands that wait for a place in an entry; beyond it callers are told to come back.
@@ -134,6 +136,7 @@ pub(crate) struct Shared {
     pub(crate) room: Option<Arc<Room>>,
     pub(crate) transport: Arc<dyn PeerTransport>,
     pub(crate) beats: Beats,
+    pub(crate) slowdown: Slowdown,
     pub(crate) pieces: Pieces,
     pub(crate) memory: Memory,
     pub(crate) turns: Turns,
@@ -149,8 +152,8 @@ impl Shared {
         let transport = Arc::clone(&self.transport);
         let (beats, pieces) = (self.beats.clone(), self.pieces.clone());
         let (sending, silence) = (replica.sending.clone(), silence.clone());
-        let doubts = Doubts::default();
-        Peers { group, transport, beats, pieces, sending, silence, doubts }
+        let (doubts, slowdown) = (Doubts::default(), self.slowdown.clone());
+        Peers { group, transport, beats, pieces, sending, silence, doubts, slowdown }
     }
 }
 
@@ -183,6 +186,7 @@ impl Group {
             consensus: raft.server_metrics(),
             role,
             silence: silence.clone(),
+            slowdown: shared.slowdown.clone(),
             paused: handover.paused(),
         };
         let batcher = tokio::spawn(batcher.run());
@@ -196,7 +200,7 @@ impl Group {
             workers: shared.workers.clone(),
             silence,
             arriving: Arriving::new(shared.memory.clone()),
-            calls: Calls::default(),
+            calls: Calls::new(shared.slowdown.clone(), Arc::clone(&shared.transport)),
             heard: parking_lot::Mutex::default(),
             was_alone,
             raft,
@@ -210,6 +214,11 @@ impl Group {
     /// Whether this node was the group's only voter when it was opened.
     pub(crate) fn was_alone(&self) -> bool {
         self.was_alone
+    }
+
+    /// Stretches a timeout by the slowdown of this node or of the leader, whichever is larger.
+    pub(crate) fn scale(&self, base: Duration) -> Duration {
+        self.calls.factor().scale(base)
     }
 
     pub(crate) fn role(&self) -> watch::Receiver<Role> {
@@ -289,15 +298,23 @@ async fn start(
     Ok((raft, alone))
 }
 
-/// Elections are those of SEMANTICS 25.
+/// Confirms leadership with a round of heartbeats, and gives up after one lease.
+fn read_index(slowdown: &Slowdown) -> LinearizerOption {
+    LinearizerOption::new(Some(Duration::ZERO), true).with_wait_timeout(slowdown.scale(LEASE))
+}
+
+/// openraft (0.10.0-alpha.37) cannot change its timing at run time. It drops heartbeat responses after
+/// `heartbeat_interval` and votes after `election_timeout_min`, and rejects writes when no quorum has
+/// responded for `election_timeout_max`. So these lie beyond our longest lease, and [`beat`],
+/// [`elections`] and [`peer`] enforce the timing of SEMANTICS 25.
 fn config(group: u64, shortening: Shortening) -> Config {
+    let longest = millis(LEASE * MAX_SLOWDOWN);
     Config {
         cluster_name: format!("group-{group}"),
-        // [`beat`] sends them.
-        heartbeat_interval: millis(ANSWER),
+        heartbeat_interval: longest,
         enable_heartbeat: false,
-        election_timeout_min: millis(ELECTION),
-        election_timeout_max: millis(LEASE),
+        election_timeout_min: longest + millis(LEASE),
+        election_timeout_max: 2 * longest,
         install_snapshot_timeout: 60_000,
         snapshot_policy: SnapshotPolicy::LogsSinceLast(shortening.after),
         max_in_snapshot_log_to_keep: shortening.kept,

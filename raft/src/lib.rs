@@ -36,6 +36,7 @@ pub use base::{
     clock::{Clock, SystemClock},
     error::{OpenError, ProposeError, ReadError},
     name::GroupName,
+    stalls::Stalls,
 };
 pub use command::{
     Applied, Asked, Audited, BookChange, Command, DeclareOutcome, Deed, Envelope, FeedSight,

@@ -24,10 +24,14 @@ use std::{
 
 use futures_util::future::join_all;
 use model::{NodeId, ResourceId, ShardId, WallTime, event::ClusterIdentity};
+use tokio::time::{sleep, timeout};
 use tracing::{info, warn};
 
 use crate::{
-    base::{clock::Clock, error::OpenError},
+    base::{
+        clock::Clock,
+        error::{OpenError, ProposeError},
+    },
     command::{Command, Founding, Reply},
     group::{
         Group, Role, Shared,
@@ -35,6 +39,7 @@ use crate::{
         elections::Elections,
         handover::Turns,
         peer::{Memory, Pieces},
+        slowdown::Slowdown,
         workers::Workers,
     },
     store::{
@@ -48,8 +53,10 @@ use crate::{
 use level::Start;
 pub use options::{Joins, Options};
 
-/// How long a group may take to elect its only voter and to load.
-const START: Duration = Duration::from_secs(120);
+/// Interval of the warning about a group whose only voter does not lead yet.
+const SLOW_START: Duration = Duration::from_secs(30);
+/// Delay before a write of the start is retried.
+const RETRY_DELAY: Duration = Duration::from_secs(1);
 
 /// See the module.
 pub(crate) struct Groups {
@@ -90,6 +97,7 @@ impl Groups {
             room: room.clone(),
             transport: Arc::clone(&options.transport),
             beats: Beats::default(),
+            slowdown: Slowdown::start(),
             pieces: Pieces::default(),
             memory: Memory::of(options.memory_limit),
             turns: Turns::default(),
@@ -111,7 +119,7 @@ impl Groups {
         let opening = opening.map(|((n, log), replica)| Group::open(n, log, replica, &shared));
         let groups = open::all_or_none(join_all(opening).await).await;
         let groups = groups.inspect_err(|_| workers.close())?;
-        let beat = Beat::start(&groups, shared.beats.clone(), workers.sync.clone());
+        let beat = Beat::start(&groups, &shared);
         let elections = Elections::start(&groups);
         let logs = groups.iter().map(|group| group.log.clone()).collect();
         let marks = marks::Keeper::start(marks, logs, Arc::clone(&options.fatal));
@@ -209,6 +217,10 @@ impl Groups {
         self.closing.load(Ordering::Relaxed)
     }
 
+    pub(crate) fn slowdown(&self) -> &Slowdown {
+        &self.meta().peers.slowdown
+    }
+
     pub(crate) fn meta(&self) -> &Group {
         &self.all[0]
     }
@@ -243,25 +255,42 @@ impl Groups {
             }
             let failed = |detail: String| OpenError::Consensus { group: number, detail };
             let mut role = group.role();
-            let leads = role.wait_for(|role| matches!(role, Role::Leader(_)));
-            match tokio::time::timeout(START, leads).await {
-                Ok(Ok(_)) => {}
-                Ok(Err(_)) => return Err(failed("its task has ended".to_owned())),
-                Err(_) => return Err(failed(format!("no leader within {START:?}"))),
+            loop {
+                match timeout(SLOW_START, role.wait_for(Role::is_leader)).await {
+                    Ok(Ok(_)) => break,
+                    Ok(Err(_)) => return Err(failed("its task has ended".to_owned())),
+                    Err(_) => warn!(
+                        group = number,
+                        "the start is slow: this group has no leader yet; check the node's CPU and disk"
+                    ),
+                }
             }
             if group.replica.state.read().head.cluster.is_some() {
                 continue;
             }
             let founding = Founding { cluster: self.cluster.clone(), shards: self.shard_count() };
-            let answer = group.propose(Command::Found(founding).into()).await;
-            match answer.map_err(|e| failed(e.to_string()))?.reply {
+            let reply = propose_with_retry(group, Command::Found(founding)).await;
+            match reply.map_err(|e| failed(e.to_string()))? {
                 Reply::Done => {}
                 other => return Err(failed(format!("founding was answered by {other:?}"))),
             }
             // Nobody else is there who could not know them.
             let rules = Command::RaiseRules(model::health::RULES);
-            group.propose(rules.into()).await.map_err(|e| failed(e.to_string()))?;
+            propose_with_retry(group, rules).await.map_err(|e| failed(e.to_string()))?;
         }
         Ok(())
+    }
+}
+
+/// Proposes an idempotent command until it is applied, or fails for a reason that waiting does not fix.
+async fn propose_with_retry(group: &Group, command: Command) -> Result<Reply, ProposeError> {
+    loop {
+        match group.propose(command.clone().into()).await {
+            Err(error) if error.is_transient() => {
+                warn!(group = group.number(), "bootstrapping timed out; retrying");
+                sleep(RETRY_DELAY).await;
+            }
+            result => return result.map(|answer| answer.reply),
+        }
     }
 }

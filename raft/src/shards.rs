@@ -24,7 +24,7 @@ use futures_util::future::BoxFuture;
 use model::{NodeId, ResourceId, ShardId, WallTime, event::ClusterIdentity};
 
 use crate::{
-    base::{clock::Clock, error::OpenError, name::GroupName},
+    base::{clock::Clock, error::OpenError, name::GroupName, stalls::Stalls},
     fleet::Fleet,
     node::{Groups, Options, query::ShardStatus},
     store::room::DiskRoom,
@@ -122,6 +122,18 @@ impl Shards {
     #[must_use]
     pub fn disk_hangs(&self) -> bool {
         self.groups().workers.sync.hangs()
+    }
+
+    /// The time in which this process could not run.
+    #[must_use]
+    pub fn stalls(&self) -> Stalls {
+        self.groups().slowdown().stalls().clone()
+    }
+
+    /// The severity of this node's CPU shortage, from 1 (none) to 16 (SEMANTICS 25).
+    #[must_use]
+    pub fn cpu_slowdown(&self) -> f64 {
+        f64::from(self.groups().slowdown().cpu().percent()) / 100.0
     }
 
     /// How many fsyncs there were, and how long they took together.

@@ -10,6 +10,7 @@ mod history;
 mod leaders;
 mod links;
 mod mutants;
+mod overload;
 mod runtime;
 mod tests;
 mod watch;

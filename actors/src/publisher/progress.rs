@@ -53,7 +53,8 @@ impl Target {
     ) -> Result<SinkCursor, Fault> {
         let Self { shards, shard, sink } = self;
         let command = Command::ChangeSink(SinkChange { sink, from, change });
-        let answered = timeout(PATIENCE, shards.propose(shard, command)).await;
+        let limit = PATIENCE.mul_f64(shards.cpu_slowdown());
+        let answered = timeout(limit, shards.propose(shard, command)).await;
         match answered.map_err(|_| Fault::NoQuorum(shard))??.reply {
             Reply::Sink(cursor) => Ok(cursor),
             Reply::Refused(Refusal::SinkOutdated(_)) => Err(Fault::Outdated { shard }),

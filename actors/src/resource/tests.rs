@@ -49,7 +49,11 @@ async fn bench_of(check: impl FnOnce(String) -> CheckSpec) -> Bench {
     let collector = collect(shards.clone(), metrics.clone());
     let of_term = (ShardId(0), leadership.term);
     let reporter = Reporter::new(shards.clone(), metrics.clone(), collector, of_term);
-    let tools = Arc::new(Tools { build_probe: build_probe(), pool: Pool::new(8), reporter });
+    let tools = Arc::new(Tools {
+        build_probe: build_probe(),
+        pool: Pool::new(8, shards.stalls()),
+        reporter,
+    });
     let resource = Arc::new(declared(&shards));
     let arguments = ResourceArguments { resource, tools, parked: None };
     let (actor, _) = Actor::spawn(None, ResourceActor, arguments).await.unwrap();
@@ -63,7 +67,7 @@ fn declared(shards: &Shards) -> Declared {
 impl Bench {
     fn run(&self, epoch: u32, slot: u64) {
         let (due, until) = (Instant::now(), Instant::now() + LIMIT);
-        self.actor.cast(ResourceMessage::Run { epoch, slot, due, until }).unwrap();
+        self.actor.cast(ResourceMessage::Run { epoch, slot, due, until, permit: None }).unwrap();
     }
 
     /// The same, once the slot is due: the shard takes no earlier report.

@@ -9,6 +9,8 @@ use std::{sync::Arc, time::Duration};
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
+use super::admission::Admission;
+
 /// First checks that a processor begins a second: a fraction of what it can do.
 const A_SECOND: u32 = 1_500;
 
@@ -17,6 +19,7 @@ const A_SECOND: u32 = 1_500;
 pub(crate) struct Pace {
     gap: Duration,
     free: Arc<Mutex<Option<Instant>>>,
+    pub(super) admission: Admission,
 }
 
 impl Pace {
@@ -28,7 +31,11 @@ impl Pace {
 
     /// So many a second.
     fn new(a_second: u32) -> Self {
-        Self { gap: Duration::from_secs(1) / a_second.max(1), free: Arc::default() }
+        Self {
+            gap: Duration::from_secs(1) / a_second.max(1),
+            free: Arc::default(),
+            admission: Admission::default(),
+        }
     }
 
     /// The next free place; none within `most` from now.

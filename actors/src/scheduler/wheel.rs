@@ -2,7 +2,10 @@
 
 use std::{collections::HashMap, sync::Arc, time::Duration};
 
-use futures_util::StreamExt;
+use futures_util::{
+    StreamExt,
+    future::{BoxFuture, OptionFuture},
+};
 use model::{Millis, Miss, ResourceId, ShardTime};
 use raft::{Leadership, ReportBody, bug, failpoint};
 use tokio::{
@@ -11,7 +14,7 @@ use tokio::{
 };
 use tokio_util::time::{DelayQueue, delay_queue};
 
-use super::{Pace, Runner};
+use super::{Pace, Permit, Runner};
 use crate::{
     declared::Declared,
     report::{News, Reporter},
@@ -54,11 +57,20 @@ pub(super) struct Wheel {
     pace: Pace,
     queue: DelayQueue<ResourceId>,
     armed: HashMap<ResourceId, Armed>,
+    /// While the node is short of CPU, no slot starts until this resolves.
+    paused: Option<BoxFuture<'static, ()>>,
 }
 
 impl Wheel {
     pub(super) fn new(leadership: Leadership, reporter: Reporter, pace: Pace) -> Self {
-        Self { leadership, reporter, pace, queue: DelayQueue::new(), armed: HashMap::new() }
+        Self {
+            leadership,
+            reporter,
+            pace,
+            queue: DelayQueue::new(),
+            armed: HashMap::new(),
+            paused: None,
+        }
     }
 
     /// Turns until the orders end.
@@ -66,6 +78,7 @@ impl Wheel {
         let mut compared = interval(COMPARED);
         let mut before = (Instant::now(), self.now());
         loop {
+            let is_running = self.paused.is_none() && !self.queue.is_empty();
             tokio::select! {
                 _ = compared.tick() => before = self.wake(before),
                 order = orders.recv() => match order {
@@ -73,7 +86,8 @@ impl Wheel {
                     Some(Order::Forget(id)) => self.forget(&id),
                     None => return,
                 },
-                Some(expired) = self.queue.next(), if !self.queue.is_empty() => {
+                Some(()) = OptionFuture::from(self.paused.as_mut()) => self.paused = None,
+                Some(expired) = self.queue.next(), if is_running => {
                     self.due(expired.into_inner());
                 }
             }
@@ -167,6 +181,9 @@ impl Wheel {
             // Timers may fire late: the slot that is due now runs, those before it are accounted
             // for with its report.
             let slot = epoch.current(now).unwrap_or(armed.slot).max(armed.slot);
+            if armed.entry.runner.is_some() {
+                self.reporter.count_shed(slot - armed.slot);
+            }
             if !armed.placed && now.since(epoch.due(slot)) > HELD_UP {
                 // After a pause of this node all are due at once, and targets may be shared.
                 (armed.slot, armed.placed) = (slot, true);
@@ -185,7 +202,7 @@ impl Wheel {
         self.armed.insert(id, armed);
     }
 
-    fn run(&self, entry: &Entry, slot: u64) {
+    fn run(&mut self, entry: &Entry, slot: u64) {
         let epoch = &entry.resource.epoch;
         let Some(runner) = &entry.runner else {
             // The slots before this one had their time and got no report.
@@ -194,14 +211,25 @@ impl Wheel {
         let late = self.now().since(epoch.due(slot)).as_duration();
         let due = Instant::now().checked_sub(late).unwrap_or_else(Instant::now);
         let until = self.instant(epoch.due(slot + 1));
-        let told = || ResourceMessage::Run { epoch: epoch.number, slot, due, until };
+        let told = |permit| ResourceMessage::Run { epoch: epoch.number, slot, due, until, permit };
         for _ in 0..failpoint!("mailbox-flood").unwrap_or_default() {
-            let _ = runner.cast(told());
+            let _ = runner.cast(told(None));
         }
-        if runner.cast(told()).is_err() {
+        if runner.cast(told(self.admit())).is_err() {
             // The actor has crashed and is not back yet.
             self.report(entry, slot, ReportBody::Missed { reason: Miss::Crashed });
         }
+    }
+
+    /// While the node is short of CPU, counts a check, and pauses at the limit.
+    fn admit(&mut self) -> Option<Permit> {
+        let (admission, slowdown) = (&self.pace.admission, self.reporter.shards.cpu_slowdown());
+        let permit = admission.enter(slowdown)?;
+        if admission.is_full(slowdown) {
+            let shards = self.reporter.shards.clone();
+            self.paused = Some(admission.ready(move || shards.cpu_slowdown()));
+        }
+        Some(permit)
     }
 
     fn report(&self, entry: &Entry, slot: u64, body: ReportBody) {

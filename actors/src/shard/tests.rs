@@ -44,7 +44,7 @@ async fn world_with(sinks: Vec<Arc<dyn EventSink>>) -> World {
     let common = Common {
         shards: shards.clone(),
         build_probe: build_probe(),
-        pool: Pool::new(8),
+        pool: Pool::new(8, shards.stalls()),
         pace: Pace::of_this_machine(),
         collector: collect(shards.clone(), metrics.clone()),
         sinks: Sinks::new(sinks, PublishMetrics::default()),

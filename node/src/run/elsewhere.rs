@@ -4,7 +4,7 @@ mod region;
 
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
-use actors::BuildProbe;
+use actors::{BuildProbe, Pool};
 use checks::{Probes, host::HostCheck};
 use futures_util::future::{BoxFuture, FutureExt};
 use history::History;
@@ -48,7 +48,8 @@ pub(super) fn build_probe(
     (shards, sources, history): (&Shards, &Sources, &History),
 ) -> BuildProbe {
     let probes = Arc::new(probes);
-    let lent = Arc::new(Lent::new(Arc::clone(&probes), own.clone(), places));
+    let lent =
+        Arc::new(Lent::new(Arc::clone(&probes), own.clone(), Pool::new(places, shards.stalls())));
     let (hosts, name) = (Arc::clone(&probes), own.name.clone());
     let (asked, history) = (sources.clone(), history.clone());
     shards.lend_checks(Box::new(move |what, within| {

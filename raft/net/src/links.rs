@@ -312,6 +312,10 @@ impl Drop for Entered<'_> {
 }
 
 impl PeerTransport for Links {
+    fn is_connected(&self, node: NodeId) -> bool {
+        self.get(node).is_some()
+    }
+
     fn call(&self, to: NodeId, call: Call) -> BoxFuture<'static, Result<Vec<u8>, PeerError>> {
         let links = self.clone();
         async move {

@@ -48,6 +48,14 @@ pub enum ProposeError {
     OlderNodes(ShardId),
 }
 
+impl ProposeError {
+    /// Whether a retry can succeed without an operator's help.
+    #[must_use]
+    pub fn is_transient(&self) -> bool {
+        matches!(self, Self::NotLeader { .. } | Self::Unknown(_) | Self::Overloaded(_))
+    }
+}
+
 /// Why a read has no answer.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum ReadError {

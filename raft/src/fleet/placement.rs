@@ -103,6 +103,8 @@ pub struct Policy {
     pub everywhere: bool,
     /// The groups in motion at the same time, and the transfers of one plan. With 0 all stays.
     pub at_once: usize,
+    /// Whether the cluster is short of CPU. Leaders are then not rebalanced while a node is briefly away.
+    pub overloaded: bool,
 }
 
 impl Default for Policy {
@@ -114,6 +116,7 @@ impl Default for Policy {
             preferred_region: None,
             everywhere: false,
             at_once: 2,
+            overloaded: false,
         }
     }
 }

@@ -25,7 +25,7 @@ use super::{
 use crate::{
     base::error::ProposeError,
     command::NodeStanding,
-    group::{members::MembersError, report::GroupReport},
+    group::{members::MembersError, report::GroupReport, slowdown::Factor},
     state::NodeRecord,
 };
 
@@ -98,7 +98,8 @@ impl Fleet {
         }
         let view = view(&self.nodes(), &survey, self.groups.shard_count(), memory);
         self.finish_changes(&survey, memory).await;
-        let plan = placement::plan(&view, policy);
+        let overloaded = self.groups.slowdown().factor() >= Factor::from_percent(200);
+        let plan = placement::plan(&view, &Policy { overloaded, ..policy.clone() });
         memory.tell(&plan);
         self.moves.set(lines(&plan));
         self.judge_turns(&survey).await;

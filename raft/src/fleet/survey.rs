@@ -78,7 +78,7 @@ impl Survey {
 }
 
 impl Fleet {
-    /// Asks all nodes of the cluster, each no longer than a second.
+    /// Asks all nodes of the cluster, each for a second times the slowdown at most.
     pub(crate) async fn survey(&self) -> Survey {
         let (answers, silent) = self.ask_all(&NodeRequest::Report).await;
         let answers = answers.into_iter().filter_map(|(node, answer)| match answer {
@@ -99,8 +99,9 @@ impl Fleet {
             .nodes()
             .into_iter()
             .filter(|(node, record)| *node != here && record.standing != NodeStanding::Removed);
+        let timeout = self.groups.meta().scale(PATIENCE);
         let asked = others
-            .map(|(node, _)| async move { (node, self.ask_node(node, request, PATIENCE).await) });
+            .map(|(node, _)| async move { (node, self.ask_node(node, request, timeout).await) });
         let (mut answers, mut silent) = (Vec::new(), BTreeMap::new());
         for (node, answer) in join_all(asked).await {
             match answer {

@@ -14,20 +14,22 @@ use std::{sync::Arc, time::Duration};
 use futures_util::future::{FutureExt, ready};
 use model::{Millis, NodeId, Revision, ShardId, ShardTime, Term};
 use openraft::{
-    Instant as _, ReadPolicy, ServerState, errors::ClientWriteError, impls::ProgressResponder,
+    Instant as _, ServerState, errors::ClientWriteError, impls::ProgressResponder,
     metrics::RaftServerMetrics, type_config::async_runtime::watch::WatchReceiver,
 };
 use serde::{Deserialize, Serialize};
 use tokio::{
     sync::{mpsc, oneshot, watch},
-    time::{Instant, MissedTickBehavior, interval, sleep, timeout},
+    time::{Instant, MissedTickBehavior, interval, sleep},
 };
 use tracing::{debug, warn};
 
 use super::{
     Leadership, Role,
     machine::{Raft, Replica},
+    read_index,
     silence::Silence,
+    slowdown::Slowdown,
 };
 use crate::{
     base::{clock::Clock, error::ProposeError, name::GroupName, timing::LEASE},
@@ -95,6 +97,7 @@ pub(crate) struct Batcher {
     /// What the rest of the node is told, once the term is open.
     pub(crate) role: watch::Sender<Role>,
     pub(crate) silence: Silence,
+    pub(crate) slowdown: Slowdown,
     /// Whether writes wait, because the lead is being handed over.
     pub(crate) paused: watch::Receiver<bool>,
 }
@@ -133,7 +136,7 @@ impl Batcher {
                 _ = look.tick(), if !self.is_settled() => {
                     self.follow_leadership().await;
                     // A term that takes long to open must not keep the inbox waiting.
-                    look.reset();
+                    look.reset_after(self.slowdown.scale(LOOK));
                 }
                 Ok(()) = self.paused.changed() => {}
                 Some((callers, landing)) = in_flight.landed(), if !in_flight.is_empty() => {
@@ -191,7 +194,7 @@ impl Batcher {
         }
         let data = self.raft.data_metrics();
         let heard = data.borrow_watched().last_quorum_acked;
-        heard.is_some_and(|at| at.elapsed() < LEASE) && !self.silence.holds()
+        heard.is_some_and(|at| at.elapsed() < self.slowdown.scale(LEASE)) && !self.silence.holds()
     }
 
     /// Whether this node was elected a moment ago: nobody has answered it yet, and its term, which
@@ -233,9 +236,9 @@ impl Batcher {
                 base: self.clock.boot_millis(),
             });
         }
-        let barrier = self.raft.ensure_linearizable(ReadPolicy::ReadIndex);
+        let barrier = self.raft.ensure_linearizable(read_index(&self.slowdown));
         let follower = Role::Follower { leader: None };
-        match timeout(BARRIER, barrier).await {
+        match self.slowdown.timeout(BARRIER, barrier).await {
             Ok(Ok(_)) => {}
             Ok(Err(error)) => {
                 debug!(shard = %self.shard, term, %error, "no majority confirms the lead");
@@ -252,7 +255,7 @@ impl Batcher {
         let base = self.clock.boot_millis();
         let stamp = self.stamp(true, self.since_previous_command(base), base);
         let proposal = Proposal { stamp, envelopes: [Command::TermStarted.into()].into() };
-        match write(self.raft.clone(), self.shard, term, proposal).await {
+        match write(self.raft.clone(), self.slowdown.clone(), self.shard, term, proposal).await {
             Ok(_) => {
                 let began = self.replica.state.read().head.term_began;
                 debug!(shard = %self.shard, term, "leads");
@@ -270,7 +273,8 @@ impl Batcher {
     async fn has_applied_its_log(&self) -> bool {
         let last = self.log.last().map_or(0, |id| id.index);
         let mut applied = self.replica.applied();
-        let level = timeout(BARRIER, applied.wait_for(|applied| applied.0 >= last)).await;
+        let level =
+            self.slowdown.timeout(BARRIER, applied.wait_for(|applied| applied.0 >= last)).await;
         level.is_ok_and(|waited| waited.is_ok())
     }
 
@@ -317,7 +321,13 @@ impl Batcher {
         let stamp = self.stamp(false, now.saturating_sub(leadership.base), now);
         let cargo = Cargo::of(&envelopes);
         let proposal = Proposal { stamp, envelopes: envelopes.into() };
-        let attempt = write(self.raft.clone(), self.shard, leadership.term.0, proposal);
+        let attempt = write(
+            self.raft.clone(),
+            self.slowdown.clone(),
+            self.shard,
+            leadership.term.0,
+            proposal,
+        );
         let landing = async move { (callers, attempt.await) }.boxed();
         Some(EntryInFlight { cargo, landing })
     }
@@ -349,7 +359,13 @@ impl Batcher {
 }
 
 /// Writes one entry, fenced by the term, and waits for its replies.
-async fn write(raft: Raft, shard: ShardId, term: u64, proposal: Proposal) -> Landing {
+async fn write(
+    raft: Raft,
+    slowdown: Slowdown,
+    shard: ShardId,
+    term: u64,
+    proposal: Proposal,
+) -> Landing {
     let (responder, landed) = ProgressResponder::<TypeConfig, _>::complete_only();
     let leader = CommittedLeaderId::new(term);
     let sent = raft.write(proposal).with_leader(leader).responder(responder).await;
@@ -357,7 +373,7 @@ async fn write(raft: Raft, shard: ShardId, term: u64, proposal: Proposal) -> Lan
         debug!(%shard, %fatal, "consensus has stopped");
         return Err(ProposeError::Stopping(shard));
     }
-    match timeout(DEADLINE, landed).await {
+    match slowdown.timeout(DEADLINE, landed).await {
         Ok(Ok(Ok(response))) => {
             if let Some(millis) = failpoint!("bug-publish-before-commit") {
                 sleep(Duration::from_millis(millis)).await;

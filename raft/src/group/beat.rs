@@ -9,14 +9,20 @@ use openraft::{ServerState, type_config::async_runtime::watch::WatchReceiver};
 use parking_lot::Mutex;
 use tokio::{
     task::{JoinHandle, coop::unconstrained},
-    time::{Instant, MissedTickBehavior, interval},
+    time::{Instant, sleep_until},
 };
 use tracing::{info, warn};
 
-use super::{Group, machine::Raft, peer::Arriving, silence::Silence};
+use super::{
+    Group, Shared,
+    machine::Raft,
+    peer::Arriving,
+    silence::Silence,
+    slowdown::{Estimator, Factor},
+};
 use crate::{
-    base::timing::HEARTBEAT,
-    store::{sync::SyncQueue, types::StoredVote},
+    base::timing::{HEARTBEAT, LEASE},
+    store::types::StoredVote,
 };
 
 /// So long after a beat began, its messages are on their way.
@@ -43,22 +49,26 @@ impl Drop for Beat {
 }
 
 impl Beat {
-    pub(crate) fn start(groups: &[Group], beats: Beats, sync: SyncQueue) -> Self {
+    pub(crate) fn start(groups: &[Group], shared: &Shared) -> Self {
+        let (beats, sync) = (shared.beats.clone(), shared.workers.sync.clone());
+        let slowdown = shared.slowdown.clone();
         let arriving = groups.iter().map(|group| (group.raft.clone(), group.arriving.clone()));
         let arriving: Vec<(Raft, Arriving)> = arriving.collect();
         let groups = groups.iter().map(|group| (group.raft.clone(), group.silence.clone()));
         let groups: Vec<(Raft, Silence)> = groups.collect();
         Self(tokio::spawn(async move {
-            let mut beat = interval(HEARTBEAT);
-            // After a stall one beat says all that the missed ones would have.
-            beat.set_missed_tick_behavior(MissedTickBehavior::Delay);
-            let mut hung = false;
+            let mut estimator = Estimator::new(slowdown.clone());
+            let (mut hung, mut starved) = (false, false);
             loop {
-                *beats.0.lock() = Some(beat.tick().await);
+                estimator.update(groups.iter().map(|(group, _)| other_voters(group)));
+                starved = log_shortage(starved, slowdown.cpu());
+                let began = Instant::now();
+                *beats.0.lock() = Some(began);
                 if std::mem::replace(&mut hung, sync.hangs()) != hung {
                     tell(hung);
                 }
-                groups.iter().for_each(|(group, silence)| silence.judge(hung, group));
+                let lease = slowdown.scale(LEASE);
+                groups.iter().for_each(|(group, silence)| silence.judge(hung, group, lease));
                 for (group, snapshot) in &arriving {
                     snapshot
                         .expire(StoredVote::from(&group.server_metrics().borrow_watched().vote));
@@ -67,6 +77,7 @@ impl Beat {
                     silence.listen(group);
                     say(group);
                 }
+                sleep_until(began + slowdown.scale(HEARTBEAT)).await;
             }
         }))
     }
@@ -79,6 +90,23 @@ fn tell(hung: bool) {
     } else {
         info!("the disk answers again");
     }
+}
+
+/// Logs the start and the end of a serious CPU shortage, and returns whether one is going on.
+fn log_shortage(was: bool, cpu: Factor) -> bool {
+    let is = cpu > Factor::ONE && (was || cpu.percent() >= 400);
+    if is && !was {
+        warn!(
+            "this node is short of CPU: failover takes longer, and checks may be missed for overload; give it more CPU, add nodes, or check less often"
+        );
+    } else if was && !is {
+        info!("this node has enough CPU again");
+    }
+    is
+}
+
+fn other_voters(group: &Raft) -> Vec<u64> {
+    group.voter_ids().filter(|voter| voter != group.node_id()).collect()
 }
 
 fn leads(group: &Raft) -> bool {

@@ -53,7 +53,8 @@ impl Group {
         match self.role_now() {
             Role::Leader(_) => true,
             Role::Follower { leader } => {
-                leader.is_some() && self.silence().is_some_and(|silence| silence < QUORUM_SILENCE)
+                leader.is_some()
+                    && self.silence().is_some_and(|silence| silence < self.scale(QUORUM_SILENCE))
             }
         }
     }
@@ -63,7 +64,8 @@ impl Group {
         let leads = matches!(self.role_now(), Role::Leader(_));
         let full = leads && self.room.as_ref().is_some_and(|room| room.is_full());
         // A leader may be away for as long as it takes to elect another.
-        let alone = !leads && self.silence().is_none_or(|silence| silence >= QUORUM_SILENCE);
+        let alone =
+            !leads && self.silence().is_none_or(|silence| silence >= self.scale(QUORUM_SILENCE));
         (full || alone).then(|| Stall { since: self.replica.state.read().head.wall })
     }
 }

@@ -110,7 +110,7 @@ impl Group {
         self.handover.yielding.send_replace(true);
         let _yielding = Yielding(&self.handover);
         let mut holds = self.handover.holds.subscribe();
-        if timeout(ENDING, holds.wait_for(|holds| *holds == 0)).await.is_err() {
+        if timeout(self.scale(ENDING), holds.wait_for(|holds| *holds == 0)).await.is_err() {
             warn!(group = self.number(), to = %to, "leadership is transferred before all work has ended; events may repeat");
         }
         // Never closed, so that this only waits.
@@ -120,8 +120,8 @@ impl Group {
         // Else what works for a leader would begin again for a moment.
         let mut role = self.role();
         let followed = role.wait_for(|role| !role.is_leader());
-        let _ = timeout(FOLLOWED, followed).await;
-        let _ = timeout(OPENED, self.opened_after(former)).await;
+        let _ = timeout(self.scale(FOLLOWED), followed).await;
+        let _ = timeout(self.scale(OPENED), self.opened_after(former)).await;
         Ok(())
     }
 
@@ -130,10 +130,12 @@ impl Group {
         self.handover.paused.send_replace(true);
         debug!(group = self.number(), %to, "hands its lead over");
         let _paused = Paused(&self.handover);
-        let until = Instant::now() + LEVEL;
+        let until = Instant::now() + self.scale(LEVEL);
         loop {
             match self.transfer(to).await {
-                Err(MembersError::NotLevel { .. }) if Instant::now() < until => sleep(LOOK).await,
+                Err(MembersError::NotLevel { .. }) if Instant::now() < until => {
+                    sleep(self.scale(LOOK)).await
+                }
                 done => return done,
             }
         }

@@ -90,7 +90,7 @@ impl Group {
                     return;
                 }
             }
-            sleep(BETWEEN).await;
+            sleep(self.scale(BETWEEN)).await;
         }
     }
 
@@ -175,7 +175,7 @@ impl Group {
                 let detail = format!("it has entries up to {has} of {upto}");
                 return Err(MembersError::NotLevel { group: self.number(), node, detail });
             }
-            sleep(LOOK).await;
+            sleep(self.scale(LOOK)).await;
         }
     }
 
@@ -227,11 +227,12 @@ impl Group {
         self.raft.trigger().transfer_leader(to.0).await.map_err(refused)?;
         let gone = async {
             while self.raft.metrics().borrow_watched().current_leader == Some(node.0) {
-                sleep(LOOK).await;
+                sleep(self.scale(LOOK)).await;
             }
         };
-        let late = MembersError::TimedOut { group, what: "the transfer", deadline: TRANSFER };
-        timeout(TRANSFER, gone).await.map_err(|_| late)
+        let deadline = self.scale(TRANSFER);
+        let late = MembersError::TimedOut { group, what: "the transfer", deadline };
+        timeout(deadline, gone).await.map_err(|_| late)
     }
 
     /// Why a node cannot take over now.
@@ -252,8 +253,9 @@ impl Group {
         }
         let metrics = self.raft.metrics().borrow_watched().clone();
         let heard = metrics.heartbeat.and_then(|all| all.get(&to.0).copied().flatten());
-        let lives = heard.is_some_and(|at| at.elapsed() < HEARD_OF);
-        Ok((!lives).then(|| format!("it was not heard of for {HEARD_OF:?}")))
+        let limit = self.scale(HEARD_OF);
+        let lives = heard.is_some_and(|at| at.elapsed() < limit);
+        Ok((!lives).then(|| format!("it was not heard of for {limit:?}")))
     }
 }
 

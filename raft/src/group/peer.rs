@@ -105,4 +105,9 @@ pub enum PeerError {
 pub trait PeerTransport: Send + Sync + 'static {
     /// Sends a call and waits for its answer, no longer than its deadline.
     fn call(&self, to: NodeId, call: Call) -> BoxFuture<'static, Result<Vec<u8>, PeerError>>;
+
+    /// False if the connection to a node is known to be closed.
+    fn is_connected(&self, _node: NodeId) -> bool {
+        true
+    }
 }

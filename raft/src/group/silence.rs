@@ -18,7 +18,6 @@ use parking_lot::Mutex;
 use tokio::time::Instant;
 
 use super::machine::Raft;
-use crate::base::timing::LEASE;
 
 /// Long enough that others elect: a shorter one would have everything here end and begin for nothing.
 const SHORTEST: Duration = Duration::from_secs(1);
@@ -52,20 +51,20 @@ impl Silence {
     }
 
     /// Decides anew; to be asked with each beat. It lasts until the disk answers.
-    pub(crate) fn judge(&self, disk_hangs: bool, raft: &Raft) {
+    pub(crate) fn judge(&self, disk_hangs: bool, raft: &Raft, lease: Duration) {
         let mut since = self.since.lock();
         let begun = since.is_some_and(|at| at.elapsed() < SHORTEST);
-        let lasts = begun || disk_hangs && (since.is_some() || others_can_lead(raft));
+        let lasts = begun || disk_hangs && (since.is_some() || others_can_lead(raft, lease));
         *since = if lasts { since.or_else(|| Some(Instant::now())) } else { None };
     }
 }
 
 /// Whether a majority without this node has answered lately, of both sets of voters where they change.
-fn others_can_lead(raft: &Raft) -> bool {
+fn others_can_lead(raft: &Raft, lease: Duration) -> bool {
     let metrics = raft.metrics().borrow_watched().clone();
     let answers = |node: &u64| {
         let heard = metrics.heartbeat.as_ref().and_then(|all| all.get(node).copied().flatten());
-        *node != metrics.id && heard.is_some_and(|at| at.elapsed() < LEASE)
+        *node != metrics.id && heard.is_some_and(|at| at.elapsed() < lease)
     };
     let suffice = |voters: &BTreeSet<u64>| {
         2 * voters.iter().filter(|node| answers(node)).count() > voters.len()

@@ -64,7 +64,7 @@ impl Groups {
         let silence = self.start.silence(level.len());
         let is_awaited = |group: &Group| {
             let patience = if group.has_replica() { ACQUAINTED } else { GIVEN };
-            group.calls.were_made(HEARD) || silence < patience
+            group.calls.were_made(group.scale(HEARD)) || silence < group.scale(patience)
         };
         let late = late.into_iter().filter(|(_, group)| is_awaited(group));
         let behind: Vec<GroupName> = late.map(|(name, _)| name).collect();

@@ -117,6 +117,10 @@ pub(crate) struct Links {
 }
 
 impl PeerTransport for Links {
+    fn is_connected(&self, node: NodeId) -> bool {
+        self.net.node(node).is_some()
+    }
+
     fn call(&self, to: NodeId, call: Call) -> BoxFuture<'static, Result<Vec<u8>, PeerError>> {
         let (from, net, deadline) = (self.from, Arc::clone(&self.net), call.deadline);
         let passing = async move {

@@ -98,8 +98,8 @@ pub(super) struct Lent {
 }
 
 impl Lent {
-    pub(super) fn new(probes: Arc<Probes>, own: Own, places: usize) -> Self {
-        Self { probes, own, pool: Pool::new(places) }
+    pub(super) fn new(probes: Arc<Probes>, own: Own, pool: Pool) -> Self {
+        Self { probes, own, pool }
     }
 
     /// Makes a check for another node, if it is one from this region.
@@ -154,7 +154,7 @@ mod tests {
             region: Some("us-1".to_owned()),
             secrets: ["key".to_owned()].into(),
         };
-        Lent::new(Arc::new(probes), own, 1)
+        Lent::new(Arc::new(probes), own, Pool::new(1, raft::Stalls::watch()))
     }
 
     fn wanted(region: &str, check: &Value) -> Result<ResourceSpec, String> {

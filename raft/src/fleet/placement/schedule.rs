@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use super::{
-    Action, Blocked, Plan, Step,
+    Action, Blocked, Plan, Standing, Step,
     aim::{Aim, aims},
     cluster::Cluster,
     leaders::{Leads, Seat},
@@ -115,6 +115,14 @@ impl<'a> Schedule<'a> {
 
     /// After the moves, which have reckoned with their own transfers.
     fn even_leaders(&mut self) {
+        // A transfer then leaves its group without a leader for seconds, and the node's return undoes it.
+        let policy = self.cluster.policy;
+        let members =
+            self.cluster.view.nodes.values().filter(|node| node.standing != Standing::Removed);
+        let mut absences = members.filter_map(|node| node.away);
+        if policy.overloaded && absences.any(|away| away < policy.replace_after) {
+            return;
+        }
         while self.transfers > 0
             && let Some(next) = self.leads.transfer(&self.seats)
         {

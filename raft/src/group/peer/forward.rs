@@ -4,9 +4,7 @@ use std::time::Duration;
 
 use futures_util::future::{Either, select};
 use model::NodeId;
-use openraft::{
-    ReadPolicy, ServerState, errors::RaftError, type_config::async_runtime::watch::WatchReceiver,
-};
+use openraft::{ServerState, errors::RaftError, type_config::async_runtime::watch::WatchReceiver};
 use tokio::{
     sync::watch,
     time::{Instant, sleep, timeout},
@@ -20,7 +18,7 @@ use crate::{
     base::error::{ProposeError, ReadError},
     bug,
     command::Envelope,
-    group::{Group, Role, batcher::Answer},
+    group::{Group, Role, batcher::Answer, read_index},
 };
 
 /// How long a read waits for a leader, and for what it must see.
@@ -38,10 +36,10 @@ const OPENING: Duration = Duration::from_millis(250);
 const AGAIN: Duration = Duration::from_millis(20);
 
 /// Waits for another leader to be known, or for one that is known to open its term.
-async fn moved(role: &mut watch::Receiver<Role>) {
-    if let Ok(Err(_)) = timeout(AGAIN, role.changed()).await {
+async fn moved(role: &mut watch::Receiver<Role>, pause: Duration) {
+    if let Ok(Err(_)) = timeout(pause, role.changed()).await {
         // Nobody will say any more.
-        sleep(AGAIN).await;
+        sleep(pause).await;
     }
 }
 
@@ -60,7 +58,7 @@ impl Group {
         &self,
         envelope: Envelope,
     ) -> Result<Answer, ProposeError> {
-        let until = Instant::now() + WRITE_PATIENCE;
+        let until = Instant::now() + self.scale(WRITE_PATIENCE);
         let mut role = self.role();
         let mut may_be_done = false;
         loop {
@@ -73,14 +71,14 @@ impl Group {
             match attempt {
                 // Nothing was done.
                 Err(ProposeError::NotLeader { .. }) if Instant::now() < until => {
-                    moved(&mut role).await;
+                    moved(&mut role, self.scale(AGAIN)).await;
                 }
                 // A request that names itself is done once, however often it is asked for.
                 Err(ProposeError::Unknown(_))
                     if envelope.request.is_some() && Instant::now() < until =>
                 {
                     may_be_done = true;
-                    moved(&mut role).await;
+                    moved(&mut role, self.scale(AGAIN)).await;
                 }
                 // Whoever refuses it now knows nothing of the first time.
                 Err(_) if may_be_done => return Err(ProposeError::Unknown(self.shard)),
@@ -93,7 +91,7 @@ impl Group {
     pub(super) async fn propose_for(&self, envelope: Envelope) -> Result<Answer, ProposeError> {
         if self.takes_itself_for_the_leader() {
             let mut role = self.role();
-            let _ = timeout(OPENING, role.wait_for(Role::is_leader)).await;
+            let _ = timeout(self.scale(OPENING), role.wait_for(Role::is_leader)).await;
         }
         self.propose(envelope).await
     }
@@ -107,7 +105,7 @@ impl Group {
         let Some(node) = leader else { return Err(nobody) };
         let request = Request::Propose(envelope);
         let peer = self.peers.to(node);
-        let asked = Box::pin(peer.call(&request, WRITE_DEADLINE));
+        let asked = Box::pin(peer.call(&request, self.scale(WRITE_DEADLINE)));
         match select(asked, Box::pin(self.replaced(node))).await {
             Either::Left((Ok(Response::Proposed(answered)), _)) => answered,
             Either::Left((Err(PeerError::Unreachable { .. }), _)) => Err(nobody),
@@ -119,14 +117,14 @@ impl Group {
     /// asked: one that is frozen says nothing for as long as it is.
     async fn replaced(&self, leader: NodeId) {
         loop {
-            sleep(LAST_WORDS).await;
+            sleep(self.scale(LAST_WORDS)).await;
             match self.role_now() {
                 Role::Follower { leader: None } => {}
                 Role::Follower { leader: Some(now) } if now == leader => {}
                 Role::Follower { .. } | Role::Leader(_) => break,
             }
         }
-        sleep(LAST_WORDS).await;
+        sleep(self.scale(LAST_WORDS)).await;
     }
 
     /// Returns once this replica has everything that was acknowledged before the call.
@@ -136,12 +134,12 @@ impl Group {
             loop {
                 match self.level().await {
                     Level::Now => return Ok(()),
-                    Level::NotYet => sleep(AGAIN).await,
+                    Level::NotYet => sleep(self.scale(AGAIN)).await,
                     Level::Never => return Err(unavailable()),
                 }
             }
         };
-        timeout(READ_PATIENCE, confirmed).await.unwrap_or_else(|_| Err(unavailable()))
+        timeout(self.scale(READ_PATIENCE), confirmed).await.unwrap_or_else(|_| Err(unavailable()))
     }
 
     async fn level(&self) -> Level {
@@ -153,7 +151,7 @@ impl Group {
             Role::Follower { leader: Some(leader) } => leader,
             Role::Follower { leader: None } => return Level::NotYet,
         };
-        match self.peers.to(leader).call(&Request::ReadIndex, READ_ATTEMPT).await {
+        match self.peers.to(leader).call(&Request::ReadIndex, self.scale(READ_ATTEMPT)).await {
             Ok(Response::ReadAt(index)) => {
                 let mut applied = self.replica.applied();
                 let reached = applied.wait_for(|applied| applied.0 >= index).await;
@@ -169,7 +167,7 @@ impl Group {
     }
 
     async fn level_as_leader(&self) -> Level {
-        match self.raft.ensure_linearizable(ReadPolicy::ReadIndex).await {
+        match self.raft.ensure_linearizable(read_index(&self.peers.slowdown)).await {
             Ok(_) => Level::Now,
             Err(RaftError::Fatal(_)) => Level::Never,
             Err(RaftError::APIError(_)) => Level::NotYet,

@@ -42,6 +42,8 @@ pub(crate) struct Append {
     pub(crate) committed: Option<StoredLogId>,
     /// For how many milliseconds no majority has answered the leader.
     pub(crate) unheard: u32,
+    /// The factor by which the leader stretches its heartbeat interval, in percent; 0 from version 0.2.0.
+    pub(crate) slowdown: u32,
 }
 
 impl Append {
@@ -182,6 +184,7 @@ mod tests {
             entries: entries.iter().copied().map(entry).collect(),
             committed: None,
             unheard: 0,
+            slowdown: 0,
         };
         assert!(of(None, &[]).is_whole() && of(Some((1, 9)), &[]).is_whole());
         assert!(of(None, &[(1, 0), (1, 1)]).is_whole());

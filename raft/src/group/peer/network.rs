@@ -2,7 +2,7 @@
 
 use std::{future::Future, sync::Arc, time::Duration};
 
-use futures_util::future::{Either, select};
+use futures_util::future::{Either, FutureExt, select};
 use model::NodeId;
 use openraft::{
     AnyError, OptionalSend, RaftNetworkFactory,
@@ -14,6 +14,7 @@ use openraft::{
         TransferLeaderRequest, TransferLeaderResponse, VoteRequest, VoteResponse,
     },
 };
+use tokio::time::{Instant, timeout};
 
 use super::{
     Call, Haste, PeerError, PeerTransport,
@@ -24,16 +25,20 @@ use super::{
     snapshot::{self, Pieces, Sending},
 };
 use crate::{
-    group::{beat::Beats, silence::Silence},
+    base::timing::RPC_TIMEOUT,
+    group::{
+        beat::Beats,
+        silence::Silence,
+        slowdown::{Factor, Slowdown},
+    },
     store::{
         snapshot::{Snapshot, SnapshotBytes},
         types::{LEAP, LeaderId, LogEntry, StoredLogId, StoredVote, TypeConfig},
     },
 };
 
-/// For entries openraft would wait no longer than a heartbeat takes to come round, which a slow
-/// disk of the other side exceeds without being gone. Heartbeats and votes it bounds by itself.
-const SHORTEST: Duration = Duration::from_secs(1);
+/// Timeout of requests that wait for the other side's disk, which may be slow without being gone.
+const DISK_TIMEOUT: Duration = Duration::from_secs(1);
 /// Entries of one call. What is beyond follows in the next.
 const MOST_ENTRY_BYTES: usize = 512 << 10;
 /// A link that carries less than this a second is of no use for entries. One that is dead ends long
@@ -50,6 +55,7 @@ pub(crate) struct Peers {
     pub(crate) sending: Sending,
     pub(crate) silence: Silence,
     pub(crate) doubts: Doubts,
+    pub(crate) slowdown: Slowdown,
 }
 
 /// One group's way to one node.
@@ -62,6 +68,7 @@ pub(crate) struct Peer {
     sending: Sending,
     silence: Silence,
     doubts: Doubts,
+    slowdown: Slowdown,
     /// Where nothing but heartbeats goes this way: when they begin.
     beats: Option<Beats>,
     /// Whether snapshots go this way.
@@ -82,6 +89,7 @@ impl Peers {
             sending,
             silence,
             doubts,
+            slowdown: self.slowdown.clone(),
             beats: None,
             snapshots: false,
         }
@@ -121,9 +129,35 @@ impl Peer {
         };
         let body = encode(request, size);
         let call = Call { group: self.group, body, deadline, haste: self.haste(request) };
-        let answer = self.transport.call(self.node, call).await?;
-        decode(&answer)
+        self.decode(&self.transport.call(self.node, call).await?)
+    }
+
+    fn decode(&self, response: &[u8]) -> Result<Response, PeerError> {
+        decode(response)
             .map_err(|detail| PeerError::Refused { node: self.node, detail: detail.to_string() })
+    }
+
+    /// Sends a heartbeat or a vote request, and measures the round trip. After the timeout the request
+    /// goes on in the background: a late response shows that the peer is slow, not dead.
+    async fn ask_timed(
+        &self,
+        request: &Request,
+        wait: Factor,
+    ) -> Result<Response, Unreachable<TypeConfig>> {
+        let (body, deadline) = (encode(request, 0), Factor::MAX.scale(RPC_TIMEOUT));
+        let call = Call { group: self.group, body, deadline, haste: self.haste(request) };
+        let (node, slowdown, began) = (self.node, self.slowdown.clone(), Instant::now());
+        let mut sent = self.transport.call(node, call).inspect(move |response| {
+            if response.is_ok() {
+                slowdown.record(node.0, began.elapsed());
+            }
+        });
+        let deadline = wait.scale(RPC_TIMEOUT);
+        let response = timeout(deadline, &mut sent).await.unwrap_or_else(|_| {
+            tokio::spawn(sent);
+            Err(PeerError::TimedOut { node, deadline })
+        });
+        response.and_then(|bytes| self.decode(&bytes)).map_err(|error| unreachable(&error))
     }
 
     /// The heartbeats of all groups begin at one moment. Those that confirm a read look alike, and
@@ -171,7 +205,6 @@ impl Peer {
     async fn ballot(
         &self,
         request: &VoteRequest<TypeConfig>,
-        option: &RPCOption,
         kind: fn(Ballot) -> Request,
     ) -> Result<VoteResponse<TypeConfig>, RPCError<TypeConfig>> {
         let ballot = Ballot {
@@ -179,7 +212,8 @@ impl Peer {
             last: request.last_log_id.map(Into::into),
             transfer: request.leadership_transfer,
         };
-        match self.ask(&kind(ballot), patience(option)).await? {
+        // A late vote still counts, and waiting for it blocks nothing.
+        match self.ask_timed(&kind(ballot), Factor::MAX).await? {
             Response::Voted { vote, granted, last } => Ok(VoteResponse {
                 vote: self.believed(vote, &request.vote)?,
                 vote_granted: granted,
@@ -207,7 +241,7 @@ impl RaftNetworkV2<TypeConfig> for Peer {
     async fn append_entries(
         &mut self,
         request: AppendEntriesRequest<TypeConfig>,
-        option: RPCOption,
+        _option: RPCOption,
     ) -> Result<AppendEntriesResponse<TypeConfig>, RPCError<TypeConfig>> {
         if self.silence.holds() {
             return Err(Unreachable::new(&AnyError::error("this node's own disk hangs")).into());
@@ -222,9 +256,16 @@ impl RaftNetworkV2<TypeConfig> for Peer {
             entries,
             committed: request.leader_commit.map(Into::into),
             unheard: self.silence.unheard(),
+            slowdown: self.slowdown.factor().percent(),
         };
-        let patience = patience(&option) + Duration::from_secs((size / SLOWEST) as u64);
-        match self.ask(&Request::Append(append), patience).await? {
+        let append = Request::Append(append);
+        let response = if self.beats.is_some() {
+            self.ask_timed(&append, self.slowdown.factor()).await?
+        } else {
+            let sending = Duration::from_secs((size / SLOWEST) as u64);
+            self.ask(&append, self.slowdown.scale(DISK_TIMEOUT) + sending).await?
+        };
+        match response {
             Response::Appended(Appended::All) => Ok(cut
                 .map_or(AppendEntriesResponse::Success, |last: StoredLogId| {
                     AppendEntriesResponse::PartialSuccess(Some(last.into()))
@@ -243,17 +284,17 @@ impl RaftNetworkV2<TypeConfig> for Peer {
     async fn vote(
         &mut self,
         request: VoteRequest<TypeConfig>,
-        option: RPCOption,
+        _option: RPCOption,
     ) -> Result<VoteResponse<TypeConfig>, RPCError<TypeConfig>> {
-        self.ballot(&request, &option, Request::Vote).await
+        self.ballot(&request, Request::Vote).await
     }
 
     async fn pre_vote(
         &mut self,
         request: VoteRequest<TypeConfig>,
-        option: RPCOption,
+        _option: RPCOption,
     ) -> Result<VoteResponse<TypeConfig>, RPCError<TypeConfig>> {
-        self.ballot(&request, &option, Request::PreVote).await
+        self.ballot(&request, Request::PreVote).await
     }
 
     async fn full_snapshot(
@@ -274,14 +315,14 @@ impl RaftNetworkV2<TypeConfig> for Peer {
     async fn transfer_leader(
         &mut self,
         request: TransferLeaderRequest<TypeConfig>,
-        option: RPCOption,
+        _option: RPCOption,
     ) -> Result<TransferLeaderResponse<TypeConfig>, RPCError<TypeConfig>> {
         let transfer = Transfer {
             vote: request.from_leader().into(),
             to: *request.to_node_id(),
             last: request.last_log_id().map(|id| (*id).into()),
         };
-        match self.ask(&Request::Transfer(transfer), patience(&option)).await? {
+        match self.ask(&Request::Transfer(transfer), self.slowdown.scale(DISK_TIMEOUT)).await? {
             Response::Transferred(outcome) => Ok(outcome.map_err(|why| not_transferred(&why))),
             other => Err(self.confused(&other).into()),
         }
@@ -307,10 +348,6 @@ fn fitting(entries: impl Iterator<Item = LogEntry>) -> (Vec<LogEntry>, usize) {
 fn is_part(last: Option<StoredLogId>, sent: Option<StoredLogId>) -> bool {
     last.map(|id| (id.term, id.index)) <= sent.map(|id| (id.term, id.index))
         && last.map(|id| id.index) <= sent.map(|id| id.index)
-}
-
-fn patience(option: &RPCOption) -> Duration {
-    option.hard_ttl().max(SHORTEST)
 }
 
 /// A peer that does not answer is asked again after a while and not at once, whatever the reason.

@@ -4,7 +4,6 @@ use std::time::Duration;
 
 use model::NodeId;
 use openraft::{
-    ReadPolicy,
     raft::{
         AppendEntriesRequest, AppendEntriesResponse, TransferLeaderError, TransferLeaderRequest,
         VoteRequest, VoteResponse,
@@ -24,7 +23,7 @@ use super::{
     },
 };
 use crate::{
-    group::{Group, elections::begin},
+    group::{Group, elections::begin, read_index, slowdown::Factor},
     state::check,
     store::{
         snapshot::Snapshot,
@@ -98,24 +97,35 @@ impl Group {
     }
 
     async fn vote(&self, ballot: Ballot) -> Result<Response, String> {
-        let answer = self.raft.vote(ballot.into()).await.map_err(|e| e.to_string())?;
+        if !ballot.transfer && self.has_lease() {
+            // Rejected without a change of state.
+            let answer = self.raft.pre_vote(ballot.into()).await.map_err(|e| e.to_string())?;
+            return Ok(voted(&VoteResponse { vote_granted: false, ..answer }));
+        }
+        // The flag makes openraft ignore its own, longer lease.
+        let request = VoteRequest { leadership_transfer: true, ..ballot.into() };
+        let answer = self.raft.vote(request).await.map_err(|e| e.to_string())?;
         if answer.vote_granted {
             self.calls.voted();
         }
         Ok(voted(&answer))
     }
 
+    /// Applies Raft's rule with our lease in place of openraft's.
     async fn pre_vote(&self, ballot: Ballot) -> Result<Response, String> {
-        let theirs = ballot.last.map(Into::into);
-        let answer = self.raft.pre_vote(ballot.into()).await.map_err(|e| e.to_string())?;
-        if !answer.vote_granted && self.log.last() > theirs && self.calls.challenged() {
+        let request = VoteRequest::from(ballot);
+        let (vote, last) = (request.vote, request.last_log_id);
+        let ours = self.raft.pre_vote(request).await.map_err(|e| e.to_string())?;
+        let (is_free, is_behind) = (!self.has_lease(), last < ours.last_log_id);
+        if is_free && is_behind && self.calls.challenged() {
             begin(&self.raft);
         }
-        Ok(voted(&answer))
+        let vote_granted = is_free && !is_behind && vote >= ours.vote;
+        Ok(voted(&VoteResponse { vote_granted, ..ours }))
     }
 
     async fn read_index(&self) -> Result<Response, String> {
-        let found = self.raft.get_read_log_id(ReadPolicy::ReadIndex).await;
+        let found = self.raft.get_read_log_id(read_index(&self.peers.slowdown)).await;
         let (read, _) = found.map_err(|e| e.to_string())?;
         Ok(Response::ReadAt(read.log_id().index))
     }
@@ -145,7 +155,7 @@ impl Group {
         let ours = self.raft.server_metrics().borrow_watched().vote.leader_id.term;
         if term >= ours {
             // Before it is answered, which a slow disk puts off.
-            self.calls.leader();
+            self.calls.leader(NodeId(append.vote.node), Factor::from_percent(append.slowdown));
         }
         let answer = self.raft.append_entries(request).await.map_err(|e| e.to_string())?;
         if matches!(

@@ -161,6 +161,7 @@ mod tests {
                 message::{decode, encode},
             },
             silence::Silence,
+            slowdown::Slowdown,
         },
         store::snapshot::described,
     };
@@ -204,6 +205,7 @@ mod tests {
             sending: Sending::default(),
             silence: Silence::default(),
             doubts: Doubts::default(),
+            slowdown: Slowdown::start(),
         };
         let snapshot = Snapshot { snapshot: vec![0; mib << 20], ..described(&Applied::default()) };
         let done = send(&peers.to(NodeId(2)), LEADER, snapshot).await;

@@ -78,7 +78,14 @@ fn all(term: u64, last: StoredLogId) -> Vec<Request> {
     let ballot = Ballot { vote: vote(false), last: Some(last), transfer: true };
     let append = |previous, committed| {
         let (vote, entries) = (vote(true), Vec::new());
-        Request::Append(Append { vote, previous, entries, committed, unheard: u32::MAX })
+        Request::Append(Append {
+            vote,
+            previous,
+            entries,
+            committed,
+            unheard: u32::MAX,
+            slowdown: u32::MAX,
+        })
     };
     vec![
         Request::Vote(ballot.clone()),

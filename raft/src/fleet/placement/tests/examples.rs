@@ -46,6 +46,16 @@ fn uneven_leaders_move_two_at_a_time() {
 }
 
 #[test]
+fn an_overloaded_cluster_does_not_rebalance_leaders_while_a_node_is_away() {
+    let view = (0..6).fold(nodes(&["", "", ""]), |view, _| view.group(&[1, 2, 3], &[]));
+    let overloaded = Policy { overloaded: true, ..Policy::default() };
+    assert!(!plan(&view, &overloaded).steps.is_empty());
+    let view = view.away(3, 1);
+    assert!(plan(&view, &overloaded).steps.is_empty());
+    assert!(!plan(&view, &Policy::default()).steps.is_empty());
+}
+
+#[test]
 fn leads_move_through_a_node_between_where_no_voter_is_common() {
     let mut view = nodes(&["eu", "eu", "eu", "us"]);
     for _ in 0..3 {

@@ -19,7 +19,7 @@ const USUAL: Duration = Duration::from_millis(10);
 
 /// The sum of all stalls. Clones share it.
 #[derive(Debug, Clone)]
-pub(super) struct Stalls {
+pub struct Stalls {
     counted: Arc<Counted>,
 }
 
@@ -34,7 +34,8 @@ struct Counted {
 
 impl Stalls {
     /// Begins to watch, until the last clone is gone.
-    pub(super) fn watch() -> Self {
+    #[must_use]
+    pub fn watch() -> Self {
         let counted =
             Counted { began: Instant::now(), sum: AtomicU64::new(0), due: micros(TICK).into() };
         let counted = Arc::new(counted);
@@ -43,7 +44,8 @@ impl Stalls {
     }
 
     /// All stalls so far, one that goes on included.
-    pub(super) fn sum(&self) -> Duration {
+    #[must_use]
+    pub fn sum(&self) -> Duration {
         Duration::from_micros(self.counted.sum.load(SeqCst)) + self.counted.overdue()
     }
 }
