@@ -5,14 +5,16 @@ mod changes;
 use std::{
     collections::BTreeSet,
     sync::{Arc, Mutex, PoisonError},
+    time::Duration,
 };
 
 use api::{Before, ConfigChanges, ConfigFacts, ConfigRefusal, DeclarationContext};
-use raft::{ConfigOutcome, NodeStanding, ProposeError, Shards};
+use raft::{ConfigOutcome, NodeStanding, ProposeError, ReadError, Shards};
 use tokio::{
     runtime::Handle,
     sync::Semaphore,
     task::{JoinHandle, spawn_blocking},
+    time::sleep,
 };
 use tracing::{error, info, warn};
 
@@ -27,6 +29,10 @@ const CONCERNS: usize = 20;
 /// Reloads that run or wait at once. Those that wait read the files as they are by then, so that
 /// one more would change nothing.
 const MOST: usize = 16;
+/// Delay before a start retries to store its configuration.
+const RETRY_DELAY: Duration = Duration::from_secs(1);
+/// Retries of a node that has peers. It then starts with the former configuration.
+const CLUSTER_RETRIES: u32 = 3;
 /// Of a file whose resources count for nothing.
 const NOT_LOADED: &str = "the resources in this node's configuration file are not loaded, because the configuration \
     is that of the whole cluster; apply them there (`bellwether config apply FILE`), and remove them from the file";
@@ -42,7 +48,12 @@ struct Loaded {
 
 /// Brings a configuration into the replicated state. The file of a node that was alone stays the
 /// configuration when others join; no other node's file is (SEMANTICS 19).
-async fn store(shards: &Shards, config: &Config) -> Result<Option<Loaded>, ProposeError> {
+/// `retry` is asked after each failure, with the number of retries so far.
+async fn store(
+    shards: &Shards,
+    config: &Config,
+    retry: impl Fn(&ProposeError, u32) -> bool,
+) -> Result<Option<Loaded>, ProposeError> {
     let is_anothers = shards.node_id() != FOUNDER && has_others(shards);
     if !config.peers.addresses.is_empty() || is_anothers || shards.is_configured_by_people() {
         return Ok(None);
@@ -51,7 +62,21 @@ async fn store(shards: &Shards, config: &Config) -> Result<Option<Loaded>, Propo
     let origin = config.file.as_ref().map(|file| file.display().to_string()).unwrap_or_default();
     let before = Before::of(shards);
     let resources = &config.resources;
-    let outcome = shards.load_config(&config.digest, &document, &origin, resources).await?;
+    let mut retries = 0;
+    let mut outcome = loop {
+        match shards.load_config(&config.digest, &document, &origin, resources).await {
+            Err(error) if retry(&error, retries) => {
+                warn!(
+                    "storing the configuration timed out; retrying. Check the node's CPU and disk"
+                );
+                retries += 1;
+                sleep(RETRY_DELAY).await;
+            }
+            result => break result?,
+        }
+    };
+    // An attempt that timed out may have stored the new version already.
+    outcome.changed |= retries > 0;
     let changes = before.changes(resources, &outcome, shards);
     Ok(Some(Loaded { outcome, changes }))
 }
@@ -91,7 +116,7 @@ fn has_others(shards: &Shards) -> bool {
 /// use than none.
 ///
 /// # Errors
-/// A group does not answer, or there is no former configuration.
+/// The disk is full and there is no former configuration, or the node is stopping.
 pub(super) async fn store_at_start(
     shards: &Shards,
     config: &Config,
@@ -101,7 +126,11 @@ pub(super) async fn store_at_start(
     for unserved in unserved(shards, config).take(CONCERNS) {
         warn!("{unserved}");
     }
-    match store(shards, config).await {
+    let retry = |error: &ProposeError, retries| {
+        let has_leader = !matches!(error, ProposeError::NotLeader { .. });
+        error.is_transient() && (!has_others(shards) || has_leader && retries < CLUSTER_RETRIES)
+    };
+    match store(shards, config, retry).await {
         Ok(None) => {
             let all = config.resources.is_empty();
             if !all {
@@ -127,6 +156,11 @@ pub(super) async fn store_at_start(
         Err(full @ ProposeError::DiskFull { .. }) => match shards.config().await {
             Ok(former) if former.value.version > 0 => {
                 error!("{full}; the former configuration stays in force until a reload");
+                Ok((false, None))
+            }
+            // Only a stall makes the read of a single node time out.
+            Err(ReadError::Unavailable(_)) => {
+                error!("{full}; the stored configuration stays in force until a reload");
                 Ok((false, None))
             }
             _ => Err(full),
@@ -251,7 +285,7 @@ impl Reloader {
             return Err(unserved);
         }
         warn_of_concerns(&config);
-        let loaded = store(&self.shards, &config).await.map_err(|error| {
+        let loaded = store(&self.shards, &config, |_, _| false).await.map_err(|error| {
             vec![format!(
                 "{error}; other shards may have the new resources already: reload again to finish"
             )]

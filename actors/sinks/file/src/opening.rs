@@ -1,6 +1,6 @@
 //! How long a file may take to be opened. The node votes by then, and a start that hangs tells nobody why.
 
-use std::time::Duration;
+use std::{pin::pin, time::Duration};
 
 use kit::sink::SinkError;
 use tokio::time::timeout;
@@ -11,6 +11,9 @@ use super::FileSettings;
 const OPENING: Duration = Duration::from_secs(30);
 /// All of a file is read then, and so many bytes a second at least: one may be larger than usual.
 const READ_A_SECOND: u64 = 32 << 20;
+/// The timeout is counted in these steps. A step that ends late counts once, so a process that is
+/// paused or short of CPU does not blame the disk.
+const STEP: Duration = Duration::from_millis(20);
 
 /// Waits until a file sink is open, unless the disk hangs that its file is on.
 pub(super) async fn in_time<T>(
@@ -18,12 +21,16 @@ pub(super) async fn in_time<T>(
     opening: impl Future<Output = Result<T, SinkError>>,
 ) -> Result<T, SinkError> {
     let limit = OPENING.max(Duration::from_secs(file.rotate_bytes / READ_A_SECOND));
-    timeout(limit, opening).await.unwrap_or_else(|_| {
-        Err(SinkError::Unavailable {
-            place: file.path.display().to_string(),
-            problem: format!("sink {} was not open after {} s", file.name, limit.as_secs()),
-            remedy: "check the disk or mount that the file is on, or choose another path for the sink",
-        })
+    let mut opening = pin!(opening);
+    for _ in 0..limit.as_millis() / STEP.as_millis() {
+        if let Ok(opened) = timeout(STEP, &mut opening).await {
+            return opened;
+        }
+    }
+    Err(SinkError::Unavailable {
+        place: file.path.display().to_string(),
+        problem: format!("sink {} was not open after {} s", file.name, limit.as_secs()),
+        remedy: "check the disk or mount that the file is on, or choose another path for the sink",
     })
 }
 
@@ -31,7 +38,19 @@ pub(super) async fn in_time<T>(
 mod tests {
     use std::future::pending;
 
+    use tokio::time::{advance, sleep};
+
     use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn a_pause_of_the_process_does_not_end_the_start() {
+        let opening = async {
+            advance(3 * OPENING).await;
+            sleep(OPENING / 2).await;
+            Ok(())
+        };
+        in_time(&FileSettings::new("archive", "events.jsonl"), opening).await.unwrap();
+    }
 
     #[tokio::test(start_paused = true)]
     async fn a_file_on_a_disk_that_hangs_ends_the_start_and_is_named_with_its_sink() {
