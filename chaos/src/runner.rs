@@ -5,10 +5,7 @@
 
 mod prepare;
 
-use std::{
-    path::PathBuf,
-    time::{Duration, Instant},
-};
+use std::{path::PathBuf, time::Instant};
 
 use anyhow::bail;
 use harness::{Node, cluster::name};
@@ -25,8 +22,6 @@ use crate::{
 
 pub(crate) use prepare::prepare;
 
-/// The most that one round may take, looking included.
-const ROUND: Duration = Duration::from_secs(150);
 /// Lines of each node's log that a broken run keeps.
 const LOG_KEPT: usize = 2_000;
 
@@ -179,11 +174,12 @@ async fn rounds(
         arena.round = round;
         arena.crowd.stir(options.seed ^ u64::from(round));
         arena.clients.iter().for_each(Clients::wake);
-        let done = tokio::time::timeout(ROUND, async {
+        let limit = scenario.round_timeout;
+        let done = tokio::time::timeout(limit, async {
             fault.round(arena).await?;
             arena.look().await
         });
-        let done = done.await.unwrap_or_else(|_| bail!("the round took over {ROUND:?}"));
+        let done = done.await.unwrap_or_else(|_| bail!("the round took over {limit:?}"));
         if let Err(why) = done {
             verdict.failed = Some(format!("round {round}: {why:#}"));
             // What was noted before may tell more.

@@ -1,6 +1,6 @@
 //! A scenario: a fault, what goes on meanwhile, and what must hold.
 
-use std::{net::IpAddr, path::Path};
+use std::{net::IpAddr, path::Path, time::Duration};
 
 use anyhow::Result;
 use futures_util::future::BoxFuture;
@@ -48,6 +48,8 @@ pub struct Scenario {
     pub refusals: bool,
     /// Whether it needs the build of the node that has fail points.
     pub fail_points: bool,
+    /// The longest that one round may take, with the check of the invariants.
+    pub round_timeout: Duration,
     /// What it needs of the machine.
     pub needs: &'static [Mechanism],
     /// Prepares the place where the nodes will run, before their first start.
@@ -112,6 +114,7 @@ impl Scenario {
         planned: false,
         refusals: false,
         fail_points: false,
+        round_timeout: Duration::from_secs(150),
         needs: &[],
         begin: |_| anyhow::bail!("the scenario has no fault"),
     };

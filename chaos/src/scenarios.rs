@@ -25,6 +25,7 @@ mod memory;
 mod misread;
 mod narrow;
 mod one_way;
+mod overload;
 mod partition;
 mod planned;
 mod power_cut;
@@ -89,6 +90,7 @@ pub const ALL: &[Scenario] = &[
     memory::SHORT_OF_THREE,
     starved::STARVED,
     starved::STARVED_OF_THREE,
+    overload::OVERLOAD,
     planned::PLANNED,
     membership::MEMBERSHIP,
     membership::FOUR,
