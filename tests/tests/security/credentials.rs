@@ -20,10 +20,11 @@ async fn what_is_not_in_force_opens_nothing_and_is_told_why() -> Result<()> {
     let (guarded, other) = (Guarded::start(&config).await?, Guarded::start(&config).await?);
     let (node, client) = (&guarded.node, guarded.node.client());
     let admin = &guarded.admin;
-    let expired = token(node, &["--role", "admin", "--expires-in", "1s", "a"])?;
     let revoked = token(node, &["--role", "admin", "b"])?;
     let id = revoked.split('_').nth(1).unwrap_or_default();
     node.locally(&["token", "revoke", id])?;
+    // Created last, because creating another token purges the expired ones.
+    let expired = token(node, &["--role", "admin", "--expires-in", "1s", "a"])?;
     let last = if admin.ends_with('0') { '1' } else { '0' };
     let changed = format!("{}{last}", &admin[..admin.len() - 1]);
     let unsigned = unsigned(&json!({"iss": "http://127.0.0.1:1", "aud": "bellwether", "sub": "1",

@@ -98,11 +98,16 @@ impl Fixture {
     }
 
     pub(super) async fn check_coverage(&self) -> Result<()> {
-        let (old, now) = (&self.expected["coverage"], self.get("/api/v1/coverage?since=1d").await?);
-        for key in ["expected", "ok", "failed"] {
-            ensure!(now[key].as_u64() >= old[key].as_u64(), "{key}: was {old}, is {now}");
-        }
-        Ok(())
+        // The window ends at the slowest resource's last result, which lags right after a start.
+        eventually("coverage includes the stored checks", TIMEOUT, || async {
+            let now = self.get("/api/v1/coverage?since=1d").await?;
+            let old = &self.expected["coverage"];
+            for key in ["expected", "ok", "failed"] {
+                ensure!(now[key].as_u64() >= old[key].as_u64(), "{key}: was {old}, is {now}");
+            }
+            Ok(())
+        })
+        .await
     }
 
     pub(super) async fn check_configuration(&self) -> Result<()> {
