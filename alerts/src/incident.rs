@@ -137,7 +137,9 @@ impl Incident {
             self.timeline.iter_mut().rev().take(2).filter(|moment| at.since(moment.at) < TOGETHER);
         // What is told of a new alert is not counted with what came before it.
         let is_turn = |moment: &Moment| {
-            moment.text.starts_with("fired") || moment.text.starts_with("resolved")
+            ["fired", "resolved", "got worse", "improved"]
+                .iter()
+                .any(|turn| moment.text.starts_with(turn))
         };
         match recent.find(|moment| moment.text == text || is_turn(moment)) {
             Some(same) if same.text == text => same.times += 1,

@@ -31,6 +31,7 @@ use crate::Labels;
 const LONGEST: usize = 256 * 1_024;
 /// The most fields, calls and turns of a loop in one run.
 const STEPS: u64 = 1_000_000;
+const MAX_BRANCHES: usize = 1_000;
 const MAIN: &str = "";
 
 /// Templates that others call by name.
@@ -166,6 +167,21 @@ impl Library {
 }
 
 fn parse(source: &str) -> Result<BTreeMap<String, rewrite::Tree>, String> {
+    // The parser recurses for each `else if`.
+    let branches = source.matches("else").count();
+    if branches > MAX_BRANCHES {
+        return Err(format!(
+            "a template file has at most {MAX_BRANCHES} `else` branches; split it"
+        ));
+    }
+    if branches > 20 {
+        crate::rules::with_stack(|| parse_trees(source))
+    } else {
+        parse_trees(source)
+    }
+}
+
+fn parse_trees(source: &str) -> Result<BTreeMap<String, rewrite::Tree>, String> {
     let (main, defined) =
         Parser::new(source, "{{", "}}").and_then(Parser::parse).map_err(|why| why.to_string())?;
     let named = defined

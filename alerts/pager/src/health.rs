@@ -209,5 +209,5 @@ fn continue_or_end(desk: &mut Desk, id: Fingerprint, fleet: &Fleet<'_>, now: Now
             "the resource has been checked since, and the alert ends when it is healthy".to_owned(),
         ),
     };
-    desk.excuse(id, excuse);
+    desk.excuse(id, excuse, row.state.suppressed_by.is_some());
 }

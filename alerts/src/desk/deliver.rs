@@ -202,7 +202,12 @@ impl Desk {
         let listed = firing.iter().chain(&resolved);
         let mut alerts: Vec<_> =
             listed.filter_map(|id| Some((*id, self.alerts.get(id)?.clone()))).collect();
-        alerts.sort_by_key(|(_, alert)| std::cmp::Reverse((alert.is_firing(), alert.level)));
+        alerts.sort_by_cached_key(|(_, alert)| {
+            (
+                std::cmp::Reverse((alert.is_firing(), alert.level)),
+                alert.label("resource_id").to_owned(),
+            )
+        });
         let letter = Letter {
             receipt: receipt(slot, group, &channel.name, (outlet.attempts, self.term)),
             receiver: outlet.receiver.clone(),

@@ -5,7 +5,7 @@
 use model::Millis;
 
 use super::{Desk, raise::ORPHAN};
-use crate::{Alert, Fingerprint, Level, Now, Wanted, alert::Improvement, labels};
+use crate::{Alert, Fingerprint, Labels, Level, Now, Wanted, alert::Improvement, labels, shown};
 
 /// An improvement counts once it has lasted this long. A relapse before that pages nobody again.
 const IMPROVEMENT_HOLD: Millis = Millis::from_secs(300);
@@ -58,12 +58,7 @@ impl Desk {
     }
 
     /// Gives an alert the labels and the level that are wanted now, and returns the line for its timeline.
-    pub(super) fn revise(
-        &mut self,
-        id: Fingerprint,
-        wanted: &Wanted,
-        now: Now,
-    ) -> Option<&'static str> {
+    pub(super) fn revise(&mut self, id: Fingerprint, wanted: &Wanted, now: Now) -> Option<String> {
         let alert = self.alerts.get_mut(&id)?;
         let severity = wanted.labels.get("severity").map_or("", String::as_str);
         let level = wanted.outage.map_or_else(|| Level::of(severity), |outage| outage.level);
@@ -89,6 +84,11 @@ impl Desk {
             self.sequence += 1;
             alert.sequence = self.sequence;
         }
+        let is_changed = |name: &&String| alert.labels.get(*name) != wanted.labels.get(*name);
+        let names = alert.labels.keys().chain(wanted.labels.keys()).filter(is_changed);
+        let changed: Labels = names
+            .map(|name| (name.clone(), wanted.labels.get(name).cloned().unwrap_or_default()))
+            .collect();
         self.index(id, false);
         let alert = self.alerts.get_mut(&id)?;
         (alert.labels, alert.subject) = (wanted.labels.clone(), wanted.subject);
@@ -103,10 +103,10 @@ impl Desk {
         self.dirty.alerts.insert(id);
         self.unplaced.insert(id);
         match level {
-            _ if was_acknowledged => Some("got worse, and must be acknowledged again"),
-            _ if is_worse || level > former => Some("got worse"),
-            _ if level < former => Some("improved"),
-            _ => is_relabelled.then_some("labels changed"),
+            _ if was_acknowledged => Some("got worse, and must be acknowledged again".to_owned()),
+            _ if is_worse || level > former => Some("got worse".to_owned()),
+            _ if level < former => Some("improved".to_owned()),
+            _ => is_relabelled.then(|| format!("labels changed to {}", shown(&changed))),
         }
     }
 

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use model::Millis;
+use model::{Millis, ShardTime};
 
 use super::{Desk, MOST_ALERTS};
 use crate::{Fingerprint, Incident, Labels, Level, Now, Posted, Wanted, incident::cause_of};
@@ -43,10 +43,12 @@ impl Desk {
         Some(id)
     }
 
-    /// Leaves an alert as it is, but for the reason why it is muted.
-    pub fn excuse(&mut self, id: Fingerprint, excuse: Option<String>) {
+    /// Leaves an alert as it is, but for the reason why it is muted. Without `has_grace`, that ends as soon as it is
+    /// wanted again.
+    pub fn excuse(&mut self, id: Fingerprint, excuse: Option<String>, has_grace: bool) {
         if let Some(alert) = self.alerts.get_mut(&id).filter(|alert| alert.excuse != excuse) {
-            (alert.excuse, alert.excused_until) = (excuse, None);
+            alert.excused_until = (excuse.is_some() && !has_grace).then_some(ShardTime(0));
+            alert.excuse = excuse;
             self.dirty.alerts.insert(id);
         }
     }

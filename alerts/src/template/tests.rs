@@ -62,6 +62,13 @@ fn methods_and_functions_print_what_they_print_in_go() {
 }
 
 #[test]
+fn a_long_chain_of_branches_is_compiled_or_rejected_without_a_stack_overflow() {
+    let chain = |count| format!("{{{{ if .A }}}}{}{{{{ end }}}}", "{{ else if .B }}".repeat(count));
+    assert!(Library::default().compile(&chain(300), false).is_ok());
+    assert!(Library::default().compile(&chain(5_000), false).unwrap_err().contains("at most 1000"));
+}
+
+#[test]
 fn a_mistake_is_found_before_anything_is_sent() {
     for (source, told) in [
         ("{{ nope 1 }}", "function \"nope\""),

@@ -191,6 +191,17 @@ fn a_silenced_outage_is_not_listed_and_is_sent_again_when_the_silence_ends() {
 }
 
 #[test]
+fn an_outage_that_outlasts_its_maintenance_is_sent_again_at_once() {
+    let mut sim = one_chat();
+    sim.set("db", Critical);
+    sim.run(20);
+    sim.input("db", &Input::MaintenanceBegan("work".to_owned()));
+    assert_eq!(sim.lines(400), NONE);
+    sim.input("db", &Input::MaintenanceEnded);
+    assert_eq!(sim.lines(1), ["chat +db:critical"]);
+}
+
+#[test]
 fn a_job_pages_its_owner_with_the_owners_labels_once_its_ttl_has_passed() {
     let mut sim = one_chat();
     sim.edit("backup", check("push", json!({}), Runs::Reported(Millis::from_secs(90_000))));
