@@ -11,7 +11,7 @@ pub(crate) const HEARTBEAT: Duration = Duration::from_millis(100);
 pub(crate) const LEASE: Duration = Duration::from_millis(500);
 /// Timeout of a heartbeat.
 pub(crate) const RPC_TIMEOUT: Duration = Duration::from_millis(240);
-/// The largest factor. It bounds the lease, and so the failover time, to 8 s.
+/// The largest factor. It bounds the lease to 8 s.
 pub(crate) const MAX_SLOWDOWN: u32 = 16;
 
 /// As openraft's configuration has it.
