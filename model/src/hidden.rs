@@ -101,7 +101,7 @@ fn hide_history(value: &mut Value) {
                     // Any parameter can be a password: InfluxDB's is `p`.
                     ("url" | "read_url", Value::String(text)) => *text = with_query(text, |_| true),
                     ("metrics_path" | "__metrics_path__", Value::String(text)) => {
-                        *text = with_query(text, is_secret)
+                        *text = with_query(text, is_secret);
                     }
                     ("params", Value::Object(params)) => params
                         .iter_mut()

@@ -46,13 +46,13 @@ pub(crate) async fn send(
     match &outcome {
         Outcome::Sent => info!(channel, alerts, "a notification was sent"),
         Outcome::NotSent(why, _) => {
-            warn!(channel, why, "a notification was not sent, and is retried")
+            warn!(channel, why, "a notification was not sent, and is retried");
         }
         Outcome::Refused(why) => {
-            error!(channel, why, "a notification was rejected; fix the receiver, and reload")
+            error!(channel, why, "a notification was rejected; fix the receiver, and reload");
         }
         Outcome::Unknown(why) => {
-            warn!(channel, why, "a notification may not have arrived, and is sent again")
+            warn!(channel, why, "a notification may not have arrived, and is sent again");
         }
     }
     let receipt = receipt.with(outcome);

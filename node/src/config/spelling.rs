@@ -30,7 +30,7 @@ pub(super) fn restore(mut tree: Tree) -> Tree {
     children(&mut tree.value, &mut tree.place, &mut |section, value, place| match section {
         "defaults" => resource(value, place),
         "resources" | "sources" | "templates" => {
-            children(value, place, &mut |_, value, place| resource(value, place))
+            children(value, place, &mut |_, value, place| resource(value, place));
         }
         "history" | "alerts" => settings(value, place, false),
         _ => {}

@@ -134,7 +134,7 @@ impl Group {
         loop {
             match self.transfer(to).await {
                 Err(MembersError::NotLevel { .. }) if Instant::now() < until => {
-                    sleep(self.scale(LOOK)).await
+                    sleep(self.scale(LOOK)).await;
                 }
                 done => return done,
             }

@@ -67,7 +67,7 @@ fn settings(mut config: Value) -> Settings {
 }
 
 fn id(name: &str) -> ResourceId {
-    ResourceId::new(&format!("host:{name}")).unwrap()
+    ResourceId::new(format!("host:{name}")).unwrap()
 }
 
 struct Simulation {
@@ -282,6 +282,6 @@ fn check(kind: &'static str, document: Value, runs: Runs) -> impl FnOnce(&mut Re
         row.spec = Arc::new(ResourceSpec {
             check: CheckSpec::new(kind, &document, runs),
             ..(*row.spec).clone()
-        })
+        });
     }
 }

@@ -28,7 +28,7 @@ fn prometheus_rule_objects_are_rule_files_alone_in_lists_and_in_streams() {
     let service = "{apiVersion: v1, kind: Service, spec: {ports: []}, other: 1}";
     let list = format!("{{apiVersion: v1, kind: List, metadata: {{}}, items: [{a}, {b}]}}");
     for (text, expected) in [
-        (a.clone(), "a"),
+        (a, "a"),
         (list.clone(), "ab"),
         (format!("---\n# empty\n---\n{b}\n---\n{service}\n---\n{list}\n---\n"), "bab"),
         ("{kind: List, items: []}".to_owned(), ""),

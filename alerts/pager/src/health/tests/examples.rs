@@ -235,7 +235,8 @@ fn the_alert_that_a_resource_cannot_be_checked_is_not_resolved_while_it_is_down(
 #[test]
 fn a_critical_consequence_is_suppressed_only_by_a_cause_that_pages_as_urgently_or_was_announced() {
     let announced = Fault::new(Fault::ANNOUNCED, "until noon").then(Millis(0), Maintenance);
-    let causes: [(&dyn Fn(&mut Simulation), &[&str]); 6] = [
+    type Cause<'a> = &'a dyn Fn(&mut Simulation);
+    let causes: [(Cause<'_>, &[&str]); 6] = [
         (&|sim| sim.set("node", Warning), &["pager +node:critical"]),
         (&|sim| sim.set("node", Maintenance), &["pager +db:critical"]),
         (&|sim| sim.input("node", &Input::MaintenanceBegan("work".to_owned())), &[]),
