@@ -271,7 +271,7 @@ spec:
 apiVersion: batch/v1
 kind: Job
 metadata:
-  name: bellwether-declare-16ce6296
+  name: bellwether-declare-acf4e9cd
   namespace: bellwether
   labels:
     app.kubernetes.io/name: bellwether
