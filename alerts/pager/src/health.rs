@@ -172,7 +172,7 @@ fn want(row: &Resource, standing: &Standing, fleet: &Fleet<'_>, settings: &Setti
         labels: text::labels_of(row, level, fleet.is_upgraded, settings),
         annotations: text::annotations(row, standing),
         link: format!(
-            "{}/resources/{}",
+            "{}/ui/resources/{}",
             settings.external_url,
             text::path_segment(row.id().as_str())
         ),

@@ -256,7 +256,7 @@ impl Settings {
         let subject = Some(alerts::Fingerprint::of(&all));
         all.extend(self.monitoring_labels.clone());
         let (annotations, link) =
-            (labels([("summary", summary)]), format!("{}/cluster", self.external_url));
+            (labels([("summary", summary)]), format!("{}/ui/cluster", self.external_url));
         Wanted { labels: all, annotations, link, subject, ..Wanted::default() }
     }
 

@@ -104,7 +104,7 @@ impl Post {
     pub(crate) fn incident_url(&self, alert: &Alert) -> String {
         match alert.incident {
             0 => String::new(),
-            number => format!("{}/incidents/{number}", self.external_url),
+            number => format!("{}/ui/incidents/{number}", self.external_url),
         }
     }
 
@@ -115,7 +115,7 @@ impl Post {
             first.incident > 0 && alerts.all(|other| other.incident == first.incident)
         });
         only.map_or_else(
-            || format!("{}/alerts", self.external_url),
+            || format!("{}/ui/alerts", self.external_url),
             |alert| self.incident_url(alert),
         )
     }

@@ -165,7 +165,7 @@ impl Rule {
             annotations,
             value: promql::text(value(series)),
             link: format!(
-                "{}/explore?expr={}",
+                "{}/ui/explore?expr={}",
                 asking.external_url,
                 gotmpl::url_encode(&self.expr)
             ),

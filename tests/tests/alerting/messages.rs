@@ -35,7 +35,13 @@ async fn a_chat_is_told_what_is_down_for_how_long_it_was_and_that_a_removal_is_n
         title.starts_with("[FIRING:1] service:shop is CRITICAL: ") && color == "danger",
         "{title}"
     );
-    assert_eq!(link, format!("{base}/incidents/1"));
+    assert_eq!(link, format!("{base}/ui/incidents/1"));
+    let alerts = client.get("/api/v2/alerts").await?.json();
+    for url in [&*link, alerts[0]["generatorURL"].as_str().unwrap_or_default()] {
+        let page = client.get(url.trim_start_matches(&base)).await?.text;
+        // The second is what a binary says that was built without Node.js.
+        ensure!(page.contains("<html") || page.contains("without its pages"), "{url}: {page}");
+    }
     for fact in [
         "503",
         &format!("Target: {}/down", to.url),

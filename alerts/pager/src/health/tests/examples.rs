@@ -275,7 +275,7 @@ fn an_alert_names_its_target_without_secrets_and_ends_as_a_recovery_or_a_removal
     }
     let (_, alert) = &sim.run(240)[0].alerts[0];
     assert_eq!(alert.annotations["target"], "https://shop.example/?token=***");
-    assert!(alert.link.starts_with("/resources/host:"), "{}", alert.link);
+    assert!(alert.link.starts_with("/ui/resources/host:"), "{}", alert.link);
     sim.set("shop", Healthy);
     sim.rows.remove(&id("old"));
     let ends: BTreeSet<_> = sim.run(300)[0]
