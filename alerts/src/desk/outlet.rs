@@ -1,4 +1,4 @@
-//! What one channel has been sent of one group, and what it is still to be sent.
+//! Delivery state of one group on one channel: sent alerts, pending alerts and retries.
 //!
 //! Invariant: a message lists no muted alert as firing, and does not close an incident that still has one.
 
@@ -12,7 +12,7 @@ use crate::{Alert, Channel, Fingerprint, Now};
 
 const SECOND: Millis = Millis::from_secs(1);
 const MAX_BACKOFF: Millis = Millis::from_secs(60);
-/// After a refusal, which the same message is likely to meet again.
+/// Retry delay after a rejection, since the same message is likely to be rejected again.
 const AFTER_REFUSAL: Millis = Millis::from_secs(300);
 
 pub(super) type Ids = BTreeSet<Fingerprint>;
@@ -32,28 +32,28 @@ impl GroupState<'_> {
     }
 }
 
-/// What one channel knows of one group.
+/// Delivery state of one group on one channel.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub(super) struct Outlet {
     pub(super) receiver: String,
     /// See [`Channel::destination`].
     pub(super) destination: String,
-    /// Whether it is told of new alerts. One whose shift is over is told only of their end.
+    /// True if it is notified of new alerts. After its on-call shift it only gets resolved notifications.
     pub(super) is_current: bool,
-    /// It has been told that these fire.
+    /// Alerts that it has been sent as firing.
     pub(super) told: Ids,
     pub(super) told_at: Option<Now>,
     /// The desk's sequence when it was last sent firing alerts.
     pub(super) sequence: u64,
-    /// It is to be told of these, and may have been if `is_unsure`.
+    /// Alerts still to be sent. With `is_unsure` they may have arrived already.
     pub(super) pending: Ids,
     pub(super) is_unsure: bool,
-    /// Whether it has been told of anything that still fires.
+    /// True if it has been notified of an alert that is not yet resolved there.
     pub(super) has_heard: bool,
-    /// Since when it is owed a message.
+    /// Time since which a notification is due.
     pub(super) owed: Option<ShardTime>,
-    /// Whether that is so even if it knows all: `repeat_interval` is over.
+    /// True if `repeat_interval` has passed, so a notification is due without any change.
     is_reminded: bool,
     pub(super) attempt: Option<Attempt>,
     pub(super) attempts: u64,
@@ -120,7 +120,7 @@ impl Outlet {
         self.is_current && self.owed.is_none() && (state.sequence > self.sequence || lacks_outage())
     }
 
-    /// Finds out whether it is owed a message. Says whether it has changed.
+    /// Marks a notification as due if there is one. Returns true if the state must be stored.
     pub(super) fn consider(
         &mut self,
         channel: &Channel,
@@ -140,7 +140,7 @@ impl Outlet {
         before != (self.told.len(), self.pending.len(), self.owed)
     }
 
-    /// What a message would say now. None if there is nothing to say.
+    /// Returns the alerts of the next notification, or `None` if none is due.
     pub(super) fn content(&mut self, channel: &Channel, state: &GroupState<'_>) -> Option<Content> {
         // A fallback that is no longer needed is spared what it has not heard yet.
         let firing = if self.is_current { state.audible.clone() } else { Ids::new() };

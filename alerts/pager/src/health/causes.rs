@@ -14,10 +14,10 @@ const MAX_NAMED: usize = 10;
 /// A longer chain of causes counts as a cycle.
 const MAX_DEPTH: usize = 100;
 
-/// What the dependencies of a resource mean for its alert.
+/// Effect of a resource's dependencies on its alert.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(super) struct Standing {
-    /// Why it does not page.
+    /// The reason for suppressing it.
     pub(super) excuse: Option<String>,
     /// The number of consequences that it pages for, and the most urgent of them.
     pub(super) impact: (usize, Vec<String>),
@@ -36,7 +36,7 @@ fn fixed_level(row: &Resource) -> Option<Level> {
     (level != Level::UNRANKED).then_some(level)
 }
 
-/// How urgently a resource would page by itself.
+/// The level at which a resource would page by itself.
 fn urgency(row: &Resource) -> Level {
     outage_level(row).map_or(Level::UNRANKED, |own| fixed_level(row).unwrap_or(own))
 }
@@ -88,7 +88,7 @@ impl Causes {
     }
 }
 
-/// The resource that answers for a suppressed one: its first cause, unless that would not page urgently enough. Then
+/// The resource that pages for a suppressed one: its first cause, unless that would not page urgently enough. Then
 /// it is the furthest cause that would, or the resource itself.
 fn pager_of<'a>(row: &'a Resource, by_id: &BTreeMap<&ResourceId, &'a Resource>) -> &'a ResourceId {
     let next = |row: &&'a Resource| by_id.get(cause_of(row)?).copied();

@@ -13,7 +13,7 @@ const NOTIFY_WITHIN: Millis = Millis::from_secs(90);
 /// An improved outage stays with those who were paged for it.
 const IMPROVEMENT_HOLD: Millis = Millis::from_secs(300);
 
-/// What the receivers believe to fire, and at which level, by destination, key and resource.
+/// The level of each alert that is open at a receiver, by destination, key and resource.
 type Beliefs = BTreeMap<(String, String, String), Level>;
 
 /// The facts about a resource that the rules need.
@@ -45,7 +45,7 @@ struct History {
     random: StdRng,
     truths: BTreeMap<&'static str, Truth>,
     beliefs: Beliefs,
-    /// How often an outage was required to have been notified.
+    /// Number of times that an outage was required to have been notified.
     checked: usize,
 }
 
@@ -115,7 +115,7 @@ impl History {
         println!("{:5} s  {event}", self.sim.now.time.0 / 1_000);
     }
 
-    /// Checks a message, and updates what its receiver believes.
+    /// Checks a message, and updates the alerts that are open at its receiver.
     fn receive(&mut self, letter: &Letter) -> Result<(), String> {
         let channel = &self.sim.settings.integrations[&letter.receipt.channel].channel;
         let key = |resource: &str| {
