@@ -1,0 +1,1 @@
+//! Outbound connections for checks, sources, sinks, receivers, scraping and sign-in.
