@@ -3,16 +3,7 @@
 use model::{Millis, decode::word};
 use serde_json::Value;
 
-const DAY: u64 = 86_400_000;
-const UNITS: [(&str, u64); 7] = [
-    ("y", 365 * DAY),
-    ("w", 7 * DAY),
-    ("d", DAY),
-    ("h", 3_600_000),
-    ("m", 60_000),
-    ("s", 1_000),
-    ("ms", 1),
-];
+const MAX_DURATION: Millis = Millis::from_secs(36_600 * 86_400);
 
 /// Reads one such as `1h30m`, or `0`.
 ///
@@ -20,8 +11,7 @@ const UNITS: [(&str, u64); 7] = [
 /// It is none, or longer than a century.
 pub fn span(value: &Value) -> Result<Millis, String> {
     let text = word(value).unwrap_or_default();
-    let found = if text == "0" { Some(0) } else { sum(&text) };
-    found.map(Millis).ok_or_else(|| {
+    Millis::parse_prometheus(&text).filter(|found| *found <= MAX_DURATION).ok_or_else(|| {
         format!("expected a duration such as 30s, 1h30m or 2d, found {:.40}", value.to_string())
     })
 }
@@ -31,21 +21,6 @@ pub(crate) fn positive(value: &Value) -> Result<Millis, String> {
     span(value).and_then(
         |found| if found.0 == 0 { Err("it cannot be zero".to_owned()) } else { Ok(found) },
     )
-}
-
-fn sum(mut rest: &str) -> Option<u64> {
-    // Each unit comes once, the largest first.
-    let (mut units, mut total) = (UNITS.iter(), None);
-    while !rest.is_empty() {
-        let (count, after) = rest.split_at(rest.find(|found: char| !found.is_ascii_digit())?);
-        let (unit, next) =
-            after.split_at(after.find(|found: char| found.is_ascii_digit()).unwrap_or(after.len()));
-        let size = units.find(|(known, _)| *known == unit)?.1;
-        total =
-            Some(count.parse::<u64>().ok()?.checked_mul(size)?.checked_add(total.unwrap_or(0))?);
-        rest = next;
-    }
-    total.filter(|total| *total <= 36_600 * DAY)
 }
 
 /// Reads a truth value as YAML 1.1 has it, which those two read.

@@ -33,7 +33,7 @@ use crate::{
 #[into_params(parameter_in = Query)]
 pub(crate) struct Terms {
     /// How far back from now, at most 93d; 30d if absent
-    #[param(value_type = Option<String>, pattern = "^([0-9]+(ms|s|m|h|d))+$", max_length = 10)]
+    #[param(value_type = Option<String>, pattern = "^([0-9]+(y|w|d|h|m|s|ms))+$", max_length = 10)]
     since: Option<Millis>,
     /// A month of the calendar instead, such as 2027-01
     #[param(pattern = "^[0-9]{4}-[0-9]{2}$")]

@@ -368,6 +368,20 @@ pub fn duration(min: Millis, max: Millis) -> impl Fn(&Value) -> Result<Millis, S
     }
 }
 
+/// A size from `min` to `max` bytes: a number, or a text such as `2GiB`.
+pub fn size(min: u64, max: u64) -> impl Fn(&Value) -> Result<u64, String> {
+    move |value| {
+        let bytes = whole(value).or_else(|| crate::size::parse(value.as_str()?));
+        let bytes = bytes.ok_or_else(|| {
+            format!("expected a size such as 512MiB or 20GiB, of {min} bytes or more")
+        })?;
+        if bytes < min || bytes > max {
+            return Err(format!("{bytes} is outside {min} to {max} bytes"));
+        }
+        Ok(bytes)
+    }
+}
+
 /// A whole number from `min` to `max`.
 pub fn integer(min: u64, max: u64) -> impl Fn(&Value) -> Result<u64, String> {
     move |value| {

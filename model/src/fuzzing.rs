@@ -1,11 +1,11 @@
-//! What must hold of any bytes that somebody sends as a selector or a cursor.
+//! What must hold of any bytes that somebody sends as a selector, a cursor, a duration or a size.
 //!
 //! `make fuzz` drives these under coverage, the tests below over the corpus and mutations.
 
 use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
 
 use crate::{
-    Labels,
+    Labels, Millis,
     cursor::Cursor,
     selector::{MAX_SELECTOR, Selector},
 };
@@ -68,6 +68,41 @@ fn reads_back(text: &str) {
     }
 }
 
+/// A duration round-trips through its text form, and all entry points agree on its value.
+///
+/// # Panics
+/// If that does not hold.
+pub fn duration(bytes: &[u8]) {
+    let text = String::from_utf8_lossy(bytes);
+    let (strict, saturated) = (Millis::parse_prometheus(&text), Millis::parse_saturating(&text));
+    match text.parse::<Millis>() {
+        Ok(duration) => {
+            assert_eq!(Millis::parse_prometheus(&duration.to_string()), Some(duration));
+            assert_eq!(saturated, Some(duration));
+            assert!(strict.is_none_or(|strict| strict == duration));
+        }
+        Err(error) => {
+            assert!(saturated.is_none_or(|saturated| saturated.0 == u64::MAX));
+            assert!(strict.is_none() || text == "0");
+            assert!(!error.to_string().chars().any(char::is_control), "{error}");
+        }
+    }
+}
+
+/// A size is its leading number times a power of 1,024, in upper and in lower case.
+///
+/// # Panics
+/// If that does not hold.
+pub fn size(bytes: &[u8]) {
+    let text = String::from_utf8_lossy(bytes);
+    let parsed = crate::size::parse(&text);
+    assert_eq!(crate::size::parse(&text.to_ascii_uppercase()), parsed);
+    let Some(size) = parsed else { return };
+    let digits: String = text.chars().take_while(char::is_ascii_digit).collect();
+    let count: u128 = digits.parse().expect("a size starts with a number");
+    assert!((0..5).any(|power| count << (10 * power) == u128::from(size)), "{text:?} is {size}");
+}
+
 fn is_readable(error: &str) {
     assert!(!error.is_empty() && error.len() <= MAX_ERROR, "{} bytes: {error}", error.len());
     assert!(!error.chars().any(char::is_control), "{error:?}");
@@ -75,6 +110,16 @@ fn is_readable(error: &str) {
 
 #[cfg(test)]
 mod tests {
+    #[test]
+    fn any_bytes_are_a_duration_or_rejected() {
+        mutate::short("duration", 20_000, super::duration);
+    }
+
+    #[test]
+    fn any_bytes_are_a_size_or_rejected() {
+        mutate::short("size", 20_000, super::size);
+    }
+
     #[test]
     fn any_bytes_are_a_selector_or_refused() {
         mutate::short("selector", 20_000, super::selector);

@@ -13,7 +13,6 @@ pub mod cursor;
 pub mod decode;
 pub mod delivery;
 pub mod event;
-#[cfg(any(test, fuzzing))]
 #[doc(hidden)]
 pub mod fuzzing;
 pub mod grow;
@@ -34,6 +33,7 @@ pub mod rollup;
 pub mod schedule;
 pub mod selector;
 pub mod sighting;
+pub mod size;
 pub mod slots;
 pub mod spec;
 pub mod threshold;

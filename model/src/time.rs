@@ -5,7 +5,7 @@ use std::{fmt, str::FromStr};
 use chrono::{DateTime, SecondsFormat, Utc};
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 
-/// A length of time in milliseconds. Written as `30s`, `5m`, `1h30m`, `250ms`, `2d`.
+/// A length of time in milliseconds. Written as `30s`, `5m`, `1h30m`, `250ms`, `2d`, `2w`, `1y`.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Millis(pub u64);
 
@@ -24,13 +24,57 @@ pub struct WallTime(pub i64);
 
 /// A text that is not a duration.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("{0:?} is not a duration; write a number and a unit, such as 250ms, 30s, 5m, 1h30m or 2d")]
+#[error(
+    "{0:?} is not a duration; write a number and a unit, such as 250ms, 30s, 5m, 1h30m, 2d, 2w or 1y"
+)]
 pub struct InvalidDuration(pub String);
 
-const UNITS: [(&str, u64); 5] =
-    [("d", 86_400_000), ("h", 3_600_000), ("m", 60_000), ("s", 1_000), ("ms", 1)];
+const DAY: u64 = 86_400_000;
+/// Largest first. A year has 365 days, as in Prometheus.
+const UNITS: [(&str, u64); 7] = [
+    ("y", 365 * DAY),
+    ("w", 7 * DAY),
+    ("d", DAY),
+    ("h", 3_600_000),
+    ("m", 60_000),
+    ("s", 1_000),
+    ("ms", 1),
+];
+
+/// Sums the terms of a duration in milliseconds. With `ordered`, each unit appears at most once, largest first.
+fn parse(mut rest: &str, ordered: bool) -> Option<u128> {
+    let (mut units, mut total) = (&UNITS[..], 0_u128);
+    loop {
+        let (count, tail) = rest.split_at(rest.find(|c: char| !c.is_ascii_digit())?);
+        let (unit, tail) =
+            tail.split_at(tail.find(|c: char| c.is_ascii_digit()).unwrap_or(tail.len()));
+        let at = units.iter().position(|(name, _)| *name == unit)?;
+        total =
+            total.saturating_add(u128::from(count.parse::<u64>().ok()?) * u128::from(units[at].1));
+        if tail.is_empty() {
+            return Some(total);
+        }
+        if ordered {
+            units = &units[at + 1..];
+        }
+        rest = tail;
+    }
+}
 
 impl Millis {
+    /// Parses by the rules of Prometheus and Alertmanager files: `0` needs no unit, and `1m1h` is out of order.
+    #[must_use]
+    pub fn parse_prometheus(text: &str) -> Option<Self> {
+        let total = if text == "0" { 0 } else { parse(text, true)? };
+        total.try_into().ok().map(Self)
+    }
+
+    /// Like [`str::parse`], but a total that overflows becomes the maximum.
+    #[must_use]
+    pub fn parse_saturating(text: &str) -> Option<Self> {
+        parse(text, false).map(|total| Self(total.try_into().unwrap_or(u64::MAX)))
+    }
+
     /// So many seconds.
     #[must_use]
     pub const fn from_secs(seconds: u64) -> Self {
@@ -62,7 +106,8 @@ impl fmt::Display for Millis {
             return f.write_str("0s");
         }
         let mut rest = self.0;
-        for (unit, size) in UNITS {
+        // Days are the largest unit in output: version 0.2.0 and API clients do not parse `w` or `y`.
+        for (unit, size) in UNITS.into_iter().filter(|(_, size)| *size <= DAY) {
             let count = rest / size;
             if count > 0 {
                 write!(f, "{count}{unit}")?;
@@ -77,26 +122,8 @@ impl FromStr for Millis {
     type Err = InvalidDuration;
 
     fn from_str(text: &str) -> Result<Self, InvalidDuration> {
-        let invalid = || InvalidDuration(text.chars().take(40).collect());
-        let mut rest = text;
-        let mut total: u64 = 0;
-        while !rest.is_empty() {
-            let digits = rest.find(|c: char| !c.is_ascii_digit()).ok_or_else(invalid)?;
-            let unit_end = rest[digits..]
-                .find(|c: char| c.is_ascii_digit())
-                .map_or(rest.len(), |at| digits + at);
-            let (_, size) = UNITS
-                .iter()
-                .find(|(unit, _)| *unit == &rest[digits..unit_end])
-                .ok_or_else(invalid)?;
-            let count: u64 = rest[..digits].parse().map_err(|_| invalid())?;
-            total = count
-                .checked_mul(*size)
-                .and_then(|part| total.checked_add(part))
-                .ok_or_else(invalid)?;
-            rest = &rest[unit_end..];
-        }
-        if text.is_empty() { Err(invalid()) } else { Ok(Self(total)) }
+        let total = parse(text, false).and_then(|total| total.try_into().ok());
+        total.map(Self).ok_or_else(|| InvalidDuration(text.chars().take(40).collect()))
     }
 }
 
@@ -211,6 +238,8 @@ impl<'de> Deserialize<'de> for WallTime {
 
 #[cfg(test)]
 mod tests {
+    use rand::{RngExt, SeedableRng, rngs::StdRng};
+
     use super::*;
 
     #[test]
@@ -223,6 +252,50 @@ mod tests {
         for text in ["", "10", "s", "-5s", "5 s", "5parsecs", "1.5s", "99999999999999999999s"] {
             assert!(text.parse::<Millis>().is_err(), "{text}");
         }
+    }
+
+    #[test]
+    fn the_three_entry_points_differ_only_in_zero_order_and_overflow() {
+        let all = |millis| [Some(millis); 3];
+        for (text, expected) in [
+            ("1y", all(31_536_000_000)),
+            ("2w", all(1_209_600_000)),
+            ("1y1w1d1h1m1s1ms", all(32_230_861_001)),
+            ("007s", all(7_000)),
+            ("18446744073709551615ms", all(u64::MAX)),
+            ("0", [None, Some(0), None]),
+            ("1m1h", [Some(3_660_000), None, Some(3_660_000)]),
+            ("1s1s", [Some(2_000), None, Some(2_000)]),
+            ("999999999999y", [None, None, Some(u64::MAX)]),
+            ("999999999999y5x", [None; 3]),
+            ("1Y", [None; 3]),
+            ("1h5", [None; 3]),
+            ("+1w", [None; 3]),
+        ] {
+            let found =
+                [text.parse().ok(), Millis::parse_prometheus(text), Millis::parse_saturating(text)];
+            assert_eq!(found, expected.map(|millis| millis.map(Millis)), "{text}");
+        }
+    }
+
+    #[test]
+    fn weeks_and_years_are_written_as_days() {
+        assert_eq!("1y1w1h".parse::<Millis>().unwrap().to_string(), "372d1h");
+    }
+
+    #[test]
+    fn the_parser_accepts_exactly_what_the_schema_pattern_matches() {
+        let pattern = regex::Regex::new(crate::kind::schema::DURATION).unwrap();
+        let parts = ["0", "7", "12", "3", "y", "w", "d", "h", "m", "s", "ms", " ", ".", "é"];
+        let (mut random, mut accepted) = (StdRng::seed_from_u64(42), 0);
+        for _ in 0..20_000 {
+            let text: String = (0..random.random_range(0..5))
+                .map(|_| parts[random.random_range(0..parts.len())])
+                .collect();
+            assert_eq!(text.parse::<Millis>().is_ok(), pattern.is_match(&text), "{text:?}");
+            accepted += u32::from(pattern.is_match(&text));
+        }
+        assert!(accepted > 500, "only {accepted} inputs were durations");
     }
 
     #[test]

@@ -72,7 +72,7 @@ pub(crate) struct TokenRequest {
     #[schema(format = "label-selector", max_length = 8192)]
     selector: Option<String>,
     /// How long it lasts, such as `90d`; until it is revoked if absent.
-    #[schema(pattern = "^([0-9]+(d|h|m|s|ms))+$")]
+    #[schema(pattern = "^([0-9]+(y|w|d|h|m|s|ms))+$")]
     expires_in: Option<String>,
 }
 

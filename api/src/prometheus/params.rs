@@ -59,13 +59,9 @@ pub(crate) fn time(text: &str) -> Option<i64> {
 
 /// From seconds, or such as `1h30m`.
 fn span(text: &str) -> Option<i64> {
-    let longer = [("w", 7), ("y", 365)].into_iter().find_map(|(unit, days)| {
-        Some(Millis(text.strip_suffix(unit)?.parse().ok()?).times(days * 86_400_000))
-    });
     seconds(text).or_else(|| {
-        longer
-            .or_else(|| text.parse().ok())
-            .map(|span| span.0.min(FURTHEST.cast_unsigned()).cast_signed())
+        let span = Millis::parse_saturating(text.strip_prefix('+').unwrap_or(text))?;
+        Some(span.0.min(FURTHEST.cast_unsigned()).cast_signed())
     })
 }
 

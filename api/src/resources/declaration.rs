@@ -66,10 +66,10 @@ pub(crate) struct Declaration {
     #[schema(value_type = Check)]
     check: Value,
     /// How often, such as `10s`.
-    #[schema(pattern = "^([0-9]+(d|h|m|s|ms))+$")]
+    #[schema(pattern = "^([0-9]+(y|w|d|h|m|s|ms))+$")]
     interval: Option<String>,
     /// How long one check may take.
-    #[schema(pattern = "^([0-9]+(d|h|m|s|ms))+$")]
+    #[schema(pattern = "^([0-9]+(y|w|d|h|m|s|ms))+$")]
     timeout: Option<String>,
     /// Failed checks in a row before the health falls.
     #[schema(minimum = 1, maximum = 1000)]
@@ -78,7 +78,7 @@ pub(crate) struct Declaration {
     #[schema(minimum = 1, maximum = 1000)]
     successes: Option<u32>,
     /// Silence longer than this is UNKNOWN; at least `interval` and `timeout` together, or the `ttl` of a push.
-    #[schema(pattern = "^([0-9]+(d|h|m|s|ms))+$")]
+    #[schema(pattern = "^([0-9]+(y|w|d|h|m|s|ms))+$")]
     stale_after: Option<String>,
     /// Limits by metric.
     #[schema(schema_with = thresholds)]

@@ -49,7 +49,7 @@ pub(crate) struct Span {
     #[param(value_type = Option<String>, pattern = r"^([0-9]{1,11}(\.[0-9]*)?|[0-9]{4}-.+)$")]
     to: Option<i64>,
     /// Between two points, in seconds or such as `5m`; if absent, each sample of up to a day
-    #[param(value_type = Option<String>, pattern = "^([0-9]{1,9}|([0-9]+(d|h|m|s|ms))+)$")]
+    #[param(value_type = Option<String>, pattern = "^([0-9]{1,9}|([0-9]+(y|w|d|h|m|s|ms))+)$")]
     step: Option<i64>,
 }
 

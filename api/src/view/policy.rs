@@ -23,7 +23,7 @@ pub(crate) struct ThresholdView {
     #[schema(value_type = Option<f64>, minimum = 0)]
     hysteresis: f64,
     /// How long a value must violate before a level is entered.
-    #[schema(value_type = Option<String>, pattern = "^([0-9]+(d|h|m|s|ms))+$")]
+    #[schema(value_type = Option<String>, pattern = "^([0-9]+(y|w|d|h|m|s|ms))+$")]
     r#for: Millis,
 }
 
@@ -35,7 +35,7 @@ pub(crate) struct FlappingView {
     #[schema(minimum = 2, maximum = 100)]
     changes: u32,
     /// The window that they fall in.
-    #[schema(value_type = String, pattern = "^([0-9]+(d|h|m|s|ms))+$")]
+    #[schema(value_type = String, pattern = "^([0-9]+(y|w|d|h|m|s|ms))+$")]
     window: Millis,
 }
 

@@ -43,6 +43,8 @@ pub enum Takes {
     Body(usize),
     /// A whole number, from the first to the second.
     Whole(u64, u64),
+    /// A number of bytes or a text such as `2GiB`, from the first to the second. It is stored as a number.
+    Size(u64, u64),
     /// A number, from the first to below the second.
     Number(f64, f64),
     /// `true` or `false`.

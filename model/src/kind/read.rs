@@ -7,7 +7,8 @@ use serde_json::{Map, Value, json};
 use super::{Absent, Holds, Key, Section, Takes};
 use crate::{
     decode::{
-        Fields, Problems, body, boolean, duration, entries, integer, items, nearest, number, text,
+        Fields, Problems, body, boolean, duration, entries, integer, items, nearest, number, size,
+        text,
     },
     spec::Origin,
 };
@@ -89,6 +90,7 @@ impl Reader<'_> {
             Takes::Text(most) => text(*most)(value).map(Value::from),
             Takes::Body(most) => body(*most)(value).map(Value::from),
             Takes::Whole(from, to) => integer(*from, *to)(value).map(Value::from),
+            Takes::Size(from, to) => size(*from, *to)(value).map(Value::from),
             Takes::Number(from, below) => within(value, *from, *below),
             Takes::YesNo => boolean(value).map(Value::from),
             Takes::Span(from, to) => duration(*from, *to)(value).map(|span| json!(span)),

@@ -8,7 +8,9 @@ use super::{
 };
 
 /// Durations as [`crate::Millis`] reads them.
-pub const DURATION: &str = "^([0-9]+(d|h|m|s|ms))+$";
+pub const DURATION: &str = "^([0-9]+(y|w|d|h|m|s|ms))+$";
+/// Sizes as [`crate::size::parse`] reads them.
+pub const SIZE: &str = r"^[0-9]+\s*[kKmMgGtT]?[iI]*[bB]*\s*$";
 
 impl Kinds {
     /// That of a resource's `check:`: exactly one key, which names the kind.
@@ -64,6 +66,9 @@ fn of_value(takes: &Takes) -> Value {
         Takes::Text(most) => text(*most),
         Takes::Body(most) => json!({"type": "string", "maxLength": most}),
         Takes::Whole(from, to) => json!({"type": "integer", "minimum": from, "maximum": to}),
+        Takes::Size(from, to) => {
+            json!({"type": ["string", "integer"], "pattern": SIZE, "minimum": from, "maximum": to})
+        }
         Takes::Number(from, below) => {
             json!({"type": "number", "minimum": from, "exclusiveMaximum": below})
         }

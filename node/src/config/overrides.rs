@@ -18,6 +18,8 @@ enum Kind {
     /// Absolute afterwards, because clients that are told of it run elsewhere.
     Path,
     Number,
+    /// A number of bytes, or a text such as `2GiB`.
+    Size,
 }
 
 /// Every value that a variable can take the place of, as `SECTION__KEY`.
@@ -28,8 +30,8 @@ const KNOWN: [(&str, Kind); 19] = [
     ("node__region", Kind::Text),
     ("node__zone", Kind::Text),
     ("node__data_dir", Kind::Path),
-    ("node__disk_reserve", Kind::Number),
-    ("node__memory_limit", Kind::Number),
+    ("node__disk_reserve", Kind::Size),
+    ("node__memory_limit", Kind::Size),
     ("listen__http", Kind::Text),
     ("listen__grpc", Kind::Text),
     ("listen__peer", Kind::Text),
@@ -115,6 +117,7 @@ fn apply_variable(
     let value = match kind {
         Kind::Text => Value::from(text),
         Kind::Path => Value::from(absolute(text)),
+        Kind::Size => text.parse::<u64>().map_or_else(|_| Value::from(text), Value::from),
         Kind::Number => {
             let number: u64 =
                 text.parse().map_err(|_| format!("expected a whole number, found {text:?}"))?;

@@ -9,7 +9,7 @@ mod tests;
 use model::{
     Kinds,
     access::Role,
-    kind::schema::{DURATION, object},
+    kind::schema::{DURATION, SIZE, object},
     selector::MAX_SELECTOR,
 };
 use serde_json::{Value, json};
@@ -96,10 +96,10 @@ fn node() -> Value {
             "data_dir": text("Where it keeps its state; a relative path starts at this file.", 1_000),
             "disk_reserve": {"description": "Bytes that are kept free on the file system of data_dir: with \
                 less, writes are refused; the smaller of 256 MiB and 5 % if absent.",
-                "type": "integer", "minimum": 0, "maximum": MAX_BYTES},
+                "type": ["string", "integer"], "pattern": SIZE, "minimum": 0, "maximum": MAX_BYTES},
             "memory_limit": {"description": "Bytes of memory that the node may use: close to the limit, \
                 lists and watches are refused; the control group's limit if absent.",
-                "type": "integer", "minimum": MIN_MEMORY, "maximum": MAX_BYTES},
+                "type": ["string", "integer"], "pattern": SIZE, "minimum": MIN_MEMORY, "maximum": MAX_BYTES},
         }),
     )
 }

@@ -9,7 +9,7 @@ use std::{
 use api::HostName;
 use model::{
     ResourceSpec,
-    decode::{Fields, Problems, boolean, integer, nearest, shown_key, text},
+    decode::{Fields, Problems, boolean, integer, nearest, shown_key, size, text},
     kind::Section,
     selector::is_plain_value,
 };
@@ -183,8 +183,8 @@ pub(super) fn node(fields: Option<Fields<'_>>, place: &dyn Fn(&str, &str) -> Pat
     if let Some(file) = first_existing(&data_dir).filter(|path| !path.is_dir()) {
         fields.problem("data_dir", format!("{} is not a directory", file.display()));
     }
-    let disk_reserve = fields.optional("disk_reserve", integer(0, MAX_BYTES));
-    let memory_limit = fields.optional("memory_limit", integer(MIN_MEMORY, MAX_BYTES));
+    let disk_reserve = fields.optional("disk_reserve", size(0, MAX_BYTES));
+    let memory_limit = fields.optional("memory_limit", size(MIN_MEMORY, MAX_BYTES));
     fields.finish();
     Node { name, region, zone, data_dir, disk_reserve, memory_limit }
 }

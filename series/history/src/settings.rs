@@ -8,7 +8,7 @@ use std::{collections::BTreeMap, path::PathBuf};
 
 use model::{
     Millis,
-    decode::{Fields, Problems, duration, integer, text, whole, word},
+    decode::{Fields, Problems, duration, integer, size, text, word},
 };
 use serde_json::Value;
 use series::{Labels, Limits, Rollup};
@@ -20,6 +20,7 @@ use crate::{
 pub use schema::schema;
 
 pub(crate) const LEAST_MEMORY: u64 = 16 << 20;
+const MAX_SIZE: u64 = 1 << 50;
 const MOST_ENTRIES: usize = 1_000;
 const MOST_RECEIVERS: usize = 8;
 const MINUTE: Millis = Millis::from_secs(60);
@@ -80,9 +81,9 @@ impl Settings {
             retention: fields
                 .optional("retention", duration(MINUTE, LONGEST))
                 .unwrap_or(DAY.times(30)),
-            disk: fields.optional("disk", size(1 << 10)).unwrap_or(20 << 30),
-            memory: fields.optional("memory", size(LEAST_MEMORY)),
-            queue: fields.optional("queue", size(1 << 20)).unwrap_or(20 << 30),
+            disk: fields.optional("disk", size(1 << 10, MAX_SIZE)).unwrap_or(20 << 30),
+            memory: fields.optional("memory", size(LEAST_MEMORY, MAX_SIZE)),
+            queue: fields.optional("queue", size(1 << 20, MAX_SIZE)).unwrap_or(20 << 30),
             late: fields
                 .optional("late", duration(MINUTE, DAY.times(366)))
                 .unwrap_or(MINUTE.times(180)),
@@ -143,23 +144,6 @@ fn receiver<'v>(fields: &mut Fields<'v>, reading: &'v Reading<'_>) -> Option<Rec
     let endpoint = endpoint?;
     let address = || endpoint.url[url::Position::BeforeHost..url::Position::AfterPath].to_owned();
     Some(Receiver { name: name.unwrap_or_else(address), endpoint, relabel })
-}
-
-/// Bytes, as a number or such as `20GiB`. As in Prometheus, `GB` means the same.
-fn size(least: u64) -> impl Fn(&Value) -> Result<u64, String> {
-    move |value| {
-        let written = value.as_str().unwrap_or_default().to_ascii_lowercase();
-        let (number, unit) = written
-            .split_at(written.find(|found: char| !found.is_ascii_digit()).unwrap_or(written.len()));
-        let power = ["", "k", "m", "g", "t"]
-            .iter()
-            .position(|known| *known == unit.trim().trim_end_matches('b').trim_end_matches('i'));
-        let bytes =
-            whole(value).or_else(|| number.parse::<u64>().ok()?.checked_mul(1 << (10 * power?)));
-        bytes.filter(|bytes| (least..1 << 50).contains(bytes)).ok_or_else(|| {
-            format!("expected a size such as 512MiB or 20GiB, of {least} bytes or more")
-        })
-    }
 }
 
 pub(crate) fn labels(value: &Value) -> Result<Labels, String> {

@@ -32,7 +32,7 @@ impl DeclaredSink for DeclaredFile {
         .required(),
         Key::new(
             "rotate_bytes",
-            Takes::Whole(LEAST, 1 << 40),
+            Takes::Size(LEAST, 1 << 40),
             "The size in bytes at which a new file begins.",
         )
         .or(Absent::Filled("134217728")),

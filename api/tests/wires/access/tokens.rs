@@ -100,7 +100,7 @@ async fn a_token_ends_when_it_is_to_and_is_read_strictly() {
         json!({"name": "a"}),
         json!({"name": "a", "role": "root"}),
         json!({"name": "a", "role": "admin", "selector": "a=b"}),
-        json!({"name": "a", "role": "viewer", "expires_in": "1y"}),
+        json!({"name": "a", "role": "viewer", "expires_in": "11y"}),
         json!({"name": "a", "role": "viewer", "secret": "x"}),
     ] {
         node.ask(&admin, "POST", "/api/v1/tokens", bad).await.problem(400);

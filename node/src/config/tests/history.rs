@@ -32,3 +32,20 @@ fn a_mistake_is_named_with_its_line() {
         "{all}"
     );
 }
+
+#[test]
+fn all_sections_accept_the_same_durations_and_sizes() {
+    let text = "node: {memory_limit: 2GiB}\nhistory: {retention: 1y, memory: 1GiB}\n\
+        sinks: [{file: {path: e.jsonl, rotate_bytes: 16MB}}]\n\
+        resources: [{type: SERVICE, name: a, check: {push: {ttl: 2w}}}]\n";
+    let files = Files::new(&[("b.yaml", text)]);
+    let environment = vec![("BELLWETHER_NODE__DISK_RESERVE".into(), "1 gb".into())];
+    let config = Config::load(&Origins { environment, ..files.origins() }).unwrap();
+    assert_eq!(
+        (config.node.memory_limit, config.node.disk_reserve),
+        (Some(2 << 30), Some(1 << 30))
+    );
+    assert_eq!(config.history.retention.to_string(), "365d");
+    assert_eq!(config.sinks[0].document["rotate_bytes"], 16 << 20);
+    assert_eq!(config.resources[0].check.to_json()["push"]["ttl"], "14d");
+}

@@ -1,6 +1,6 @@
 //! The JSON Schema of the section, for editors.
 
-use model::kind::schema::{DURATION, object};
+use model::kind::schema::{DURATION, SIZE, object};
 use serde_json::{Value, json};
 
 use crate::scrape::relabel::Action;
@@ -14,7 +14,7 @@ fn span(about: &str, default: &str) -> Value {
 }
 
 fn size(about: &str) -> Value {
-    json!({"description": about, "type": ["string", "integer"]})
+    json!({"description": about, "type": ["string", "integer"], "pattern": SIZE})
 }
 
 fn word(about: &str) -> Value {
