@@ -36,6 +36,7 @@ pub mod sighting;
 pub mod size;
 pub mod slots;
 pub mod spec;
+pub mod terminal;
 pub mod threshold;
 pub mod time;
 pub mod uptime;

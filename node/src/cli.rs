@@ -39,7 +39,6 @@ mod token;
 mod topic;
 mod verify;
 mod version;
-pub(crate) mod yaml;
 
 use std::{io, process::ExitCode, time::Duration};
 

@@ -1,75 +1,39 @@
-//! The configuration: strict YAML in, one immutable value or every problem at once out.
+//! The configuration of a node: its own sections, and the shared ones of the `config` crate.
 //!
 //! Invariant: a [`Config`] that exists is valid; nothing in it is checked again later.
 
 mod alerts;
-pub(crate) mod applied;
 mod auth;
-mod cycles;
-mod files;
-#[cfg(any(test, fuzzing))]
-pub(crate) mod fuzzing;
+pub(crate) mod cluster_wide;
 mod history;
-mod home;
-mod merge;
-mod overrides;
 mod peers;
-mod place;
-mod places;
-mod problem;
 pub(crate) mod quickstart;
-mod remarks;
-mod resources;
 pub(crate) mod schema;
-mod secrets;
 mod sections;
-mod sinks;
-mod sources;
-mod spelling;
 mod targets;
-mod templates;
 #[cfg(test)]
 mod tests;
-mod text;
-mod thresholds;
-pub(crate) mod yaml;
+mod variables;
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    ffi::OsString,
-    net::SocketAddr,
-    path::{Path, PathBuf},
+use std::{collections::BTreeMap, ffi::OsString, net::SocketAddr, path::PathBuf};
+
+pub(crate) use config::{
+    ConfigProblem, Invalid, Secret, Sink,
+    applied::Draft,
+    expanded, load_thresholds,
+    overrides::as_environment,
+    prometheus::{document, document_with_warnings},
+    written_id, written_source_id,
 };
+use config::{Context, Document, Loaded, Resources, Scope, Sections, overrides, secrets};
+use model::{ResourceSpec, decode::Fields, spec::Defaults};
+use serde_json::Value;
 
-use model::{
-    ResourceSpec,
-    decode::{Fields, Problems},
-    spec::{Defaults, Origin, SpecDecoder},
-};
-use serde_json::{Map, Value};
-use sha2::{Digest, Sha256};
-
-pub(crate) use self::alerts::{document, document_with_warnings};
-use crate::kinds::KINDS;
+use crate::kinds::{KINDS, OMITTED_SINKS, SINKS};
 pub(crate) use auth::Auth;
-use files::Reader;
-pub(crate) use home::expanded;
-pub(crate) use overrides::as_environment;
 pub(crate) use peers::Peers;
-use place::{Source, Sources, Tree};
-pub(crate) use problem::{ConfigProblem, Invalid};
-pub(crate) use resources::written_id;
-pub(crate) use secrets::Secret;
 pub(crate) use sections::{Cluster, Grpc, Listen, ListenTls, Node};
-#[cfg(not(feature = "pulsar"))]
-pub(crate) use sinks::NO_PULSAR;
-pub(crate) use sinks::Sink;
-pub(crate) use sources::written_source_id;
 pub(crate) use targets::Targets;
-pub(crate) use thresholds::load_thresholds;
-
-/// The most values of a configuration, aliases and templates expanded.
-const MAX_VALUES: usize = 8_000_000;
 
 /// What the node runs by.
 #[derive(Debug, Clone)]
@@ -95,7 +59,7 @@ pub(crate) struct Config {
     /// Where checks of the API may connect to.
     pub(crate) targets: Targets,
     /// What kinds of check have in sections of their own, by the section's name.
-    pub(crate) sections: BTreeMap<&'static str, Map<String, Value>>,
+    pub(crate) sections: Sections,
     /// What a declaration gets where it says nothing.
     pub(crate) defaults: Defaults,
     /// What is watched, in the order of the document.
@@ -153,159 +117,59 @@ impl Config {
         Self::examine(origins, true)
     }
 
-    fn examine(origins: &Origins, closely: bool) -> Result<(Self, Vec<ConfigProblem>), Invalid> {
-        let (mut sources, mut budget, mut problems) = (Sources::default(), MAX_VALUES, Vec::new());
-        match read(origins, &mut sources, &mut budget, &mut problems) {
-            Some(tree) => {
-                let how = (origins.file.as_deref(), closely);
-                Self::settle(tree, &sources, how, &mut budget, problems)
-            }
-            None => Err(Invalid::new(problems)),
-        }
-    }
-
-    /// Decodes and checks what was read; `problems` are those of the reading.
-    fn settle(
-        mut tree: Tree,
-        sources: &Sources,
-        (file, closely): (Option<&Path>, bool),
-        budget: &mut usize,
-        mut problems: Vec<ConfigProblem>,
-    ) -> Result<(Self, Vec<ConfigProblem>), Invalid> {
-        if !tree.value.is_object() {
-            let detail =
-                "this is not a configuration; expected keys such as `cluster` and `resources`";
-            problems.push(ConfigProblem::at(sources, tree.place.spot, "", detail));
-            return Err(Invalid::new(problems));
-        }
-        sinks::put_default(&mut tree);
-        let (decoded, concerns, remarks) =
-            (Problems::default(), Problems::default(), Problems::default());
-        let unfit = templates::expand(&mut tree, budget, &remarks);
-        problems.extend(templates::locate(sources, &tree, unfit));
-        let asides = Asides { concerns: &concerns, remarks: closely.then_some(&remarks) };
-        let config = decode(&tree, sources, file, (&decoded, &asides));
-        let located = |found: Problems| templates::locate(sources, &tree, found.into_vec());
-        let warnings = templates::locate(sources, &tree, decoded.take_warnings());
-        problems.extend(located(decoded));
-        match config {
-            Some(mut config) if problems.is_empty() => {
-                config.warnings.extend(warnings);
-                let concerns = located(concerns);
-                // In the order of the lines.
-                let remarks = Invalid::new(located(remarks)).problems;
-                templates::take_out(&mut tree);
-                let digest = digest(&tree.value);
-                // Absolute, because clients that are told of it run elsewhere.
-                let file = file.map(|file| std::path::absolute(file).unwrap_or(file.to_owned()));
-                let overridden = overrides::overridden(&tree, sources);
-                let document = tree.value;
-                let config = Self { document, digest, file, concerns, overridden, ..config };
-                Ok((config, remarks))
-            }
-            _ => Err(Invalid::new(problems)),
-        }
+    fn examine(origins: &Origins, lint: bool) -> Result<(Self, Vec<ConfigProblem>), Invalid> {
+        let document = read(origins)?;
+        let overridden = document.overridden(variables::KNOWN);
+        let Loaded { value: mut config, document, digest, concerns, warnings, remarks } =
+            document.decode(KINDS, |root, context| decode(root, context, lint))?;
+        config.warnings.extend(warnings);
+        // Absolute, because clients that are told of it run elsewhere.
+        let file = origins.file.clone().map(|file| std::path::absolute(&file).unwrap_or(file));
+        Ok((Self { document, digest, file, concerns, overridden, ..config }, remarks))
     }
 }
 
-/// What is said of a configuration that is sound.
-struct Asides<'a> {
-    /// What never works.
-    concerns: &'a Problems,
-    /// What may be meant; none where nobody asks.
-    remarks: Option<&'a Problems>,
-}
-
-fn read(
-    origins: &Origins,
-    sources: &mut Sources,
-    budget: &mut usize,
-    problems: &mut Vec<ConfigProblem>,
-) -> Option<Tree> {
-    let mut tree = match &origins.file {
-        Some(file) => Reader::new(sources, budget, problems).read(file)?,
-        None => {
-            let parsed = quickstart::read(sources, budget);
-            Reader::new(sources, budget, problems).accept(parsed)?
-        }
-    };
-    problems.extend(overrides::apply_environment(&mut tree, sources, &origins.environment));
-    let data_dir = origins.data_dir.as_deref().map(overrides::absolute);
-    let flags = [
-        ("--listen-http", ("listen", "http"), &origins.listen_http),
-        ("--data-dir", ("node", "data_dir"), &data_dir),
-    ];
-    for (flag, path, value) in flags {
-        if let Some(value) = value {
-            overrides::apply_flag(&mut tree, sources, flag, path, value);
-        }
+fn read(origins: &Origins) -> Result<Document, Invalid> {
+    let mut document = origins.file.as_deref().map_or_else(quickstart::read, Document::read)?;
+    document.apply_environment(variables::KNOWN, &origins.environment);
+    if let Some(address) = &origins.listen_http {
+        document.apply_flag("--listen-http", ("listen", "http"), address);
+    }
+    if let Some(path) = &origins.data_dir {
+        document.apply_flag("--data-dir", ("node", "data_dir"), &overrides::absolute(path));
     }
     if origins.file.is_none()
-        && let Err(detail) = quickstart::substitute(&mut tree)
+        && let Err(detail) = quickstart::substitute(document.value_mut())
     {
-        let found = tree.place.find("/listen/http");
-        problems.push(ConfigProblem::at(sources, found.spot, found.key, detail));
-        return None;
+        return Err(document.reject("/listen/http", detail));
     }
-    Some(tree)
+    document.add_default_sink();
+    Ok(document)
 }
 
-fn decode(
-    tree: &Tree,
-    sources: &Sources,
-    file: Option<&Path>,
-    (problems, asides): (&Problems, &Asides<'_>),
-) -> Option<Config> {
-    let base = file.and_then(Path::parent).unwrap_or(Path::new(""));
-    // Paths in a file start at the main file's directory, all others where the command runs.
-    let place = |pointer: &str, written: &str| -> PathBuf {
-        let written = expanded(written);
-        match sources.get(tree.place.find(pointer).spot.source) {
-            Source::File(_) => base.join(written),
-            Source::Override(_) => written,
-        }
-    };
-    let show = |pointer: &str| sources.show(tree.place.find(pointer).spot);
-    let mut root = Fields::new(&tree.value, "", problems)?;
+fn decode(root: &mut Fields<'_>, context: &Context<'_>, lint: bool) -> Config {
+    let place = |pointer: &str, written: &str| context.path(pointer, written);
+    let problems = context.problems;
     let cluster = sections::cluster(root.object("cluster"));
     let node = sections::node(root.object("node"), &place);
     let listen = sections::listen(root.object("listen"), &place);
-    let auth = auth::decode(&mut root, &place, problems);
-    let defaults = root.object("defaults");
-    let defaults =
-        defaults.map_or_else(Defaults::default, |fields| Defaults::decode(fields, problems));
-    let peers = peers::decode(&mut root, &place, problems);
-    let secrets = secrets::decode(&mut root, &place, problems);
-    let targets = targets::decode(&mut root, problems);
-    let sinks = sinks::decode(&mut root, &place, problems);
-    let history = history::decode(&mut root, &place, problems);
-    let (alerts, warnings) = alerts::decode(&mut root, &listen, &place, problems);
-    let decoder = SpecDecoder {
-        kinds: KINDS,
-        defaults: &defaults,
-        origin: Origin::Config,
-        node: &node.name,
-        region: node.region.as_deref(),
-        secrets: &secrets.keys().cloned().collect::<BTreeSet<_>>(),
-    };
-    // They have done their work by now.
-    root.raw("templates");
-    let specs = resources::decode(&mut root, &decoder, &place, &show, problems);
-    let sections = sections::of_kinds(&mut root, problems);
-    sections::missing_entries(&specs, &sections, problems);
-    remarks::concerns(&specs, asides.concerns);
-    secrets::outside(&specs, &secrets, asides.concerns);
-    if let Some(remarks) = asides.remarks {
-        remarks::remarks(&specs, &node.name, &show, remarks);
-        if !peers.addresses.is_empty() {
-            secrets::unsendable(&secrets, remarks);
-        }
+    let auth = auth::decode(root, &place, problems);
+    let defaults = context.defaults(root);
+    let peers = peers::decode(root, &place, problems);
+    let secrets = context.secrets(root);
+    let targets = targets::decode(root, problems);
+    let sinks = context.sinks(root, SINKS, OMITTED_SINKS);
+    let history = history::decode(root, &place, problems);
+    let (alerts, warnings) = alerts::decode(root, &listen, &place, problems);
+    let region = node.region.as_deref();
+    let scope = Scope { node: &node.name, region, defaults: &defaults, secrets: &secrets, lint };
+    let Resources { specs: resources, sections } = context.resources(root, &scope);
+    if lint && !peers.addresses.is_empty() {
+        secrets::unsendable(&secrets, context.remarks);
     }
-    let resources = specs.into_iter().map(|(_, spec)| spec).collect::<Vec<_>>();
-    check_as_a_whole(&root, &peers, &listen, &resources);
-    sections::later_sections(&mut root);
-    root.finish();
-    Some(Config {
+    check_as_a_whole(root, &peers, &listen, &resources);
+    sections::later_sections(root);
+    Config {
         cluster,
         node,
         listen,
@@ -325,7 +189,7 @@ fn decode(
         document: Value::Null,
         digest: String::new(),
         file: None,
-    })
+    }
 }
 
 /// What one section asks of another.
@@ -360,21 +224,4 @@ fn check_as_a_whole(root: &Fields<'_>, peers: &Peers, listen: &Listen, resources
         );
         root.problem("listen", detail);
     }
-}
-
-/// Raised when a default changes that a stored declaration holds: a node of the new version then reads the same
-/// document anew.
-const READING: u32 = 2;
-
-fn digest(document: &Value) -> String {
-    let digest = Sha256::digest(format!("{READING} {document}"));
-    format!("sha256:{}", model::hexadecimal(&digest))
-}
-
-/// The value of a YAML text without faults, for tests of what is written.
-#[cfg(any(test, fuzzing))]
-pub(crate) fn yaml_value(text: &str) -> Option<Value> {
-    let source = Sources::default().add(Source::File(String::new()));
-    let parsed = yaml::parse(text, source, &mut 100_000);
-    parsed.tree.filter(|_| parsed.faults.is_empty()).map(|tree| tree.value)
 }

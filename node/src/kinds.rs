@@ -31,6 +31,16 @@ pub(crate) const SINKS: &[SinkKind] = &[
     sink_pulsar::KIND,
 ];
 
+/// The error of a build without Pulsar.
+#[cfg(not(feature = "pulsar"))]
+pub(crate) const NO_PULSAR: &str = "this build has no support for Pulsar; use one that was built with the cargo feature `pulsar`, as builds usually are";
+
+/// The kinds of sink that this build leaves out, each with its error message.
+pub(crate) const OMITTED_SINKS: &[(&str, &str)] = &[
+    #[cfg(not(feature = "pulsar"))]
+    ("pulsar", NO_PULSAR),
+];
+
 const DESCRIPTIONS: [Kind; CHECKS.len()] = descriptions(CHECKS);
 
 /// What is known of them without running them.

@@ -7,7 +7,9 @@ use std::io::{self, IsTerminal, Write};
 
 use tracing_subscriber::{EnvFilter, fmt, layer::SubscriberExt, util::SubscriberInitExt};
 
-use crate::cli::text::{escaped, log_line};
+use model::terminal::escape_json;
+
+use crate::cli::text::log_line;
 
 /// Consensus tells every step of its own at `info`, and the Kubernetes client each request that fails as an error; what
 /// matters of it, this node says itself.
@@ -24,7 +26,7 @@ pub(crate) fn init() {
     };
     let terminal = io::stderr().is_terminal();
     let unwanted = std::env::var_os("NO_COLOR").is_some_and(|value| !value.is_empty());
-    let clean = if terminal { log_line } else { escaped };
+    let clean = if terminal { log_line } else { escape_json };
     let layer = fmt::layer().with_writer(move || Lines { clean }).with_ansi(terminal && !unwanted);
     let registry = tracing_subscriber::registry().with(filter);
     // A second start within one process keeps the first one's logger.

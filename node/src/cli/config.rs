@@ -20,7 +20,7 @@ use super::{
     text::{age_of, grouped, now},
 };
 use crate::{
-    config::{Config, Invalid, Origins, applied::Draft, as_environment, expanded},
+    config::{Config, Draft, Invalid, Origins, as_environment, expanded},
     kinds::KINDS,
 };
 
@@ -166,7 +166,8 @@ struct Local {
 /// What `config apply` would make of it.
 fn draft(file: &Path) -> Result<Local, CliError> {
     let draft = Draft::read(&[file.to_owned()], apply::standard_input);
-    let (document, digest) = draft.map_err(|invalid| unsound(file, &invalid))?.whole();
+    let (document, digest) =
+        draft.map_err(|invalid| unsound(file, &invalid))?.whole(crate::kinds::KINDS);
     Ok(Local { document, digest })
 }
 

@@ -6,14 +6,15 @@
 use std::io::{self, IsTerminal, Write};
 
 use anstyle::{AnsiColor, Style};
+use config::yaml::to_yaml;
+use model::terminal::escape_json;
 use serde_json::Value;
 
 use super::{
     args::{Common, Format},
     error::CliError,
     table::TableView,
-    text::{escaped, page, printable},
-    yaml::to_yaml,
+    text::{page, printable},
 };
 
 /// Where results go, and in which form.
@@ -70,7 +71,7 @@ impl Output {
     ) -> Result<(), CliError> {
         let text = match self.format {
             Format::Table | Format::Wide => human(self),
-            Format::Json => escaped(&format!("{value:#}\n")),
+            Format::Json => escape_json(&format!("{value:#}\n")),
             Format::Yaml => to_yaml(value),
             Format::Name => names(value).iter().map(|name| printable(name) + "\n").collect(),
         };
@@ -92,7 +93,7 @@ impl Output {
     ) -> Result<(), CliError> {
         match self.format {
             Format::Table | Format::Wide => self.print(&human(self)),
-            Format::Json => self.print(&escaped(&format!("{value}\n"))),
+            Format::Json => self.print(&escape_json(&format!("{value}\n"))),
             Format::Yaml => self.print(&format!("---\n{}", to_yaml(value))),
             Format::Name => self.print(&format!("{}\n", printable(name))),
         }

@@ -1,23 +1,18 @@
 //! Texts for people: what a stranger may not do to a terminal, ages, counts, percentages.
 
-use model::{Millis, WallTime};
+use model::{Millis, WallTime, terminal::is_control};
 
 /// More than the codes of a style of ours take: `38;5;7m`.
 const LONGEST_STYLE: usize = 8;
 
-/// Whether a character steers a terminal, or turns round what is shown beside it.
-fn steers(c: char) -> bool {
-    c.is_control() || matches!(c, '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
-}
-
 /// A text of somebody else's, as a part of a line.
 pub(crate) fn printable(text: &str) -> String {
-    text.chars().map(|c| if steers(c) { ' ' } else { c }).collect()
+    text.chars().map(|c| if is_control(c) { ' ' } else { c }).collect()
 }
 
 /// The same, line breaks kept.
 pub(crate) fn printable_lines(text: &str) -> String {
-    text.chars().map(|c| if steers(c) && c != '\n' { ' ' } else { c }).collect()
+    text.chars().map(|c| if is_control(c) && c != '\n' { ' ' } else { c }).collect()
 }
 
 /// A whole page for people, whoever its parts are from: beside line breaks and tabs, nothing steers the terminal but the
@@ -29,7 +24,7 @@ pub(crate) fn page(text: &str, styled: bool) -> String {
         let style = own_style(rest).filter(|_| styled);
         let (shown, length) = match style {
             Some(style) => (style, style.len()),
-            None if steers(c) && !matches!(c, '\n' | '\t') => (" ", c.len_utf8()),
+            None if is_control(c) && !matches!(c, '\n' | '\t') => (" ", c.len_utf8()),
             None => (&rest[..c.len_utf8()], c.len_utf8()),
         };
         page.push_str(shown);
@@ -41,7 +36,7 @@ pub(crate) fn page(text: &str, styled: bool) -> String {
 /// A line of the log as it goes to a terminal. Its styles are the logger's, which quotes those of others itself.
 pub(crate) fn log_line(line: &str) -> String {
     let text = line.strip_suffix('\n').unwrap_or(line);
-    let shown = text.chars().map(|c| if steers(c) && c != '\u{1b}' { ' ' } else { c });
+    let shown = text.chars().map(|c| if is_control(c) && c != '\u{1b}' { ' ' } else { c });
     shown.chain(['\n']).collect()
 }
 
@@ -54,20 +49,6 @@ fn own_style(text: &str) -> Option<&str> {
     let is_colour = colour.is_some_and(|colour| matches!(colour.as_bytes(), [b'1'..=b'7']));
     let is_own = is_colour || matches!(codes, "0" | "1" | "39");
     is_own.then(|| &text[.."\u{1b}[".len() + codes.len() + 1])
-}
-
-/// A document of JSON that steers no terminal, and means the same: what could stands in texts alone, and is written there
-/// by its number.
-pub(crate) fn escaped(json: &str) -> String {
-    let mut escaped = String::with_capacity(json.len());
-    for c in json.chars() {
-        if steers(c) && c != '\n' {
-            escaped.push_str(&format!("\\u{:04x}", u32::from(c)));
-        } else {
-            escaped.push(c);
-        }
-    }
-    escaped
 }
 
 /// At most `width` characters; what is cut ends in an ellipsis.
@@ -189,8 +170,8 @@ mod tests {
         let all: String = ('\0'..='\u{9f}').chain(['\u{202e}', 'é', '\u{10ffff}']).collect();
         let value = serde_json::json!({ &all: [&all, 1] });
         for written in [value.to_string(), format!("{value:#}")] {
-            let escaped = escaped(&written);
-            assert!(!escaped.chars().any(|c| steers(c) && c != '\n'), "{escaped:?}");
+            let escaped = model::terminal::escape_json(&written);
+            assert!(!escaped.chars().any(|c| is_control(c) && c != '\n'), "{escaped:?}");
             assert_eq!(serde_json::from_str::<serde_json::Value>(&escaped).unwrap(), value);
         }
     }

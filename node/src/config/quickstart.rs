@@ -2,13 +2,10 @@
 
 use std::net::SocketAddr;
 
+use config::{Document, Invalid};
 use serde_json::Value;
 
-use super::{
-    place::{Source, Sources, Tree},
-    sections::local_address,
-    yaml,
-};
+use super::sections::local_address;
 
 /// The document, embedded in the binary.
 pub(crate) const TEXT: &str = include_str!("../quickstart.yaml");
@@ -17,8 +14,8 @@ pub(crate) const TEXT: &str = include_str!("../quickstart.yaml");
 const NAME: &str = "quickstart.yaml (embedded)";
 
 /// The document as it stands, its variables not yet replaced.
-pub(super) fn read(sources: &mut Sources, budget: &mut usize) -> yaml::Parsed {
-    yaml::parse(TEXT, sources.add(Source::File(NAME.to_owned())), budget)
+pub(super) fn read() -> Result<Document, Invalid> {
+    Document::parse(NAME, TEXT)
 }
 
 /// Replaces the variables by the values in force, after environment and flags had their say,
@@ -26,9 +23,9 @@ pub(super) fn read(sources: &mut Sources, budget: &mut usize) -> yaml::Parsed {
 ///
 /// # Errors
 /// Where the node would only know its port once it listens, and so could not watch it.
-pub(super) fn substitute(tree: &mut Tree) -> Result<(), &'static str> {
+pub(super) fn substitute(document: &mut Value) -> Result<(), &'static str> {
     let text = |pointer: &str| {
-        tree.value.pointer(pointer).and_then(Value::as_str).unwrap_or_default().to_owned()
+        document.pointer(pointer).and_then(Value::as_str).unwrap_or_default().to_owned()
     };
     let http = text("/listen/http");
     let address = http.parse::<SocketAddr>();
@@ -38,7 +35,7 @@ pub(super) fn substitute(tree: &mut Tree) -> Result<(), &'static str> {
     let http = address.map_or(http, |http| local_address(http).to_string());
     let data_dir = text("/node/data_dir");
     let variables = [("${HTTP}", http), ("${DATA_DIR}", data_dir), ("${NODE}", text("/node/name"))];
-    replace(&mut tree.value, &variables);
+    replace(document, &variables);
     Ok(())
 }
 

@@ -2,14 +2,13 @@
 //!
 //! Invariant: it has exactly the keys that the decoders know; a test compares them.
 
-mod resource;
 #[cfg(test)]
 mod tests;
 
+use config::schema::{name, text};
 use model::{
-    Kinds,
     access::Role,
-    kind::schema::{DURATION, SIZE, object},
+    kind::schema::{SIZE, object},
     selector::MAX_SELECTOR,
 };
 use serde_json::{Value, json};
@@ -17,23 +16,16 @@ use serde_json::{Value, json};
 use super::{
     auth::{MAX_CALLS, MAX_GROUPS},
     peers::MAX_PEERS,
-    resources::MAX_RESOURCES,
     sections::{MAX_BYTES, MAX_HOSTS, MIN_MEMORY},
-    sinks::MAX_SINKS,
-    sources::MAX_SOURCES,
     targets::MAX_ALLOWED,
-    templates::MAX_TEMPLATES,
 };
 use crate::kinds::{KINDS, SINKS};
 
-/// Names of clusters, nodes, regions and zones.
-const NAME: &str = "^[A-Za-z0-9]([A-Za-z0-9._-]*[A-Za-z0-9])?$";
-
 /// The schema, draft 2020-12.
 pub(crate) fn schema() -> Value {
-    let mut schema = object(
+    config::schema::document(
         "The configuration of a Bellwether node and its cluster.",
-        &[],
+        KINDS,
         json!({
             "cluster": cluster(),
             "node": node(),
@@ -44,28 +36,12 @@ pub(crate) fn schema() -> Value {
                 "items": text("A host and a port, such as n2.example:7422.", 260)},
             "auth": auth(),
             "tls": tls(),
-            "defaults": resource::defaults(),
-            "templates": {"description": "Parts of resources, for those that `use` them.",
-                "type": ["object", "null"], "maxProperties": MAX_TEMPLATES,
-                "additionalProperties": resource::template()},
-            "sinks": sinks(),
+            "sinks": config::schema::sinks(SINKS),
             "history": history::schema(),
             "alerts": pager::schema(),
-            "secrets": secrets(),
             "targets": targets(),
-            "resources": {"description": "What is watched.", "type": ["array", "null"],
-                "maxItems": MAX_RESOURCES, "items": resource::resource()},
-            "sources": schema_of_sources(KINDS),
         }),
-    );
-    for section in KINDS.sections() {
-        schema["properties"][section.name] = section.schema();
-    }
-    schema["$schema"] = json!("https://json-schema.org/draft/2020-12/schema");
-    schema["title"] = json!("Bellwether configuration");
-    // Keys of the file's own, for what is anchored there and used elsewhere.
-    schema["patternProperties"] = json!({"^x-": {}});
-    schema
+    )
 }
 
 fn cluster() -> Value {
@@ -193,45 +169,6 @@ fn tls() -> Value {
     )
 }
 
-fn sinks() -> Value {
-    let names: Vec<&str> = SINKS.iter().map(|kind| kind.name).collect();
-    let names = names.join("` or `");
-    let mut properties = json!({"name": text("Its name; that of its kind if absent.", 63)});
-    for kind in SINKS {
-        properties[kind.name] = kind.schema();
-    }
-    let sink = object(&format!("Where events are sent: `{names}`."), &[], properties);
-    json!({"description": "Where events are sent; a file in the data directory if absent.",
-        "type": ["array", "null"], "maxItems": MAX_SINKS, "items": sink})
-}
-
-/// The list of sources, of the kinds that there are.
-pub(super) fn schema_of_sources(kinds: Kinds) -> Value {
-    let mut source = object("A source, of one kind.", &[], resource::beside_sources());
-    for kind in kinds.sources() {
-        let mut schema = kind.schema();
-        schema["properties"]["name"] = name("Its name; that of its kind if absent.");
-        source["properties"][kind.name] = schema;
-    }
-    json!({"description": "What finds resources, and says how they are.",
-        "type": ["array", "null"], "maxItems": MAX_SOURCES, "items": source})
-}
-
-fn secrets() -> Value {
-    let secret = object(
-        "One secret.",
-        &["file"],
-        json!({
-            "file": text("The file that holds it; a relative path starts at this file.", 1_000),
-            "origins": {"description": "Where it may be sent, such as https://api.example.org, https://*.shop.example:8443 \
-                    or proxy.example:3128 (any protocol); if absent, only where checks of this file send it.",
-                "type": ["array", "null"], "maxItems": 100, "items": text("An origin.", 300)},
-        }),
-    );
-    json!({"description": "Secrets by name.", "type": ["object", "null"], "maxProperties": 1_000,
-        "additionalProperties": secret})
-}
-
 fn targets() -> Value {
     object(
         "Where checks that are declared over the API may connect to.",
@@ -243,20 +180,4 @@ fn targets() -> Value {
                 "items": text("An IP address, or a network such as 169.254.20.0/24.", 50)},
         }),
     )
-}
-
-fn text(description: &str, longest: usize) -> Value {
-    json!({"description": description, "type": "string", "minLength": 1, "maxLength": longest})
-}
-
-fn name(description: &str) -> Value {
-    json!({"description": description, "type": "string", "pattern": NAME, "maxLength": 63})
-}
-
-fn duration(description: &str) -> Value {
-    json!({"description": description, "type": "string", "pattern": DURATION})
-}
-
-fn count(description: &str, most: u64) -> Value {
-    json!({"description": description, "type": "integer", "minimum": 1, "maximum": most})
 }

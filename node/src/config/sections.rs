@@ -1,25 +1,19 @@
 //! Reads the small sections: who the cluster and the node are, and where they listen.
 
 use std::{
-    collections::BTreeMap,
     net::{IpAddr, SocketAddr},
     path::{Path, PathBuf},
 };
 
 use api::HostName;
-use model::{
-    ResourceSpec,
-    decode::{Fields, Problems, boolean, integer, nearest, shown_key, size, text},
-    kind::Section,
-    selector::is_plain_value,
-};
-use serde_json::{Map, Value};
+use config::name;
+use model::decode::{Fields, boolean, integer, size, text};
+use serde_json::Value;
 
 use super::{
     peers,
     secrets::{PEM_CERTIFICATE, PEM_KEY, readable},
 };
-use crate::kinds::KINDS;
 
 /// Who the cluster is.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -238,48 +232,9 @@ fn tls(mut fields: Fields<'_>, place: &dyn Fn(&str, &str) -> PathBuf) -> Option<
     Some(ListenTls { cert: cert?, key: key? })
 }
 
-/// What the kinds of check have for themselves, by the section's name.
-pub(super) fn of_kinds(
-    root: &mut Fields<'_>,
-    problems: &Problems,
-) -> BTreeMap<&'static str, Map<String, Value>> {
-    let read = |section: &'static Section| {
-        let value = root.raw(section.name);
-        (section.name, value.map(|value| section.read(value, problems)).unwrap_or_default())
-    };
-    KINDS.sections().map(read).collect()
-}
-
-/// Reports checks that name an entry which this configuration lacks.
-pub(super) fn missing_entries(
-    specs: &[(String, ResourceSpec)],
-    sections: &BTreeMap<&'static str, Map<String, Value>>,
-    problems: &Problems,
-) {
-    for (pointer, spec) in specs {
-        let Some((section, key, name)) = KINDS.entry(&spec.check) else { continue };
-        let known = sections.get(section.name).into_iter().flatten();
-        let known: Vec<&str> = known.map(|(name, _)| name.as_str()).collect();
-        if !known.contains(&name.as_str()) {
-            let pointer = format!("{pointer}/check/{}{key}", spec.check.kind());
-            let hint = nearest(&name, &known);
-            problems.report(
-                pointer,
-                format!("`{}:` has no `{}`{hint}", section.name, shown_key(&name)),
-            );
-        }
-    }
-}
-
 /// Sections whose shape is known but whose function is not in this version.
 pub(super) fn later_sections(root: &mut Fields<'_>) {
     root.later(&["retention", "routes", "receivers"]);
-}
-
-pub(super) fn name(value: &Value) -> Result<String, String> {
-    value.as_str().filter(|name| !name.is_empty() && is_plain_value(name)).map(str::to_owned).ok_or_else(|| {
-        "expected 1 to 63 characters of A-Z a-z 0-9 . _ -, the first and the last a letter or digit; quote numbers".to_owned()
-    })
 }
 
 fn hosts(value: &Value) -> Result<Vec<HostName>, String> {

@@ -3,14 +3,10 @@
 mod history;
 #[cfg(feature = "pulsar")]
 mod pulsar;
-mod remarks;
 mod rules;
-mod secrets;
-mod short;
-mod sources;
 mod spelling;
 
-use std::fs;
+use std::{fs, path::Path};
 
 use super::*;
 use serde_json::json;
@@ -95,82 +91,6 @@ fn every_problem_is_listed_at_once_with_its_line_and_key() {
 }
 
 #[test]
-fn ids_parents_and_cycles_are_checked_over_all_files() {
-    let files = Files::new(&[
-        (
-            "b.yaml",
-            "resources:\n\
-             - {type: HOST, name: a, check: {host: {}}, depends_on: [\"host:c\"]}\n\
-             - {type: HOST, name: b, check: {host: {}}, depends_on: [\"host:a\"]}\n\
-             - {type: HOST, name: d, check: {host: {}}, depends_on: [\"host:bad\", \"host:bb\"]}\n\
-             - {type: HOST, name: bad, check: {}}\n",
-        ),
-        (
-            "conf.d/2.yaml",
-            "resources:\n\
-             - {type: HOST, name: c, check: {host: {}}, depends_on: [\"host:b\"]}\n\
-             - {id: \"host:a\", type: HOST, name: z, check: {host: {}}}\n",
-        ),
-        ("conf.d/1.yaml", "# only a comment\n"),
-        ("conf.d/.hidden.yaml", "}"),
-        ("conf.d/README", "}"),
-    ]);
-    assert_eq!(
-        files.problems(),
-        [
-            "b.yaml:2: resources[0].depends_on: depends on itself: host:a → host:c → host:b → host:a",
-            "b.yaml:4: resources[2].depends_on[1]: no resource `host:bb` is declared, did you mean `host:b`?",
-            "b.yaml:5: resources[3].check: expected exactly one key, found 0",
-            "conf.d/2.yaml:3: resources[1]: `host:a` is declared twice, first in b.yaml:2",
-        ]
-    );
-}
-
-#[test]
-fn sections_that_are_set_twice_name_both_files() {
-    let files = Files::new(&[
-        ("b.yaml", "node: {name: a}\n"),
-        ("conf.d/x.yaml", "\nnode: {zone: b}\n"),
-        ("conf.d/y.yaml", "node: {zone: b}\n"),
-    ]);
-    assert_eq!(
-        files.problems(),
-        [
-            "conf.d/x.yaml:2: node: is set twice, first in b.yaml:1",
-            "conf.d/y.yaml:1: node: is set twice, first in b.yaml:1",
-        ]
-    );
-}
-
-#[test]
-fn files_that_cannot_be_read_are_problems_of_their_own() {
-    assert!(Files::new(&[]).problems()[0].starts_with("b.yaml: cannot be read: "));
-    let found = Files::new(&[("b.yaml", "# nothing\n")]).problems();
-    assert!(found[0].starts_with("b.yaml:1: this is not a configuration"), "{found:?}");
-    let found =
-        Files::new(&[("b.yaml", "# nothing\n"), ("conf.d/a.yaml", "colour: red\n")]).problems();
-    assert!(found[0].starts_with("conf.d/a.yaml:1: colour: unknown key"), "{found:?}");
-    let found = Files::new(&[("b.yaml", "a: 1\na: 2\nb: [\n"), ("conf.d/a.yaml", "}")]).problems();
-    assert_eq!(found[0], "b.yaml:2: a: is set twice, first in line 1");
-    assert!(found[1].starts_with("b.yaml:"), "{found:?}");
-    assert!(found[2].starts_with("conf.d/a.yaml:1: is not YAML: "), "{found:?}");
-    let found = Files::new(&[("b.yaml", "node: {name: n}\n"), ("conf.d/a.yml", "")]).problems();
-    assert_eq!(found, ["conf.d/a.yml: would not be read; rename it to .yaml"]);
-    let files = Files::new(&[]);
-    fs::write(files.0.path().join("b.yaml"), b"a: 1\nb: \xff\n").unwrap();
-    assert!(files.problems()[0].starts_with("b.yaml: line 2 is not UTF-8 text: "));
-}
-
-#[test]
-fn semantics_19_a_configuration_over_64_mib_is_refused() {
-    let files = Files::new(&[]);
-    let file = fs::File::create(files.0.path().join("b.yaml")).unwrap();
-    file.set_len((64 << 20) + 1).unwrap();
-    let found = files.problems();
-    assert!(found[0].contains("larger than 64 MiB"), "{found:?}");
-}
-
-#[test]
 fn paths_start_at_the_file_and_overridden_ones_where_the_command_runs() {
     let files = Files::new(&[
         (
@@ -213,30 +133,6 @@ fn a_variable_of_a_section_that_the_file_lacks_moves_nothing_else() {
     let config = Config::load(&Origins { environment, ..files.origins() }).unwrap();
     assert_eq!(config.node.region.as_deref(), Some("eu"));
     assert_eq!(config.node.data_dir, files.0.path().join("./data"));
-}
-
-#[test]
-fn semantics_28_files_that_a_check_names_must_be_readable() {
-    let files = Files::new(&[
-        (
-            "b.yaml",
-            "resources:\n\
-             - {type: ENDPOINT, name: e, check: {http: {url: \"https://x/\", ca_file: token, bearer_token_file: empty}}}\n\
-             - {type: ENDPOINT, name: f, check: {tls: {address: \"x:1\", ca_file: gone}}}\n",
-        ),
-        ("token", "abc\n"),
-        ("empty", "\n"),
-    ]);
-    let directory = files.0.path().display();
-    let found = files.problems();
-    assert_eq!(found.len(), 3, "{found:?} in {directory}");
-    assert!(found[0].ends_with("empty is empty"), "{found:?}");
-    assert!(found[1].starts_with("b.yaml:2: resources[0].check.http.ca_file: "), "{found:?}");
-    assert!(found[1].ends_with("token holds no PEM certificate"), "{found:?}");
-    assert!(
-        found[2].contains("b.yaml:3: resources[1].check.tls.ca_file: cannot read"),
-        "{found:?}"
-    );
 }
 
 #[test]
@@ -294,16 +190,6 @@ fn the_quick_start_watches_itself_where_it_listens() {
     assert!(config.document.to_string().find("${").is_none());
 }
 
-#[test]
-fn the_digest_is_of_the_merged_document_and_not_of_its_layout() {
-    let one = Files::new(&[("b.yaml", "node: {name: a, zone: z}\n")]).load();
-    let two = Files::new(&[("b.yaml", "# c\nnode:\n  zone: z\n  name: \"a\"\n")]).load();
-    let three = Files::new(&[("b.yaml", "node: {name: b}\n")]).load();
-    assert!(one.digest.starts_with("sha256:") && one.digest.len() == 71);
-    assert_eq!(one.digest, two.digest);
-    assert_ne!(one.digest, three.digest);
-}
-
 /// Where the first sink, which is a file, writes.
 fn first_file(config: &Config) -> &Path {
     assert_eq!(config.sinks[0].kind.name, "file");
@@ -315,7 +201,10 @@ fn first_file(config: &Config) -> &Path {
 fn a_pulsar_sink_is_refused_by_a_build_without_pulsar() {
     let sinks = "sinks:\n- pulsar: {url: \"pulsar://b\", topic: \"persistent://a/b/c\"}\n";
     let problems = Files::new(&[("b.yaml", sinks)]).problems().join("\n");
-    assert!(problems.contains("b.yaml:2: sinks[0].pulsar: this build has no Pulsar"), "{problems}");
+    assert!(
+        problems.contains("b.yaml:2: sinks[0].pulsar: this build has no support for Pulsar"),
+        "{problems}"
+    );
 }
 
 #[test]
@@ -332,4 +221,11 @@ fn names_that_clients_ask_by_are_read_as_people_write_them() {
     );
     assert!(problem.ends_with("found \"https://a.example\""), "{problem}");
     assert!(hosts("a.example").problems()[0].contains("expected a list"));
+}
+
+#[test]
+fn any_text_is_a_configuration_or_refused_with_its_place() {
+    mutate::short("config", 5_000, |bytes| {
+        config::fuzzing::document(bytes, KINDS, |root, context| decode(root, context, false));
+    });
 }

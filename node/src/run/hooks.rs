@@ -11,7 +11,7 @@ use tokio_util::sync::CancellationToken;
 use super::{
     limits::Descriptors, memory::Memory, reload::Reloader, subscriptions, telemetry::NodeMetrics,
 };
-use crate::{config::applied, kinds::KINDS};
+use crate::{config::cluster_wide, kinds::KINDS};
 
 pub(super) fn hooks(
     actors: &Arc<Actors>,
@@ -36,7 +36,7 @@ pub(super) fn hooks(
         }),
         config: Arc::new(move || knowing.facts()),
         read_config: Arc::new(move |document| {
-            applied::read(document, &reading.declarations().secrets)
+            cluster_wide::read(document, &reading.declarations().secrets)
         }),
         subscriptions: subscriptions::hook(actors),
         readiness: Arc::new(move || {

@@ -9,7 +9,7 @@ use tokio_util::sync::CancellationToken;
 use tracing::{info, warn};
 
 use super::reload::Reloader;
-use crate::config::applied;
+use crate::config::cluster_wide;
 
 /// Whoever applies it is done by then, or has stopped.
 const LOOK: Duration = Duration::from_secs(10);
@@ -33,7 +33,7 @@ async fn bring(shards: &Shards, reloader: &Reloader) -> Result<u64, String> {
     let present = shards.config().await.map_err(|error| error.to_string())?.value;
     let Some(by) = &present.applied_by else { return Ok(present.version) };
     let document = serde_json::from_str(&present.document).map_err(|error| error.to_string())?;
-    let read = applied::read(&document, &reloader.declarations().secrets);
+    let read = cluster_wide::read(&document, &reloader.declarations().secrets);
     let read = read.map_err(|problems| match problems.first() {
         Some(first) => format!("{}: {}", first.pointer, first.detail),
         None => "it cannot be read".to_owned(),

@@ -4,7 +4,7 @@ use std::convert::Infallible;
 
 use clap::Args;
 
-use crate::config::NO_PULSAR;
+use crate::kinds::NO_PULSAR;
 
 /// See the module.
 #[derive(Debug, Clone, Args)]

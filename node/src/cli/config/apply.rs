@@ -19,7 +19,7 @@ use crate::{
         table::TableView,
         text::{age_of, grouped, now},
     },
-    config::applied::Draft,
+    config::Draft,
 };
 
 /// The longest standard input, in bytes: the longest configuration.

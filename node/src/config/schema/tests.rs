@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use serde_json::{Value, json};
 
 use super::*;
-use crate::config::{Config, Origins, yaml};
+use crate::config::{Config, Origins};
 
 /// Keys that decoders know only to refuse them as "not in this version".
 const LATER: [&str; 7] =
@@ -117,10 +117,8 @@ fn the_quick_start_is_valid_by_the_schema() {
 
 #[test]
 fn the_yaml_reader_and_the_schema_agree_on_null_sections() {
-    let source = crate::config::place::Sources::default()
-        .add(crate::config::place::Source::File(String::new()));
-    let tree = yaml::parse("node:\nresources:\nsinks:\n", source, &mut 100).tree.unwrap();
-    assert_eq!(violations(&schema(), &tree.value, ""), [""; 0]);
+    let mut document = config::Document::parse("c.yaml", "node:\nresources:\nsinks:\n").unwrap();
+    assert_eq!(violations(&schema(), document.value_mut(), ""), [""; 0]);
 }
 
 /// The structural part of JSON Schema that ours uses.

@@ -1,5 +1,7 @@
 //! Rule files: their forms, and their bounds.
 
+use std::collections::BTreeSet;
+
 use ::alerts::rules::{self, Group};
 
 use super::*;

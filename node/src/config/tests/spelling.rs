@@ -52,7 +52,7 @@ history:
 
 #[test]
 fn label_values_of_a_target_file_keep_their_spelling() {
-    let read = |text: &str| super::super::history::parse_yaml(text.as_bytes()).unwrap();
+    let read = |text: &str| config::prometheus::parse_yaml(text.as_bytes()).unwrap();
     assert_eq!(values(&read(&format!("- labels: {}", labels()))[0]["labels"]), WRITTEN);
     assert_eq!(values(&read(r#"[{"labels": {"v": 2.50}}]"#)[0]["labels"]), ["2.50"]);
 }

@@ -3,7 +3,9 @@
 use checks::host::Volume;
 
 use super::{comment::comment, foreign};
-use crate::cli::{quantity::size, yaml::plain_or_quoted};
+use config::yaml::plain_or_quoted;
+
+use crate::cli::quantity::size;
 
 /// The most disks that have a line of their own: a resource has no more than 64 thresholds.
 const MOST: usize = 40;

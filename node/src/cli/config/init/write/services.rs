@@ -9,7 +9,7 @@ use super::{
     },
     MOST_LISTED, comments, paragraphs,
 };
-use crate::cli::yaml::plain_or_quoted;
+use config::yaml::plain_or_quoted;
 
 const ABOUT: &str = "What listens on this host. `bellwether explain tcp` shows what a check with an `address` can see \
     beyond a connection.";

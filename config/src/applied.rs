@@ -1,0 +1,274 @@
+//! The configuration of a whole cluster, as somebody applies it over the API.
+//!
+//! Invariant: it means the same on every node, so it names no file of a node and has no part that is a node's own.
+
+use std::{
+    collections::BTreeSet,
+    path::{Path, PathBuf},
+};
+
+use model::{
+    Kinds, ResourceSpec,
+    decode::{Fields, Problem, Problems, child},
+    spec::{Defaults, Origin, SpecDecoder},
+};
+use serde_json::Value;
+
+use super::{
+    MAX_VALUES,
+    document::digest,
+    files::Reader,
+    merge::merge,
+    place::{Place, Source, Sources, Spot, Tree},
+    problem::{ConfigProblem, Invalid},
+    resources, templates,
+};
+
+/// The document is one entry of the log, which has to fit into a message between nodes.
+const MOST_MIB: usize = 64;
+
+/// A valid cluster configuration.
+#[derive(Debug)]
+pub struct Applied {
+    /// The digest of `document`.
+    pub digest: String,
+    /// The document as JSON, with templates expanded.
+    pub document: String,
+    /// Its resources and sources.
+    pub resources: Vec<ResourceSpec>,
+}
+
+/// Decodes a document. `secrets` are the names that checks may use; `local` are the sections that belong in the
+/// files of each node.
+///
+/// # Errors
+/// Every problem, each with its pointer.
+pub fn read(
+    document: &Value,
+    kinds: Kinds,
+    local: &[&'static str],
+    secrets: &BTreeSet<String>,
+) -> Result<Applied, Vec<Problem>> {
+    let (problems, (document, faults)) = (Problems::default(), completed(document, kinds));
+    faults.into_iter().for_each(|fault| problems.report(fault.pointer, fault.detail));
+    let resources = decode(&document, kinds, local, secrets, &problems).unwrap_or_default();
+    if !problems.is_empty() {
+        return Err(problems.into_vec());
+    }
+    let text = document.to_string();
+    if text.len() > MOST_MIB << 20 {
+        let detail =
+            format!("has more than {MOST_MIB} MiB once its templates are filled in; declare less");
+        return Err(vec![Problem { pointer: String::new(), detail }]);
+    }
+    Ok(Applied { digest: digest(&document), document: text, resources })
+}
+
+/// The document with whole resources, and what is wrong with how they are put together.
+fn completed(document: &Value, kinds: Kinds) -> (Value, Vec<Problem>) {
+    let spot = Spot { source: Sources::default().add(Source::File(String::new())), line: 1 };
+    let mut tree = Tree { value: document.clone(), place: Place::throughout(document, spot) };
+    let faults = templates::expand(&mut tree, kinds, &mut MAX_VALUES.clone(), &Problems::default());
+    templates::take_out(&mut tree);
+    forget_short_forms(&mut tree.value, kinds);
+    (tree.value, faults)
+}
+
+/// They have done their work by now, and are keys of files alone.
+fn forget_short_forms(document: &mut Value, kinds: Kinds) {
+    let shorts: Vec<&str> = kinds.targets().into_iter().map(|(target, _)| target).collect();
+    let resources = document.get_mut("resources").and_then(Value::as_array_mut);
+    for resource in resources.into_iter().flatten().filter_map(Value::as_object_mut) {
+        shorts.iter().for_each(|short| drop(resource.remove(*short)));
+    }
+}
+
+fn decode(
+    document: &Value,
+    kinds: Kinds,
+    local: &[&'static str],
+    secrets: &BTreeSet<String>,
+    problems: &Problems,
+) -> Option<Vec<ResourceSpec>> {
+    let mut root = Fields::new(document, "", problems)?;
+    for own in local.iter().copied().chain(kinds.sections().map(|section| section.name)) {
+        if root.raw(own).is_some() {
+            root.problem(
+                own,
+                "is each node's own: keep it in the files of the nodes, and leave it out here",
+            );
+        }
+    }
+    let defaults = root.object("defaults");
+    let defaults =
+        defaults.map_or_else(Defaults::default, |fields| Defaults::decode(fields, problems));
+    let decoder = SpecDecoder {
+        kinds,
+        defaults: &defaults,
+        origin: Origin::Api,
+        node: "",
+        region: None,
+        secrets,
+    };
+    let (place, show) = (|_: &str, written: &str| PathBuf::from(written), str::to_owned);
+    let found = resources::decode(&mut root, &decoder, &place, &show, problems);
+    for (pointer, _) in found.iter().filter(|(_, spec)| spec.check.node() == Some("")) {
+        let detail = "say whose host: such as `host: { node: n1 }`";
+        problems.report(child(&format!("{pointer}/check"), "host"), detail);
+    }
+    root.finish();
+    Some(found.into_iter().map(|(_, spec)| spec).collect())
+}
+
+/// A configuration that is to be applied, as its files have it.
+#[derive(Debug)]
+pub struct Draft {
+    tree: Tree,
+    sources: Sources,
+}
+
+impl Draft {
+    /// Reads files, or standard input for `-`, whose sections are put together as those of `conf.d/`.
+    ///
+    /// # Errors
+    /// What is no YAML, each with its file and line.
+    pub fn read(
+        files: &[PathBuf],
+        input: impl Fn() -> std::io::Result<String>,
+    ) -> Result<Self, Invalid> {
+        let (mut sources, mut budget, mut problems) = (Sources::default(), MAX_VALUES, Vec::new());
+        let mut reader = Reader::new(&mut sources, &mut budget, &mut problems);
+        let mut trees = Vec::new();
+        for file in files {
+            if file == Path::new("-") {
+                let name = "standard input".to_owned();
+                match input() {
+                    Ok(text) => trees.extend(reader.document(name, &text)),
+                    Err(error) => {
+                        reader.problems.push(ConfigProblem::of_file(name, error.to_string()));
+                    }
+                }
+            } else {
+                trees.extend(reader.one(file));
+            }
+        }
+        let mut whole: Option<Tree> = None;
+        // A file that holds only comments adds nothing.
+        for tree in trees.into_iter().filter(|tree| !tree.value.is_null()) {
+            match &mut whole {
+                Some(whole) => problems.extend(merge(whole, tree, &sources)),
+                None => whole = Some(tree),
+            }
+        }
+        match whole {
+            Some(tree) if problems.is_empty() => Ok(Self { tree, sources }),
+            None if problems.is_empty() => {
+                let names: Vec<_> = files.iter().map(|file| file.display().to_string()).collect();
+                let detail =
+                    "holds nothing; to end the watching of everything, write `resources: []`";
+                Err(Invalid::new(vec![ConfigProblem::of_file(names.join(", "), detail)]))
+            }
+            _ => Err(Invalid::new(problems)),
+        }
+    }
+
+    /// What is applied.
+    pub fn document(&self) -> &Value {
+        &self.tree.value
+    }
+
+    /// The document as it is stored, and its digest.
+    pub fn whole(&self, kinds: Kinds) -> (Value, String) {
+        let (document, _) = completed(&self.tree.value, kinds);
+        let digest = digest(&document);
+        (document, digest)
+    }
+
+    /// Where the files have what a node finds wrong.
+    pub fn locate(&self, problems: Vec<Problem>) -> Invalid {
+        Invalid::new(templates::locate(&self.sources, &self.tree, problems))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+    use crate::tests::KINDS;
+
+    fn problems(document: &Value) -> Vec<String> {
+        let found =
+            read(document, KINDS, &["listen"], &BTreeSet::from(["key".to_owned()])).unwrap_err();
+        found.into_iter().map(|p| format!("{}: {}", p.pointer, p.detail)).collect()
+    }
+
+    #[test]
+    fn it_is_read_as_a_file_and_means_the_same_on_every_node() {
+        let document = json!({
+            "defaults": {"interval": "30s"},
+            "templates": {"web": {"type": "ENDPOINT", "labels": {"team": "shop"}}},
+            "resources": [
+                {"use": "web", "name": "shop", "url": "http://127.0.0.1:1/"},
+                {"type": "HOST", "name": "n1", "check": {"host": {"node": "n1"}}},
+            ],
+        });
+        let read = read(&document, KINDS, &[], &BTreeSet::new()).unwrap();
+        let ids: Vec<&str> = read.resources.iter().map(|spec| spec.id.as_str()).collect();
+        assert_eq!(ids, ["endpoint:shop", "host:n1"]);
+        assert_eq!(read.resources[0].interval.0, 30_000);
+        assert_eq!(read.resources[0].labels.len(), 1);
+        // What is stored is read again after a rollback.
+        let stored = serde_json::from_str(&read.document).unwrap();
+        let again = super::read(&stored, KINDS, &[], &BTreeSet::new()).unwrap();
+        assert_eq!((again.resources, again.digest), (read.resources, read.digest));
+    }
+
+    #[test]
+    fn what_is_a_nodes_own_is_refused_with_all_else_that_is_wrong() {
+        let found = problems(&json!({
+            "listen": {"http": "127.0.0.1:1"},
+            "resorces": [],
+            "resources": [
+                {"type": "HOST", "name": "a", "check": {"host": {}}},
+                {"type": "ENDPOINT", "name": "b", "check": {"http": {"url": "https://a/", "ca_file": "/etc/x"}}},
+            ],
+        }));
+        let all = found.join("\n");
+        for part in [
+            "/listen: is each node's own",
+            "resorces",
+            "/resources/0/check/host: say whose host",
+            "ca_file",
+        ] {
+            assert!(all.contains(part), "{part}: {all}");
+        }
+        assert!(problems(&json!([]))[0].contains("expected keys and values"));
+    }
+
+    #[test]
+    fn files_are_put_together_and_faults_are_found_in_them() {
+        let directory = tempfile::tempdir().unwrap();
+        let file = |name: &str, text: &str| {
+            let path = directory.path().join(name);
+            std::fs::write(&path, text).unwrap();
+            path
+        };
+        let files = [
+            file("a.yaml", "resources:\n- name: a\n"),
+            file("b.yaml", "\nresources:\n- name: b\n"),
+            PathBuf::from("-"),
+        ];
+        let input = || Ok("# nothing\n".to_owned());
+        let draft = Draft::read(&files, input).unwrap();
+        assert_eq!(draft.document(), &json!({"resources": [{"name": "a"}, {"name": "b"}]}));
+        let wrong =
+            Problem { pointer: "/resources/1/name".to_owned(), detail: "is bad".to_owned() };
+        let located = draft.locate(vec![wrong]).to_string();
+        assert!(located.ends_with("b.yaml:3: resources[0].name: is bad\n"), "{located}");
+        let empty = Draft::read(&files[2..], input).unwrap_err().to_string();
+        assert!(empty.contains("resources: []"), "{empty}");
+        let broken = Draft::read(&[file("c.yaml", "a: [\n")], input).unwrap_err();
+        assert!(broken.to_string().contains("c.yaml"), "{broken}");
+    }
+}

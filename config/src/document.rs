@@ -1,0 +1,171 @@
+//! A configuration on its way from files to a decoded value.
+
+use std::{
+    ffi::OsString,
+    path::{Path, PathBuf},
+};
+
+use model::{
+    Kinds,
+    decode::{Fields, Problems},
+};
+use serde_json::Value;
+use sha2::{Digest, Sha256};
+
+use crate::{
+    ConfigProblem, Context, Invalid, MAX_VALUES,
+    files::Reader,
+    overrides::{self, Overridable},
+    place::{Sources, Tree},
+    sinks, templates,
+};
+
+/// A parsed and merged configuration that knows the file and line of each value.
+#[derive(Debug)]
+pub struct Document {
+    tree: Tree,
+    sources: Sources,
+    /// The number of values that templates may still add.
+    budget: usize,
+    /// Errors so far. They are reported together with those of decoding.
+    problems: Vec<ConfigProblem>,
+    /// The directory of the main file.
+    base: PathBuf,
+}
+
+/// A valid configuration.
+#[derive(Debug)]
+pub struct Loaded<T> {
+    /// The result of the program's decoder.
+    pub value: T,
+    /// The merged document, with overrides applied and templates expanded.
+    pub document: Value,
+    /// `sha256:` and the hexadecimal SHA-256 of the document.
+    pub digest: String,
+    /// Settings that are accepted for compatibility but have no effect.
+    pub concerns: Vec<ConfigProblem>,
+    /// Warnings from the decoders, such as a missing secret file of a receiver.
+    pub warnings: Vec<ConfigProblem>,
+    /// Notes on settings that may be unintended, in the order of the lines.
+    pub remarks: Vec<ConfigProblem>,
+}
+
+impl Document {
+    /// Reads a file and the `conf.d/*.yaml` beside it.
+    ///
+    /// # Errors
+    /// A file is unreadable or is not YAML.
+    pub fn read(file: &Path) -> Result<Self, Invalid> {
+        let base = file.parent().map(Path::to_owned).unwrap_or_default();
+        Ok(Self { base, ..Self::build(MAX_VALUES, |reader| reader.read(file))? })
+    }
+
+    /// Parses a text, which messages call `name`.
+    ///
+    /// # Errors
+    /// The text is not YAML.
+    pub fn parse(name: &str, text: &str) -> Result<Self, Invalid> {
+        Self::build(MAX_VALUES, |reader| reader.document(name.to_owned(), text))
+    }
+
+    pub(crate) fn build(
+        mut budget: usize,
+        read: impl FnOnce(&mut Reader<'_>) -> Option<Tree>,
+    ) -> Result<Self, Invalid> {
+        let (mut sources, mut problems) = (Sources::default(), Vec::new());
+        match read(&mut Reader::new(&mut sources, &mut budget, &mut problems)) {
+            Some(tree) => Ok(Self { tree, sources, budget, problems, base: PathBuf::new() }),
+            None => Err(Invalid::new(problems)),
+        }
+    }
+
+    /// Applies the `BELLWETHER_SECTION__KEY` variables. One that is not in `known` is an error.
+    pub fn apply_environment(
+        &mut self,
+        known: &[Overridable],
+        environment: &[(OsString, OsString)],
+    ) {
+        let found =
+            overrides::apply_environment(&mut self.tree, &mut self.sources, known, environment);
+        self.problems.extend(found);
+    }
+
+    /// Sets a section's key to the value of a command-line flag.
+    pub fn apply_flag(&mut self, flag: &str, path: (&str, &str), value: &str) {
+        overrides::apply_flag(&mut self.tree, &mut self.sources, flag, path, value);
+    }
+
+    /// The keys among `known` that a variable or a flag has set, such as `node.name`.
+    #[must_use]
+    pub fn overridden(&self, known: &[Overridable]) -> Vec<String> {
+        overrides::overridden(&self.tree, &self.sources, known)
+    }
+
+    /// Adds a file sink in `node.data_dir`, unless `sinks` is set.
+    pub fn add_default_sink(&mut self) {
+        sinks::put_default(&mut self.tree);
+    }
+
+    /// The values, for replacing scalars. Keys and items must not be added or removed: their positions would be lost.
+    pub fn value_mut(&mut self) -> &mut Value {
+        &mut self.tree.value
+    }
+
+    /// Gives up with an error at a JSON pointer, in addition to those found so far.
+    #[must_use]
+    pub fn reject(mut self, pointer: &str, detail: &str) -> Invalid {
+        let found = self.tree.place.find(pointer);
+        self.problems.push(ConfigProblem::at(&self.sources, found.spot, found.key, detail));
+        Invalid::new(self.problems)
+    }
+
+    /// Expands templates and passes the top-level keys to `decode`. Keys that it does not read are errors.
+    ///
+    /// # Errors
+    /// Every problem, each with its file, line and key.
+    pub fn decode<T>(
+        mut self,
+        kinds: Kinds,
+        decode: impl FnOnce(&mut Fields<'_>, &Context<'_>) -> T,
+    ) -> Result<Loaded<T>, Invalid> {
+        let [errors, concerns, remarks] = <[Problems; 3]>::default();
+        let unexpanded = templates::expand(&mut self.tree, kinds, &mut self.budget, &remarks);
+        let Some(mut root) = Fields::new(&self.tree.value, "", &errors) else {
+            let detail =
+                "this is not a configuration; expected keys such as `cluster` and `resources`";
+            return Err(self.reject("", detail));
+        };
+        let context = Context {
+            problems: &errors,
+            remarks: &remarks,
+            concerns: &concerns,
+            kinds,
+            place: &self.tree.place,
+            sources: &self.sources,
+            base: &self.base,
+        };
+        let value = decode(&mut root, &context);
+        root.finish();
+        let locate = |found| templates::locate(&self.sources, &self.tree, found);
+        let warnings = locate(errors.take_warnings());
+        self.problems.extend(locate(unexpanded));
+        self.problems.extend(locate(errors.into_vec()));
+        if !self.problems.is_empty() {
+            return Err(Invalid::new(self.problems));
+        }
+        let concerns = locate(concerns.into_vec());
+        let remarks = Invalid::new(locate(remarks.into_vec())).problems;
+        templates::take_out(&mut self.tree);
+        let document = self.tree.value;
+        Ok(Loaded { value, digest: digest(&document), document, concerns, warnings, remarks })
+    }
+}
+
+/// Raised when a default changes that a stored declaration holds: a node of the new version then reads the same
+/// document anew.
+const READING: u32 = 2;
+
+pub(crate) fn digest(document: &Value) -> String {
+    let digest = Sha256::digest(format!("{READING} {document}"));
+    format!("sha256:{}", model::hexadecimal(&digest))
+}

@@ -1,0 +1,74 @@
+//! What must hold of any text that somebody gives as a configuration.
+//!
+//! `make fuzz` drives this under coverage, unit tests over the corpus and mutations.
+
+use std::fmt::Debug;
+
+use model::{Kinds, decode::Fields};
+use serde_json::Value;
+
+use crate::{
+    Context, Document, Invalid,
+    yaml::{to_yaml, yaml_value},
+};
+
+const FILE: &str = "fuzz.yaml";
+/// The most values, so that a bomb of aliases goes off early.
+const VALUES: usize = 20_000;
+/// The longest line of a problem that people can still read, in bytes.
+const MAX_LINE: usize = 2_000;
+
+/// A text is a configuration or is refused. What is read can be written, as JSON and as YAML,
+/// and reads the same; what is refused is shown with its file and a line that is there.
+///
+/// # Panics
+/// Where that does not hold.
+pub fn document<T: Debug>(
+    bytes: &[u8],
+    kinds: Kinds,
+    decode: impl Fn(&mut Fields<'_>, &Context<'_>) -> T,
+) {
+    let load = |text: &str| {
+        let mut document =
+            Document::build(VALUES, |reader| reader.document(FILE.to_owned(), text))?;
+        document.add_default_sink();
+        // Warnings are left out of the comparison, because their lines depend on the layout.
+        let loaded = document.decode(kinds, &decode)?;
+        Ok::<_, Invalid>((format!("{:?}", loaded.value), loaded.document))
+    };
+    let text = String::from_utf8_lossy(bytes);
+    match load(&text) {
+        Ok(first) => {
+            for written in [first.1.to_string(), to_yaml(&first.1)] {
+                let again =
+                    load(&written).unwrap_or_else(|invalid| panic!("{invalid}of:\n{written}"));
+                assert_eq!(again, first, "the round trip differs:\n{written}");
+            }
+        }
+        Err(invalid) => is_located(&invalid, &text),
+    }
+    stays_itself(&text);
+}
+
+/// YAML that is no configuration is data all the same, and is written as what it is.
+fn stays_itself(text: &str) {
+    let Some(value) = yaml_value(text) else { return };
+    for written in [value.to_string(), to_yaml(&value)] {
+        assert_eq!(yaml_value(&written), Some(value.clone()), "{written}");
+    }
+}
+
+fn is_located(invalid: &Invalid, text: &str) {
+    let lines = 1 + text.matches(['\n', '\r']).count();
+    assert!(!invalid.problems.is_empty(), "refused without a reason");
+    for problem in &invalid.problems {
+        assert_eq!(problem.source, FILE, "{problem}");
+        let line = problem.line.and_then(|line| usize::try_from(line).ok());
+        assert!(line.is_some_and(|line| (1..=lines + 1).contains(&line)), "{problem}");
+        assert!(!problem.detail.is_empty(), "{problem}");
+        let shown = problem.to_string();
+        assert!(shown.len() <= MAX_LINE, "{} bytes: {shown}", shown.len());
+        assert!(!shown.chars().any(char::is_control), "{shown:?}");
+    }
+    let _: Value = serde_json::to_value(&invalid.problems).expect("problems are plain data");
+}

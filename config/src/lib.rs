@@ -1,0 +1,46 @@
+//! Configuration files: strict YAML in, one decoded value or every problem with its file and line out.
+//!
+//! A program reads a [`Document`], applies its overrides and calls [`Document::decode`] with a function that decodes
+//! the top-level keys. That function calls the [`Context`] for the shared sections, and decodes its own directly.
+//! `tests.rs` shows a complete example.
+
+pub mod applied;
+mod context;
+mod cycles;
+mod document;
+mod files;
+#[doc(hidden)]
+pub mod fuzzing;
+mod home;
+mod merge;
+pub mod overrides;
+mod place;
+mod places;
+mod problem;
+pub mod prometheus;
+mod remarks;
+mod resources;
+pub mod schema;
+pub mod secrets;
+mod sinks;
+mod sources;
+mod spelling;
+mod templates;
+#[cfg(test)]
+mod tests;
+mod text;
+mod thresholds;
+pub mod yaml;
+
+pub use context::{Context, Resources, Scope, Sections, name};
+pub use document::{Document, Loaded};
+pub use home::expanded;
+pub use problem::{ConfigProblem, Invalid};
+pub use resources::written_id;
+pub use secrets::Secret;
+pub use sinks::Sink;
+pub use sources::written_source_id;
+pub use thresholds::load_thresholds;
+
+/// The maximum number of values in a configuration, after aliases and templates are expanded.
+const MAX_VALUES: usize = 8_000_000;

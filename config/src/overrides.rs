@@ -1,0 +1,214 @@
+//! Environment variables and flags that take the place of single values.
+
+use std::ffi::{OsStr, OsString};
+
+use model::decode::nearest;
+use serde_json::{Map, Value};
+
+use super::{
+    place::{Inner, Place, Source, Sources, Spot, Tree},
+    places::Places,
+    problem::ConfigProblem,
+};
+
+/// What a variable's text becomes.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Kind {
+    /// The text as it is.
+    Text,
+    /// Absolute afterwards, because clients that are told of it run elsewhere.
+    Path,
+    /// A whole number.
+    Number,
+    /// A number of bytes, or a text such as `2GiB`.
+    Size,
+}
+
+/// A key that a variable can set, as `section__key`, and its type.
+pub type Overridable = (&'static str, Kind);
+
+const PREFIX: &str = "BELLWETHER_";
+
+/// Puts every `BELLWETHER_SECTION__KEY` in its place. Variables without `__` are not
+/// configuration: `BELLWETHER_SERVER` is the client's, and Kubernetes sets others of its own.
+pub(crate) fn apply_environment(
+    tree: &mut Tree,
+    sources: &mut Sources,
+    known: &[Overridable],
+    environment: &[(OsString, OsString)],
+) -> Vec<ConfigProblem> {
+    let mut variables: Vec<(&str, &OsStr)> = environment
+        .iter()
+        .filter_map(|(name, value)| Some((name.to_str()?, value.as_os_str())))
+        .filter(|(name, _)| name.starts_with(PREFIX) && name.contains("__"))
+        .collect();
+    variables.sort_unstable();
+    let mut problems = Vec::new();
+    for (name, value) in variables {
+        let shown = format!("environment variable {name}");
+        if let Err(detail) = apply_variable(tree, sources, known, name, value, &shown) {
+            problems.push(ConfigProblem::of_file(shown, detail));
+        }
+    }
+    problems
+}
+
+/// Puts the value of a flag in its place.
+pub(crate) fn apply_flag(
+    tree: &mut Tree,
+    sources: &mut Sources,
+    flag: &str,
+    (section, key): (&str, &str),
+    value: &str,
+) {
+    let source = sources.add(Source::Override(flag.to_owned()));
+    set(tree, section, key, Value::from(value), Spot { source, line: 0 });
+}
+
+/// The keys that a variable or a flag has set, such as `node.name`.
+pub(crate) fn overridden(tree: &Tree, sources: &Sources, known: &[Overridable]) -> Vec<String> {
+    let is_set = |path: &&(&str, Kind)| {
+        let found = tree.place.find(&format!("/{}", path.0.replace("__", "/")));
+        matches!(sources.get(found.spot.source), Source::Override(_))
+    };
+    known.iter().filter(is_set).map(|(path, _)| path.replace("__", ".")).collect()
+}
+
+/// Variables that set keys to what a document has, such as `node.name`.
+pub fn as_environment(keys: &[String], document: &Value) -> Vec<(OsString, OsString)> {
+    let variable = |key: &String| {
+        let value = document.pointer(&format!("/{}", key.replace('.', "/")))?;
+        let text = value.as_str().map_or_else(|| value.to_string(), str::to_owned);
+        let name = format!("{PREFIX}{}", key.replace('.', "__").to_uppercase());
+        Some((name.into(), text.into()))
+    };
+    keys.iter().filter_map(variable).collect()
+}
+
+fn apply_variable(
+    tree: &mut Tree,
+    sources: &mut Sources,
+    known: &[Overridable],
+    name: &str,
+    value: &OsStr,
+    shown: &str,
+) -> Result<(), String> {
+    let path = name[PREFIX.len()..].to_ascii_lowercase();
+    let Some((_, kind)) = known.iter().find(|(known, _)| *known == path) else {
+        return Err(unknown(&path, known));
+    };
+    let text = value.to_str().ok_or("is not UTF-8 text")?;
+    let value = match kind {
+        Kind::Text => Value::from(text),
+        Kind::Path => Value::from(absolute(text)),
+        Kind::Size => text.parse::<u64>().map_or_else(|_| Value::from(text), Value::from),
+        Kind::Number => {
+            let number: u64 =
+                text.parse().map_err(|_| format!("expected a whole number, found {text:?}"))?;
+            Value::from(number)
+        }
+    };
+    let (section, key) = path.split_once("__").expect("every known path has two parts");
+    let source = sources.add(Source::Override(shown.to_owned()));
+    set(tree, section, key, value, Spot { source, line: 0 });
+    Ok(())
+}
+
+/// A path as it is known everywhere on this machine.
+pub fn absolute(path: &str) -> String {
+    let found =
+        std::path::absolute(path).ok().and_then(|path| path.into_os_string().into_string().ok());
+    found.unwrap_or_else(|| path.to_owned())
+}
+
+fn unknown(path: &str, known: &[Overridable]) -> String {
+    let names: Vec<String> =
+        known.iter().map(|(known, _)| format!("{PREFIX}{}", known.to_uppercase())).collect();
+    let names: Vec<&str> = names.iter().map(String::as_str).collect();
+    let hint = nearest(&format!("{PREFIX}{}", path.to_uppercase()), &names);
+    format!("sets no known key{hint}")
+}
+
+fn set(tree: &mut Tree, section: &str, key: &str, value: Value, spot: Spot) {
+    let (Value::Object(values), Inner::Map(places)) = (&mut tree.value, &mut tree.place.inner)
+    else {
+        return;
+    };
+    // The section is the document's: what it leaves out is as if nothing were overridden.
+    let root = tree.place.spot;
+    let empty = || Place { spot: root, inner: Inner::Map(Places::default()) };
+    let section_value = values.entry(section).or_insert(Value::Null);
+    if places.get(section).is_none() {
+        places.insert(section, empty());
+    }
+    let Some(section_place) = places.get_mut(section) else { return };
+    if section_value.is_null() {
+        *section_value = Value::Object(Map::new());
+        section_place.inner = empty().inner;
+    }
+    // A section that is no mapping stays as it is: the decoder reports it at its line.
+    if let (Value::Object(values), Inner::Map(places)) = (section_value, &mut section_place.inner) {
+        values.insert(key.to_owned(), value);
+        places.insert(key, Place::leaf(spot));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+    use crate::yaml;
+
+    const KNOWN: &[Overridable] = &[
+        ("cluster__shards", Kind::Number),
+        ("node__name", Kind::Text),
+        ("listen__http", Kind::Text),
+    ];
+
+    fn overridden(text: &str, variables: &[(&str, &str)]) -> (Tree, Vec<String>) {
+        let mut sources = Sources::default();
+        let source = sources.add(Source::File("f.yaml".to_owned()));
+        let mut tree =
+            yaml::parse(text, source, &mut 1_000).tree.expect("the test's YAML is sound");
+        let environment: Vec<_> =
+            variables.iter().map(|(name, value)| (name.into(), value.into())).collect();
+        let problems = apply_environment(&mut tree, &mut sources, KNOWN, &environment);
+        (tree, problems.iter().map(ToString::to_string).collect())
+    }
+
+    #[test]
+    fn variables_take_the_place_of_scalars_and_keep_their_type() {
+        let (tree, problems) = overridden(
+            "node: {name: a, zone: z}\nlisten:\n",
+            &[
+                ("BELLWETHER_NODE__NAME", "123"),
+                ("BELLWETHER_CLUSTER__SHARDS", "4"),
+                ("BELLWETHER_LISTEN__HTTP", "127.0.0.1:1"),
+                ("BELLWETHER_SERVER", "http://x"),
+                ("OTHER__NAME", "x"),
+            ],
+        );
+        assert_eq!(problems, [""; 0]);
+        assert_eq!(
+            tree.value,
+            json!({"node": {"name": "123", "zone": "z"}, "cluster": {"shards": 4},
+                "listen": {"http": "127.0.0.1:1"}})
+        );
+    }
+
+    #[test]
+    fn unknown_variables_are_errors_with_the_nearest_known_one() {
+        let (_, problems) = overridden(
+            "a: 1\n",
+            &[("BELLWETHER_NODE__NAEM", "x"), ("BELLWETHER_CLUSTER__SHARDS", "many")],
+        );
+        assert_eq!(
+            problems,
+            [
+                "environment variable BELLWETHER_CLUSTER__SHARDS: expected a whole number, found \"many\"",
+                "environment variable BELLWETHER_NODE__NAEM: sets no known key, did you mean `BELLWETHER_NODE__NAME`?",
+            ]
+        );
+    }
+}

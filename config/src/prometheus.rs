@@ -1,0 +1,59 @@
+//! Files in the formats of Prometheus and Alertmanager, in which scalars such as `1.10` keep their spelling.
+
+use std::path::Path;
+
+use model::decode::{Fields, Problems};
+use serde_json::Value;
+
+use crate::{
+    ConfigProblem, Invalid, MAX_VALUES,
+    files::Reader,
+    place::{Source, Sources},
+    text, yaml,
+};
+
+/// The maximum number of values in a file of scrape targets.
+const MAX_TARGET_VALUES: usize = 1_000_000;
+
+/// Reads a file as the configuration is read, whatever it was saved with, and hands its keys to `read`. Returns all that is
+/// wrong, in the order of the lines.
+pub fn document(file: &Path, read: &mut dyn FnMut(&mut Fields<'_>)) -> Vec<ConfigProblem> {
+    document_with_warnings(file, read).0
+}
+
+/// Like [`document`], and returns the warnings after the errors.
+pub fn document_with_warnings(
+    file: &Path,
+    read: &mut dyn FnMut(&mut Fields<'_>),
+) -> (Vec<ConfigProblem>, Vec<ConfigProblem>) {
+    let mut warnings = Vec::new();
+    let (mut sources, mut budget, mut found) = (Sources::default(), MAX_VALUES, Vec::new());
+    let mut reader = Reader::new(&mut sources, &mut budget, &mut found);
+    reader.parse = yaml::parse_as_written;
+    if let Some(tree) = reader.one(file) {
+        let (problems, empty) = (Problems::default(), serde_json::json!({}));
+        if let Some(fields) =
+            Fields::new(if tree.value.is_null() { &empty } else { &tree.value }, "", &problems)
+        {
+            fields.whole(read);
+        }
+        let locate = |problem| ConfigProblem::located(&sources, &tree.place, problem);
+        warnings.extend(problems.take_warnings().into_iter().map(locate));
+        found.extend(problems.into_vec().into_iter().map(locate));
+    }
+    (Invalid::new(found).problems, Invalid::new(warnings).problems)
+}
+
+/// Reads a file of targets in YAML or JSON, in any encoding. Label values keep their spelling, as in Prometheus.
+///
+/// # Errors
+/// The first syntax error, with its line.
+pub fn parse_yaml(bytes: &[u8]) -> Result<Value, String> {
+    let (source, mut budget) =
+        (Sources::default().add(Source::File(String::new())), MAX_TARGET_VALUES);
+    let parsed = yaml::parse_as_written(&text::decode(bytes.to_vec())?, source, &mut budget);
+    match parsed.faults.first() {
+        Some(fault) => Err(format!("line {}: {}", fault.spot.line, fault.detail)),
+        None => Ok(parsed.tree.map_or(Value::Null, |tree| tree.value)),
+    }
+}

@@ -1,0 +1,58 @@
+//! What is said of a configuration that is sound: what never works, and what may not be meant.
+
+use std::collections::HashMap;
+
+use model::{CheckSpec, Kinds, ResourceSpec, decode::Problems};
+
+use super::resources::Shower;
+
+/// What a node takes because the first release did, and what does nothing all the same.
+pub(crate) fn concerns(kinds: Kinds, specs: &[(String, ResourceSpec)], found: &Problems) {
+    for (pointer, spec) in specs {
+        for concern in spec.concerns(kinds) {
+            found.report(format!("{pointer}{}", concern.pointer), concern.detail);
+        }
+    }
+}
+
+/// What is worth a word, and no mistake where it is meant.
+pub(crate) fn remarks(
+    kinds: Kinds,
+    specs: &[(String, ResourceSpec)],
+    node: &str,
+    show: Shower<'_>,
+    found: &Problems,
+) {
+    let mut watched: HashMap<String, &(String, ResourceSpec)> = HashMap::new();
+    for one in specs {
+        let (pointer, spec) = one;
+        if let Some(name) = spec.check.node().filter(|name| *name != node) {
+            let detail = format!(
+                "has results only if a node `{name}` is in the cluster; this node is `{node}`"
+            );
+            found.report(format!("{pointer}/check/{}", spec.check.kind()), detail);
+        }
+        plain_secrets(kinds, pointer, &spec.check, found);
+        if !spec.check.is_probed() {
+            continue;
+        }
+        match watched.get(&spec.check.to_json().to_string()) {
+            Some((first, same)) => {
+                let detail = format!("watches the same target as `{}` ({})", same.id, show(first));
+                found.report(pointer, detail);
+            }
+            None => {
+                watched.insert(spec.check.to_json().to_string(), one);
+            }
+        }
+    }
+}
+
+/// Whoever reads the file, or a copy of it, reads these, too.
+fn plain_secrets(kinds: Kinds, pointer: &str, check: &CheckSpec, found: &Problems) {
+    for secret in kinds.plain_secrets(check) {
+        let detail = "looks like a secret in plain text; keep it in a file that an entry of `secrets:` names, and \
+            write `{ secret: NAME }` here";
+        found.report(format!("{pointer}/check/{}{secret}", check.kind()), detail);
+    }
+}

@@ -1,0 +1,196 @@
+//! Reads the `secrets:` map and looks whether the files that a configuration names can be read.
+
+use std::{
+    collections::{BTreeMap, HashMap},
+    fs::File,
+    io::Read,
+    path::{Path, PathBuf},
+};
+
+use model::{
+    Kinds, ResourceSpec,
+    decode::{Fields, Problems, child, text},
+    kind::Holds,
+    origins::AllowedOrigin,
+};
+
+/// The most secrets of a node.
+const MAX_SECRETS: usize = 1_000;
+/// The most origins of one secret.
+const MAX_ORIGINS: usize = 100;
+/// The largest secret or certificate file, in bytes.
+const MAX_FILE: u64 = 1 << 20;
+
+/// What a certificate begins with in PEM.
+pub const PEM_CERTIFICATE: &str = "-----BEGIN CERTIFICATE-----";
+/// And one of a private key, of whatever kind.
+pub const PEM_KEY: &str = "PRIVATE KEY-----";
+
+/// Where a secret is kept. The secret itself is read by whoever needs it, and never stored.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Secret {
+    /// The file that holds it.
+    pub file: PathBuf,
+    /// Where it may go; where checks of the configuration send it if there are none.
+    pub origins: Vec<AllowedOrigin>,
+}
+
+/// Reads the map. `place` says where a relative path starts.
+pub(crate) fn decode(
+    root: &mut Fields<'_>,
+    place: &dyn Fn(&str, &str) -> PathBuf,
+    problems: &Problems,
+) -> BTreeMap<String, Secret> {
+    let mut secrets = BTreeMap::new();
+    for (pointer, name, value) in root.entries("secrets", MAX_SECRETS) {
+        let Some(mut fields) = Fields::new(value, &pointer, problems) else { continue };
+        let path = fields.required("file", text(1_000));
+        let origins = origins(&mut fields, problems);
+        fields.finish();
+        if name.is_empty() || name.len() > 100 {
+            problems.report(pointer, "a secret's name has 1 to 100 bytes");
+        } else if let Some(path) = path {
+            let pointer = format!("{pointer}/file");
+            let file = place(&pointer, &path);
+            if let Err(detail) = readable(&file, None) {
+                problems.report(pointer, detail);
+            }
+            secrets.insert(name.to_owned(), Secret { file, origins });
+        }
+    }
+    secrets
+}
+
+fn origins(fields: &mut Fields<'_>, problems: &Problems) -> Vec<AllowedOrigin> {
+    let mut origins = Vec::new();
+    for (pointer, value) in fields.list("origins", MAX_ORIGINS) {
+        match text(300)(value).and_then(|text| text.parse().map_err(str::to_owned)) {
+            Ok(origin) => origins.push(origin),
+            Err(detail) => problems.report(pointer, detail),
+        }
+    }
+    origins
+}
+
+/// Checks that send a secret where its `origins` do not let it go: they are never made.
+pub(crate) fn outside(
+    kinds: Kinds,
+    specs: &[(String, ResourceSpec)],
+    secrets: &BTreeMap<String, Secret>,
+    found: &Problems,
+) {
+    for (pointer, spec) in specs {
+        for (name, place) in kinds.sends(&spec.check) {
+            let origins = secrets.get(&name).map(|secret| &secret.origins);
+            let is_bound = origins.is_some_and(|origins| !origins.is_empty());
+            if is_bound && !origins.into_iter().flatten().any(|origin| origin.allows(&place)) {
+                let detail = format!(
+                    "`secrets.{name}.origins` does not allow this secret to be sent to {place}"
+                );
+                found.report(format!("{pointer}/check/{}", spec.check.kind()), detail);
+            }
+        }
+    }
+}
+
+/// Entries that no check may send: those of a cluster of several nodes are all declared over the API.
+pub fn unsendable(secrets: &BTreeMap<String, Secret>, found: &Problems) {
+    for (name, _) in secrets.iter().filter(|(_, secret)| secret.origins.is_empty()) {
+        let detail = "is never sent: in a cluster of several nodes checks are declared over the API, and may send it only \
+            to its `origins`; set those";
+        found.report(child("/secrets", name), detail);
+    }
+}
+
+/// Gives the files that a check names their place, and remembers which ones were looked at.
+pub(crate) struct NamedFiles {
+    kinds: Kinds,
+    seen: HashMap<(PathBuf, Holds), Option<String>>,
+}
+
+impl NamedFiles {
+    /// For checks of these kinds.
+    pub(crate) fn of(kinds: Kinds) -> Self {
+        Self { kinds, seen: HashMap::new() }
+    }
+
+    /// Resolves and checks the files of one resource.
+    pub(crate) fn resolve(
+        &mut self,
+        spec: &mut ResourceSpec,
+        pointer: &str,
+        place: &dyn Fn(&str, &str) -> PathBuf,
+        problems: &Problems,
+    ) {
+        let check = format!("{pointer}/check/{}", spec.check.kind());
+        let kinds = self.kinds;
+        kinds.files(&mut spec.check, |key, holds, path| {
+            self.one((path, holds), &format!("{check}{key}"), place, problems);
+        });
+    }
+
+    fn one(
+        &mut self,
+        (written, holds): (&mut String, Holds),
+        pointer: &str,
+        place: &dyn Fn(&str, &str) -> PathBuf,
+        problems: &Problems,
+    ) {
+        let path = place(pointer, written);
+        let result = self.seen.entry((path.clone(), holds)).or_insert_with(|| match holds {
+            Holds::Authorities => authorities(&path).err(),
+            Holds::Certificates => readable(&path, Some(PEM_CERTIFICATE)).err(),
+            Holds::PrivateKey => readable(&path, Some(PEM_KEY)).err(),
+            Holds::Anything => readable(&path, None).err(),
+            Holds::Files => std::fs::read_dir(&path)
+                .err()
+                .map(|why| format!("cannot read the folder {}: {why}", path.display())),
+            Holds::Output => None,
+        });
+        if let Some(detail) = result {
+            problems.report(pointer, detail.clone());
+        }
+        *written = path.to_string_lossy().into_owned();
+    }
+}
+
+/// Reads the whole file, so that what passes here is what a check will find.
+///
+/// # Errors
+/// The file is unreadable, empty, too large, or does not contain `marker`.
+pub fn readable(path: &Path, marker: Option<&str>) -> Result<(), String> {
+    let content = content(path)?;
+    match marker {
+        Some(marker) if !String::from_utf8_lossy(&content).contains(marker) => {
+            let what = if marker == PEM_CERTIFICATE { "certificate" } else { "private key" };
+            Err(format!("{} holds no PEM {what}", path.display()))
+        }
+        _ => Ok(()),
+    }
+}
+
+/// The same for authorities of a check, which reads them in more forms than others do.
+fn authorities(path: &Path) -> Result<(), String> {
+    let is_fit = client::tls::has_certificates(&content(path)?);
+    is_fit.then_some(()).ok_or_else(|| format!("{} holds no PEM certificate", path.display()))
+}
+
+fn content(path: &Path) -> Result<Vec<u8>, String> {
+    let failed = |e: std::io::Error| format!("cannot read {}: {e}", path.display());
+    if !std::fs::metadata(path).map_err(failed)?.is_file() {
+        return Err(format!("{} is not a file", path.display()));
+    }
+    let mut content = Vec::new();
+    File::open(path)
+        .map_err(failed)?
+        .take(MAX_FILE + 1)
+        .read_to_end(&mut content)
+        .map_err(failed)?;
+    if content.len() as u64 > MAX_FILE {
+        return Err(format!("{} is larger than {MAX_FILE} bytes", path.display()));
+    }
+    if content.trim_ascii().is_empty() {
+        return Err(format!("{} is empty", path.display()));
+    }
+    Ok(content)
+}

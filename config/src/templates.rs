@@ -1,0 +1,228 @@
+//! Makes whole resources of short ones, before anything is decoded: what `use:` names fills in what a resource
+//! leaves out, a target may stand beside the name, and equal names in several namespaces get ids of their own.
+//!
+//! Invariant: what a resource says itself is never changed, and neither is an id that it has without its neighbours.
+
+mod blame;
+mod fill;
+mod ids;
+mod target;
+
+use std::collections::BTreeMap;
+
+use model::{
+    Kinds,
+    decode::{Problem, Problems, child, kind, nearest, shown_key},
+};
+use serde_json::{Map, Value};
+
+use super::{
+    place::{Inner, Place, Tree},
+    places::Places,
+};
+pub(crate) use blame::locate;
+use fill::{Budget, fill, forget_nulls};
+
+/// The most templates.
+pub(crate) const MAX_TEMPLATES: usize = 1_000;
+/// The most templates that build on each other.
+const MAX_DEPTH: usize = 16;
+
+/// Fills in every resource. `budget` is how many values may still be built. What is worth a word goes to `remarks`.
+pub(crate) fn expand(
+    tree: &mut Tree,
+    kinds: Kinds,
+    budget: &mut usize,
+    remarks: &Problems,
+) -> Vec<Problem> {
+    let mut problems = Vec::new();
+    let templates = Templates::of(tree, kinds, budget, &mut problems);
+    let namespace = tree.value.pointer("/defaults/namespace").and_then(Value::as_str);
+    let namespace = namespace.map(str::to_owned);
+    let (Value::Object(root), Inner::Map(places)) = (&mut tree.value, &mut tree.place.inner) else {
+        return problems;
+    };
+    let mut budget = Budget(budget);
+    let (sources, spots) = list(root, places, "sources");
+    for (n, (value, place)) in sources.iter_mut().zip(spots).enumerate() {
+        if let Err(detail) = templates.apply(value, place, &mut budget) {
+            problems.push(Problem { pointer: format!("/sources/{n}/use"), detail });
+        }
+    }
+    let (resources, places) = list(root, places, "resources");
+    for (n, (value, place)) in resources.iter_mut().zip(places.iter_mut()).enumerate() {
+        let pointer = format!("/resources/{n}");
+        match templates.apply(value, place, &mut budget) {
+            Ok(()) => problems.extend(target::put(kinds, value, place, &pointer)),
+            Err(detail) => problems.push(Problem { pointer: child(&pointer, "use"), detail }),
+        }
+    }
+    for remark in ids::tell_apart(resources, places, namespace.as_deref()) {
+        remarks.report(remark.pointer, remark.detail);
+    }
+    problems
+}
+
+/// The items of a list, and their places.
+fn list<'a>(
+    root: &'a mut Map<String, Value>,
+    places: &'a mut Places,
+    name: &str,
+) -> (&'a mut [Value], &'a mut [Place]) {
+    match (root.get_mut(name), places.get_mut(name).map(|place| &mut place.inner)) {
+        (Some(Value::Array(items)), Some(Inner::List(places))) => (items, places),
+        _ => (&mut [], &mut []),
+    }
+}
+
+/// The templates, each with all that it builds on.
+struct Templates {
+    kinds: Kinds,
+    by_name: BTreeMap<String, Template>,
+}
+
+struct Template {
+    whole: Tree,
+    /// How many templates build on each other, up to this one.
+    depth: usize,
+}
+
+impl Templates {
+    fn of(tree: &Tree, kinds: Kinds, budget: &mut usize, problems: &mut Vec<Problem>) -> Self {
+        let written = match written(tree) {
+            Ok(written) => written,
+            Err(detail) => {
+                problems.push(Problem { pointer: "/templates".to_owned(), detail });
+                BTreeMap::new()
+            }
+        };
+        let (mut whole, mut budget) = (Self { kinds, by_name: BTreeMap::new() }, Budget(budget));
+        for (name, tree) in &written {
+            let pointer = child("/templates", name);
+            let fault = if tree.value.is_object() {
+                let done = whole.complete(name, &written, &mut Vec::new(), &mut budget);
+                done.err().map(|detail| (child(&pointer, "use"), detail))
+            } else {
+                Some((pointer, format!("expected keys and values, found {}", kind(&tree.value))))
+            };
+            if let Some((pointer, detail)) = fault {
+                problems.push(Problem { pointer, detail });
+                // Who uses it is told no more than that.
+                whole.by_name.insert(name.clone(), Template { whole: tree.clone(), depth: 0 });
+            }
+        }
+        whole
+    }
+
+    /// Fills a template in from those that it uses, which are completed first.
+    fn complete(
+        &mut self,
+        name: &str,
+        written: &BTreeMap<String, Tree>,
+        path: &mut Vec<String>,
+        budget: &mut Budget<'_>,
+    ) -> Result<(), String> {
+        if self.by_name.contains_key(name) {
+            return Ok(());
+        }
+        let is_known = path.iter().any(|known| known == name);
+        path.push(name.to_owned());
+        if is_known {
+            let names: Vec<String> = path.iter().map(|name| shown_key(name)).collect();
+            return Err(format!("uses itself: {}", names.join(" → ")));
+        }
+        if path.len() > MAX_DEPTH {
+            return Err(too_deep());
+        }
+        let known = || written.keys().map(String::as_str).collect::<Vec<_>>();
+        let tree = written.get(name).ok_or_else(|| unknown(name, &known()))?;
+        budget.charge(&tree.value)?;
+        let (mut whole, mut depth) = (tree.clone(), 1);
+        for base in uses(&whole.value)? {
+            self.complete(&base, written, path, budget)?;
+            depth = depth.max(self.by_name.get(&base).map_or(0, |base| base.depth) + 1);
+        }
+        path.pop();
+        if depth > MAX_DEPTH {
+            return Err(too_deep());
+        }
+        self.apply(&mut whole.value, &mut whole.place, budget)?;
+        self.by_name.insert(name.to_owned(), Template { whole, depth });
+        Ok(())
+    }
+
+    /// Takes `use` out of a resource or template, and fills in what it leaves out.
+    fn apply(
+        &self,
+        value: &mut Value,
+        place: &mut Place,
+        budget: &mut Budget<'_>,
+    ) -> Result<(), String> {
+        let names = uses(value)?;
+        // The place stays, for messages.
+        if let Value::Object(map) = value {
+            map.remove("use");
+        }
+        let own = target::in_check(self.kinds, value)?;
+        // The last one counts most, and so is the first to fill in.
+        for name in names.iter().rev() {
+            let known = || self.by_name.keys().map(String::as_str).collect::<Vec<_>>();
+            let from = &self.by_name.get(name).ok_or_else(|| unknown(name, &known()))?.whole;
+            fill((value, place), (&from.value, &from.place), budget)?;
+        }
+        target::forget(value, &own);
+        if !names.is_empty() {
+            forget_nulls(value);
+        }
+        Ok(())
+    }
+}
+
+fn too_deep() -> String {
+    format!("more than {MAX_DEPTH} templates build on each other")
+}
+
+fn unknown(name: &str, known: &[&str]) -> String {
+    format!("there is no template `{}`{}", shown_key(name), nearest(name, known))
+}
+
+/// A copy of what `templates:` holds: there are few, and their places are wanted for messages.
+fn written(tree: &Tree) -> Result<BTreeMap<String, Tree>, String> {
+    let Some(value) = tree.value.get("templates").filter(|value| !value.is_null()) else {
+        return Ok(BTreeMap::new());
+    };
+    let (Value::Object(map), Inner::Map(places)) = (value, &tree.place.inner) else {
+        return Err(format!("expected keys and values, found {}", kind(value)));
+    };
+    if map.len() > MAX_TEMPLATES {
+        return Err(format!("at most {MAX_TEMPLATES} are allowed, found {}", map.len()));
+    }
+    let Some(Inner::Map(places)) = places.get("templates").map(|place| &place.inner) else {
+        return Ok(BTreeMap::new());
+    };
+    let of = |(name, value): (&String, &Value)| {
+        let place = places.get(name)?.clone();
+        Some((name.clone(), Tree { value: value.clone(), place }))
+    };
+    Ok(map.iter().filter_map(of).collect())
+}
+
+/// What `use` names: one template or a list.
+fn uses(value: &Value) -> Result<Vec<String>, String> {
+    let wrong = || "expected the name of a template, or a list of names".to_owned();
+    match value.get("use") {
+        None | Some(Value::Null) => Ok(Vec::new()),
+        Some(Value::String(name)) => Ok(vec![name.clone()]),
+        Some(Value::Array(names)) if names.len() <= MAX_DEPTH => {
+            names.iter().map(|name| name.as_str().map(str::to_owned).ok_or_else(wrong)).collect()
+        }
+        Some(_) => Err(wrong()),
+    }
+}
+
+/// Takes the templates out of a document whose resources are whole.
+pub(crate) fn take_out(tree: &mut Tree) {
+    if let Value::Object(map) = &mut tree.value {
+        map.remove("templates");
+    }
+}

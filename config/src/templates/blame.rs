@@ -1,0 +1,69 @@
+//! Says where a problem is: at the resource, and in which template what is wrong was written.
+
+use std::collections::BTreeMap;
+
+use model::decode::{Problem, child, shown_key};
+use serde_json::Value;
+
+use crate::{
+    place::{Sources, Spot, Tree},
+    problem::ConfigProblem,
+    sources::as_written,
+};
+
+/// Turns a decoder's problems into places. A value of a template that is wrong in many resources is told once.
+pub(crate) fn locate(sources: &Sources, tree: &Tree, problems: Vec<Problem>) -> Vec<ConfigProblem> {
+    let templates = tree.value.get("templates").and_then(Value::as_object);
+    let names: Vec<String> = templates.into_iter().flat_map(|all| all.keys().cloned()).collect();
+    let mut located: Vec<ConfigProblem> = Vec::new();
+    let mut repeated: BTreeMap<(Spot, String), (usize, usize)> = BTreeMap::new();
+    for problem in problems.into_iter().map(as_written) {
+        let Some((name, written)) = template(tree, &names, &problem.pointer) else {
+            located.push(ConfigProblem::located(sources, &tree.place, problem));
+            continue;
+        };
+        let is_value = |value: &Value| !value.is_object() && !value.is_array();
+        if tree.value.pointer(&problem.pointer).is_some_and(is_value) {
+            let same = repeated.entry((written, problem.detail.clone()));
+            let (_, count) = same.or_insert((located.len(), 0));
+            *count += 1;
+            if *count > 1 {
+                continue;
+            }
+        }
+        let (name, place) = (shown_key(name), sources.show(written));
+        let detail = format!("{} (see the template `{name}`, {place})", problem.detail);
+        let key = tree.place.find(&problem.pointer).key;
+        let resource = tree.place.find(&resource_of(&problem.pointer)).spot;
+        located.push(ConfigProblem::at(sources, resource, key, detail));
+    }
+    for (at, count) in repeated.into_values().filter(|(_, count)| *count > 1) {
+        let more = count - 1;
+        let ending = if more == 1 { "" } else { "s" };
+        located[at].detail.push_str(&format!("; the same in {more} more resource{ending}"));
+    }
+    located
+}
+
+/// `/resources/7` of a pointer below it.
+fn resource_of(pointer: &str) -> String {
+    pointer.splitn(4, '/').take(3).collect::<Vec<_>>().join("/")
+}
+
+/// The template that what a pointer of a resource or source leads to was written in, and where there.
+fn template<'n>(tree: &Tree, names: &'n [String], pointer: &str) -> Option<(&'n str, Spot)> {
+    let root = &tree.place;
+    let lists = ["/resources/", "/sources/"];
+    let (_, rest) = lists.iter().find_map(|list| pointer.strip_prefix(list))?.split_once('/')?;
+    let found = root.find(pointer).spot;
+    if found == root.find(&resource_of(pointer)).spot {
+        return None;
+    }
+    let is_there = |name: &&String| {
+        let template = child("/templates", name);
+        let first = rest.split('/').next().unwrap_or_default();
+        tree.value.pointer(&format!("{template}/{first}")).is_some()
+            && root.find(&format!("{template}/{rest}")).spot == found
+    };
+    names.iter().find(is_there).map(|name| (name.as_str(), found))
+}

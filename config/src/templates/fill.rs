@@ -1,0 +1,82 @@
+//! Adds to a mapping what it lacks of another.
+
+use serde_json::{Map, Value};
+
+use crate::{
+    place::{Inner, Place},
+    yaml::weight,
+};
+
+/// Values that may still be built, as those of aliases.
+pub(super) struct Budget<'a>(pub(super) &'a mut usize);
+
+impl Budget<'_> {
+    /// Takes what a copy of `value` costs.
+    pub(super) fn charge(&mut self, value: &Value) -> Result<(), String> {
+        let left = self.0.checked_sub(count(value));
+        *self.0 = left.ok_or("holds too many values, templates included")?;
+        Ok(())
+    }
+}
+
+fn count(value: &Value) -> usize {
+    match value {
+        Value::Array(items) => 1 + items.iter().map(count).sum::<usize>(),
+        Value::Object(map) => 1 + map.values().map(count).sum::<usize>(),
+        Value::String(text) => weight(text),
+        _ => 1,
+    }
+}
+
+/// Fills a resource in. What it has itself stays; mappings within are filled in, too, but a check is not mixed of
+/// two kinds, and neither is a value that a body is compared with.
+pub(super) fn fill(
+    (own, place): (&mut Value, &mut Place),
+    (base, from): (&Value, &Place),
+    budget: &mut Budget<'_>,
+) -> Result<(), String> {
+    let (Value::Object(own), Inner::Map(places)) = (own, &mut place.inner) else { return Ok(()) };
+    let (Value::Object(base), Inner::Map(spots)) = (base, &from.inner) else { return Ok(()) };
+    for (key, theirs) in base {
+        let Some(spot) = spots.get(key) else { continue };
+        match (own.get_mut(key), places.get_mut(key)) {
+            (Some(mine), Some(place)) => {
+                let is_whole = key == "equals" || (key == "check" && !same_kind(mine, theirs));
+                if !is_whole {
+                    fill((mine, place), (theirs, spot), budget)?;
+                }
+            }
+            _ => {
+                budget.charge(theirs)?;
+                own.insert(key.clone(), theirs.clone());
+                places.insert(key, spot.clone());
+            }
+        }
+    }
+    Ok(())
+}
+
+/// Whether two checks are of one kind. `http:` with nothing behind it only says which.
+fn same_kind(mine: &mut Value, theirs: &Value) -> bool {
+    let (Value::Object(mine), Value::Object(theirs)) = (mine, theirs) else { return false };
+    if mine.keys().all(|kind| theirs.contains_key(kind)) {
+        mine.retain(|_, check| !check.is_null());
+    }
+    mine.keys().all(|kind| theirs.contains_key(kind))
+}
+
+/// Takes away what a resource has as null within its mappings with free keys: so it goes without an entry of
+/// its template. Anywhere else null counts as absent by itself.
+pub(super) fn forget_nulls(resource: &mut Value) {
+    let forget = |map: Option<&mut Value>| {
+        if let Some(Value::Object(map)) = map {
+            map.retain(|_, value| !value.is_null());
+        }
+    };
+    forget(resource.get_mut("labels"));
+    forget(resource.get_mut("thresholds"));
+    let checks = resource.get_mut("check").and_then(Value::as_object_mut);
+    for check in checks.into_iter().flat_map(Map::values_mut) {
+        forget(check.get_mut("headers"));
+    }
+}

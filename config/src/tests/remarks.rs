@@ -1,0 +1,62 @@
+//! What is sound and does nothing, or may not be meant.
+
+use super::*;
+
+#[test]
+fn limits_that_never_fire_are_found_and_taken() {
+    let files = Files::new(&[(
+        "b.yaml",
+        "templates: {disk: {thresholds: {disk_usage: {warning: 85}}}}\n\
+         resources:\n\
+         - type: HOST\n\
+         \x20 name: a\n\
+         \x20 check: {host: {}}\n\
+         \x20 thresholds:\n\
+         \x20   cpu: {warning: 85}\n\
+         \x20   disk_usage_percent:*: {warning: 85}\n\
+         - {use: disk, type: HOST, name: b, check: {host: {}}}\n",
+    )]);
+    let config = files.load();
+    assert_eq!(config.value.resources.len(), 2);
+    let directory = format!("{}/", files.0.path().display());
+    let concerns: Vec<_> =
+        config.concerns.iter().map(|found| found.to_string().replace(&directory, "")).collect();
+    assert_eq!(concerns.len(), 2, "{concerns:?}");
+    assert!(
+        concerns[0].starts_with(
+            "b.yaml:7: resources[0].thresholds.cpu: never fires: a check of `host` has no metric `cpu`"
+        ),
+        "{concerns:?}"
+    );
+    assert!(
+        concerns[1].starts_with("b.yaml:9: resources[1].thresholds.disk_usage: never fires")
+            && concerns[1].ends_with("(see the template `disk`, b.yaml:1)"),
+        "{concerns:?}"
+    );
+}
+
+#[test]
+fn what_may_not_be_meant_is_remarked_on_request() {
+    let files = Files::new(&[(
+        "b.yaml",
+        "resources:\n\
+         - {type: SERVICE, name: a, address: \"h:1\"}\n\
+         - {type: SERVICE, name: b, address: \"h:1\"}\n\
+         - {type: HOST, name: c, check: {host: {node: n7}}}\n\
+         - {type: SERVICE, name: p, check: {push: {ttl: 1h}}}\n\
+         - {type: SERVICE, name: q, check: {push: {ttl: 1h}}}\n\
+         - {type: SERVICE, name: q, namespace: z, check: {push: {ttl: 1h}}}\n",
+    )]);
+    let remarks = files.load().remarks;
+    let directory = format!("{}/", files.0.path().display());
+    let remarks: Vec<_> = remarks.iter().map(|r| r.to_string().replace(&directory, "")).collect();
+    assert_eq!(
+        remarks,
+        [
+            "b.yaml:3: resources[1]: watches the same target as `service:a` (b.yaml:2)",
+            "b.yaml:4: resources[2].check.host: has results only if a node `n7` is in the cluster; this node is `n1`",
+            "b.yaml:7: resources[5]: gets the id `service:z:q`, because another resource has `service:q`; write `id: service:z:q` to \
+             keep it even if the other one is removed",
+        ]
+    );
+}

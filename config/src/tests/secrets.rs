@@ -1,0 +1,67 @@
+//! Where secrets may go, and those that stand in the configuration itself.
+
+use super::*;
+
+const SECRETS: &str = "secrets: {t: {file: token, origins: [\"https://api.example\", \"https://*.shop.example:8443\"]}}\n";
+
+#[test]
+fn a_check_that_sends_a_secret_past_its_origins_never_works() {
+    let check = |name: &str, url: &str, more: &str| {
+        format!("- {{type: ENDPOINT, name: {name}, check: {{http: {{url: \"{url}\", {more}}}}}}}\n")
+    };
+    let (token, header) = ("bearer_token_secret: t", "headers: {X-Api-Key: {secret: t}}");
+    let resources = [
+        check("a", "https://api.example/", token),
+        check("b", "https://de.shop.example:8443/", header),
+        check("c", "https://shop.example:8443/", token),
+        check("d", "http://api.example/", header),
+    ];
+    let text = format!("{SECRETS}resources:\n{}", resources.concat());
+    let files = Files::new(&[("b.yaml", &text), ("token", "abc\n")]);
+    let found: Vec<_> = files
+        .load()
+        .concerns
+        .iter()
+        .map(|found| (found.key.clone(), found.detail.clone()))
+        .collect();
+    let refused = |n: usize, place: &str| {
+        let detail =
+            format!("`secrets.t.origins` does not allow this secret to be sent to {place}");
+        (format!("resources[{n}].check.http"), detail)
+    };
+    assert_eq!(found, [refused(2, "https://shop.example:8443"), refused(3, "http://api.example")]);
+}
+
+#[test]
+fn what_is_no_origin_is_found_at_its_line() {
+    let text = "secrets:\n  t:\n    file: token\n    origins:\n    - https://api.example/path\n";
+    let found = Files::new(&[("b.yaml", text), ("token", "abc\n")]).problems();
+    assert!(
+        found[0].starts_with("b.yaml:5: secrets.t.origins[0]: expected an origin"),
+        "{found:?}"
+    );
+}
+
+#[test]
+fn a_secret_in_plain_text_is_remarked() {
+    let headers = "headers: {X-Api-Key: k3y, Accept: text/html, Cookie: {secret: t}}";
+    let text = format!(
+        "secrets: {{t: {{file: token}}}}\nresources:\n\
+         - {{type: ENDPOINT, name: a, check: {{http: {{url: \"https://x/\", {headers}}}}}}}\n"
+    );
+    let files = Files::new(&[("b.yaml", &text), ("token", "abc\n")]);
+    let remarks = files.load().remarks;
+    let found: Vec<String> = remarks.iter().map(ToString::to_string).collect();
+    assert!(found.len() == 1 && found[0].contains("X-Api-Key: looks like a secret"), "{found:?}");
+    assert!(!found[0].contains("k3y"), "{found:?}");
+}
+
+#[test]
+fn in_a_cluster_a_secret_without_origins_goes_nowhere() {
+    let text = format!("{SECRETS}  \n").replace("secrets: {", "secrets: {u: {file: token}, ");
+    let config = Files::new(&[("b.yaml", &text), ("token", "abc\n")]).load();
+    let problems = Problems::default();
+    crate::secrets::unsendable(&config.value.secrets, &problems);
+    let found: Vec<String> = problems.into_vec().into_iter().map(|found| found.pointer).collect();
+    assert_eq!(found, ["/secrets/u"]);
+}

@@ -1,0 +1,28 @@
+//! The configuration of a whole cluster, as it is applied over the API.
+
+use std::collections::BTreeSet;
+
+use api::AppliedConfig;
+use config::applied::{self, Applied};
+use model::decode::Problem;
+use serde_json::Value;
+
+use crate::kinds::KINDS;
+
+/// Sections that each node has for itself, beside those of kinds.
+const OWN: [&str; 11] = [
+    "cluster", "node", "listen", "peers", "tls", "auth", "sinks", "secrets", "targets", "history",
+    "alerts",
+];
+
+/// Decodes a document. `secrets` are the names that checks may use.
+///
+/// # Errors
+/// Every problem, each with its pointer.
+pub(crate) fn read(
+    document: &Value,
+    secrets: &BTreeSet<String>,
+) -> Result<AppliedConfig, Vec<Problem>> {
+    let Applied { digest, document, resources } = applied::read(document, KINDS, &OWN, secrets)?;
+    Ok(AppliedConfig { digest, document, resources })
+}
