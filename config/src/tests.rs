@@ -7,7 +7,7 @@ mod sources;
 
 use std::{collections::BTreeMap, fs};
 
-use kit::{CheckKind, descriptions};
+use checks::{CheckKind, descriptions};
 use model::{
     Kinds, ResourceSpec,
     decode::{Fields, Problems},
@@ -237,4 +237,15 @@ fn the_digest_is_of_the_merged_document_and_not_of_its_layout() {
     assert!(one.digest.starts_with("sha256:") && one.digest.len() == 71);
     assert_eq!(one.digest, two.digest);
     assert_ne!(one.digest, three.digest);
+}
+
+#[test]
+fn any_text_loads_or_is_rejected_with_its_line() {
+    mutate::short("config", 2_000, |bytes| {
+        fuzzing::document(bytes, KINDS, |root, context| {
+            let agent = decode(root, context);
+            root.ignore_rest();
+            agent
+        });
+    });
 }

@@ -19,7 +19,6 @@ mod command;
 #[cfg(test)]
 mod fixture;
 mod fleet;
-#[cfg(any(test, fuzzing))]
 #[doc(hidden)]
 pub mod fuzzing;
 mod group;

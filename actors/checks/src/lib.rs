@@ -16,7 +16,6 @@ mod kind;
 mod shared;
 
 /// What must hold of any bytes that a target answers with.
-#[cfg(any(test, fuzzing))]
 #[doc(hidden)]
 pub mod fuzzing {
     pub use super::{dns::fuzzing::answer as dns_answer, http::fuzzing::answer as http_answer};

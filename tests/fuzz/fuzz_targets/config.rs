@@ -1,19 +1,34 @@
-//! Configuration files.
-//!
-//! The node is a program without a library: what reads configurations is compiled in here,
-//! under the names that it has there.
+//! Configuration files: YAML, templates and the shared sections. The node's unit tests mutate its own sections.
 
 #![no_main]
-#![allow(dead_code, unused_imports, reason = "most of it serves the node")]
 
-#[path = "../../../node/src"]
-mod node {
-    pub(crate) mod config;
-    pub(crate) mod cli {
-        pub(crate) mod yaml;
-    }
+use checks::{CheckKind, descriptions};
+use config::Scope;
+use model::{Kinds, kind::Kind};
+
+const CHECKS: &[CheckKind] = &[
+    checks::host::KIND,
+    checks::http::KIND,
+    checks::tcp::KIND,
+    checks::icmp::KIND,
+    checks::dns::KIND,
+    checks::tls::KIND,
+    checks::push::KIND,
+    checks::exec::KIND,
+];
+const DESCRIPTIONS: [Kind; CHECKS.len()] = descriptions(CHECKS);
+
+fn document(bytes: &[u8]) {
+    config::fuzzing::document(bytes, Kinds::new(&DESCRIPTIONS), |root, context| {
+        let (defaults, secrets) = (context.defaults(root), context.secrets(root));
+        let sinks = context.sinks(root, &[sink_file::KIND], &[]);
+        let scope =
+            Scope { node: "n1", region: None, defaults: &defaults, secrets: &secrets, lint: true };
+        let resources = context.resources(root, &scope);
+        // The corpus has sections of the node, which would otherwise reject most inputs.
+        root.ignore_rest();
+        (defaults, secrets, sinks, resources)
+    });
 }
 
-use node::{cli, config};
-
-libfuzzer_sys::fuzz_target!(|bytes: &[u8]| config::fuzzing::document(bytes));
+libfuzzer_sys::fuzz_target!(|bytes: &[u8]| document(bytes));

@@ -2,4 +2,6 @@
 
 #![no_main]
 
-libfuzzer_sys::fuzz_target!(|bytes: &[u8]| checks::fuzzing::http_answer(bytes));
+libfuzzer_sys::fuzz_target!(|bytes: &[u8]| {
+    checks::fuzzing::http_answer(bytes, |runtime| runtime.start_paused(true));
+});

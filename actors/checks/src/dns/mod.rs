@@ -6,7 +6,6 @@
 
 mod answer;
 mod declared;
-#[cfg(any(test, fuzzing))]
 pub(super) mod fuzzing;
 #[cfg(test)]
 mod tests;

@@ -3,7 +3,7 @@
 //! `make fuzz` drives this under coverage, the test below over the corpus and mutations. No
 //! socket is opened and no time passes: the clock stands still until nothing else can happen.
 
-use std::{net::SocketAddr, sync::Arc, time::Duration};
+use std::{cell::OnceCell, net::SocketAddr, sync::Arc, time::Duration};
 
 use kit::Finding;
 use model::{Miss, Outcome, outcome::clean, spec::Origin};
@@ -32,7 +32,7 @@ const STAYS: u8 = 0x80;
 const MAX_BODY: f64 = 1_048_576.0;
 
 thread_local! {
-    static BENCH: Bench = Bench::new();
+    static BENCH: OnceCell<Bench> = const { OnceCell::new() };
 }
 
 /// Checks of each sort, and the runtime that they run in.
@@ -44,16 +44,18 @@ struct Bench {
 /// Whatever a target sends, it is judged: within the time, in a clean reason, and never as a
 /// fault of ours. The first byte chooses the check, and whether the connection stays open.
 ///
+/// `pause` stops the clock. The caller supplies it so that this crate does not need tokio's `test-util` feature.
+///
 /// # Panics
 /// Where that does not hold.
-pub fn answer(bytes: &[u8]) {
+pub fn answer(bytes: &[u8], pause: fn(&mut Builder) -> &mut Builder) {
     let Some((choice, sent)) = bytes.split_first() else { return };
-    BENCH.with(|bench| bench.judge(*choice, sent));
+    BENCH.with(|bench| bench.get_or_init(|| Bench::new(pause)).judge(*choice, sent));
 }
 
 impl Bench {
-    fn new() -> Self {
-        let built = Builder::new_current_thread().enable_all().start_paused(true).build();
+    fn new(pause: fn(&mut Builder) -> &mut Builder) -> Self {
+        let built = pause(Builder::new_current_thread().enable_all()).build();
         let runtime = built.expect("a runtime can be built");
         let _inside = runtime.enter();
         let shared = Shared::new(ProbeSettings::default(), Resolver::system());
@@ -180,6 +182,8 @@ async fn target(mut far: DuplexStream, sent: &[u8], stays: bool) {
 mod tests {
     #[test]
     fn any_answer_is_judged_in_time_and_cleanly() {
-        mutate::short("http_answer", 10_000, super::answer);
+        mutate::short("http_answer", 10_000, |bytes| {
+            super::answer(bytes, |runtime| runtime.start_paused(true))
+        });
     }
 }

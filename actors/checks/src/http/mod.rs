@@ -9,7 +9,6 @@ mod charset;
 mod cookies;
 mod declared;
 mod exchange;
-#[cfg(any(test, fuzzing))]
 pub(super) mod fuzzing;
 mod json_path;
 mod overheard;

@@ -165,7 +165,6 @@ impl Question {
     }
 
     /// A datagram under this question's id.
-    #[cfg(any(test, fuzzing))]
     pub(crate) fn datagram(&self, after_id: &[u8]) -> Vec<u8> {
         [&self.id.to_be_bytes()[..], after_id].concat()
     }
