@@ -68,7 +68,7 @@ fn what_is_wrong_with_a_source_is_told_where_it_was_written() {
          - flock: {name: x, gate_file: ~/no/such/gate}\n\
          - flock: {name: x}\n\
          - {labels: {a: b}}\n\
-         - {flock: {name: y}, labels: {a: 1}}\n",
+         - {flock: {name: y}, labels: {a: []}}\n",
     );
     let home = std::env::home_dir().unwrap();
     assert_eq!(
