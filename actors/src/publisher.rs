@@ -4,7 +4,6 @@
 //! publisher goes on is read from the sink (SEMANTICS 10). Each (shard, sink) has its own, so
 //! that one dead sink slows nobody.
 
-mod backoff;
 mod fault;
 mod metrics;
 mod minute;
@@ -20,14 +19,13 @@ mod tests;
 use std::{sync::Arc, time::Duration};
 
 use kit::sink::EventSink;
-use model::{Offset, ShardId};
+use model::{Backoff, Offset, ShardId};
 use raft::{Shards, SinkState};
 use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
 use tracing::{debug, warn};
 
 use self::{
-    backoff::Backoff,
     fault::Fault,
     progress::{Progress, Target},
     session::Session,
@@ -38,6 +36,7 @@ pub use monitor::SinkMonitor;
 
 /// How long a stopping publisher waits for receipts and for its cursor (SEMANTICS 23).
 const DRAIN: Duration = Duration::from_secs(2);
+const BACKOFF: Backoff = Backoff::new(Duration::from_millis(100), Duration::from_secs(30));
 
 /// One shard's way to one sink, for as long as this node leads the shard.
 pub struct Publisher {
@@ -75,7 +74,7 @@ impl Publisher {
     }
 
     async fn publish(&self, stop: &CancellationToken) {
-        let mut backoff = Backoff::default();
+        let mut backoff = BACKOFF;
         let mut progress = Progress::default();
         if self.from_start {
             // Before the sink is asked for anything, which may take long: whoever leads next finds that the
@@ -86,7 +85,7 @@ impl Publisher {
             let session = Session::run(self, &mut progress, &mut backoff, stop);
             let Err(fault) = session.await else { break };
             self.report(&fault, progress.acknowledged()).await;
-            let pause = backoff.next();
+            let pause = backoff.next_jittered(rand::random());
             if stop.run_until_cancelled(sleep(pause)).await.is_none() {
                 break;
             }

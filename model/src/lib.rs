@@ -6,6 +6,7 @@
 //! depends on hash order. The same inputs give the same bytes on every replica.
 
 pub mod access;
+mod backoff;
 pub mod check;
 pub mod cost;
 pub mod coverage;
@@ -41,6 +42,7 @@ pub mod threshold;
 pub mod time;
 pub mod uptime;
 
+pub use backoff::Backoff;
 pub use check::CheckSpec;
 pub use health::{Health, HealthStatus};
 pub use hexadecimal::hexadecimal;

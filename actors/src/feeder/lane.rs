@@ -8,7 +8,7 @@ use std::{
 
 use kit::source::{Feed, Found, Look, PROVIDER_ID, Sight, Source};
 use model::{
-    Owner, Resource, ResourceId, ResourceType, ShardId,
+    Backoff, Owner, Resource, ResourceId, ResourceType, ShardId,
     sighting::Sighting,
     spec::{FEED_INTERVAL, MAX_PARENTS},
 };
@@ -24,8 +24,7 @@ const MOST_BYTES: usize = 128 * 1024;
 const TURN: usize = 256;
 /// Between two looks for the machine that a resource runs on.
 const MACHINES: Duration = Duration::from_secs(10);
-const SHORTEST_PAUSE: Duration = Duration::from_millis(50);
-const LONGEST_PAUSE: Duration = Duration::from_secs(5);
+const BACKOFF: Backoff = Backoff::new(Duration::from_millis(50), Duration::from_secs(5));
 
 /// See the module.
 pub(super) struct Lane {
@@ -239,7 +238,7 @@ impl Lane {
     async fn send(&mut self, findings: Vec<Finding>, feeds: Vec<FeedSight>) -> bool {
         let (source, epoch, number) = (self.id.clone(), self.epoch, self.number);
         let batch = Feeding { source, epoch, number, findings, feeds: feeds.clone() };
-        let mut pause = SHORTEST_PAUSE;
+        let mut backoff = BACKOFF;
         loop {
             match self.shards.feed(self.shard, batch.clone()).await {
                 Ok(Ok(_skipped)) => break,
@@ -249,11 +248,10 @@ impl Lane {
                 }
                 // Nobody knows whether it was taken in: only the same batch may follow.
                 Err(why) => {
-                    if pause >= LONGEST_PAUSE {
+                    if backoff.is_at_max() {
                         warn!(source = %self.id, shard = %self.shard, %why, "what a source has found waits");
                     }
-                    sleep(pause).await;
-                    pause = (pause * 2).min(LONGEST_PAUSE);
+                    sleep(backoff.next_delay()).await;
                 }
             }
         }

@@ -3,7 +3,7 @@
 use std::{collections::VecDeque, future::pending, time::Duration};
 
 use kit::sink::{Batch, Connection, Gap, Held, SinkError};
-use model::{Offset, Revision, WallTime};
+use model::{Backoff, Offset, Revision, WallTime};
 use raft::bug;
 use tokio::{
     sync::watch,
@@ -14,7 +14,6 @@ use tracing::{debug, warn};
 
 use super::{
     Publisher, SinkState,
-    backoff::Backoff,
     fault::Fault,
     progress::{Progress, is_usual},
     step::{self, Step},

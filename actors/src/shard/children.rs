@@ -6,7 +6,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use model::ResourceId;
+use model::{Backoff, ResourceId};
 use ractor::{Actor, ActorCell, ActorRef, ActorStatus, SpawnErr};
 
 use super::ShardMessage;
@@ -18,7 +18,7 @@ use crate::{
 
 /// An actor that has crashed so often is started parked: it answers for its slots, no more.
 const PARKED_AFTER: u32 = 5;
-const LONGEST_PAUSE: Duration = Duration::from_secs(60);
+const BACKOFF: Backoff = Backoff::new(Duration::from_secs(1), Duration::from_secs(60));
 /// An actor that ran so long since its last crash starts counting anew.
 const FORGIVEN_AFTER: Duration = Duration::from_secs(600);
 
@@ -124,8 +124,7 @@ impl Children {
         let times = former.map_or(0, |crash| crash.times) + 1;
         let crashed = Crashed { times, last: Instant::now(), why: why.to_owned() };
         child.crashed = Some(Box::new(crashed));
-        let pause = Duration::from_secs(1 << (times - 1).min(6)).min(LONGEST_PAUSE);
-        Some((id.clone(), pause))
+        Some((id.clone(), BACKOFF.delay(times - 1)))
     }
 
     /// Starts a crashed actor again, unless its resource has gone meanwhile.

@@ -2,16 +2,18 @@
 //!
 //! Invariant: a message lists no muted alert as firing, and does not close an incident that still has one.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
 
-use model::{Millis, ShardTime};
+use model::{Backoff, Millis, ShardTime};
 use serde::{Deserialize, Serialize};
 
 use super::Outcome;
 use crate::{Alert, Channel, Fingerprint, Now};
 
-const SECOND: Millis = Millis::from_secs(1);
-const MAX_BACKOFF: Millis = Millis::from_secs(60);
+const BACKOFF: Backoff = Backoff::new(Duration::from_secs(1), Duration::from_secs(60));
 /// Retry delay after a rejection, since the same message is likely to be rejected again.
 const AFTER_REFUSAL: Millis = Millis::from_secs(300);
 
@@ -174,7 +176,7 @@ impl Outlet {
     }
 
     pub(super) fn failed(&mut self, attempt: &Attempt, outcome: &Outcome, now: Now) {
-        let back_off = SECOND.times(1 << self.failures.min(6)).min(MAX_BACKOFF);
+        let back_off = Millis::of(BACKOFF.delay(self.failures));
         let (why, pause) = match outcome {
             Outcome::Sent => return,
             Outcome::NotSent(why, asked) => (why, asked.unwrap_or(back_off)),

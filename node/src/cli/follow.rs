@@ -6,6 +6,7 @@ use std::{ops::ControlFlow, time::Duration};
 
 use eventsource_stream::{Event, Eventsource};
 use futures_util::StreamExt;
+use model::Backoff;
 use reqwest::StatusCode;
 use serde_json::Value;
 
@@ -17,10 +18,7 @@ use super::{
     text::printable,
 };
 
-/// The first pause before another try; it doubles up to [`LONGEST`].
-const SHORTEST: Duration = Duration::from_millis(250);
-/// The longest pause.
-const LONGEST: Duration = Duration::from_secs(10);
+const BACKOFF: Backoff = Backoff::new(Duration::from_millis(250), Duration::from_secs(10));
 
 /// One line of the stream.
 #[derive(Debug, Clone)]
@@ -45,7 +43,7 @@ pub(crate) async fn follow(
     mut take: impl FnMut(Change) -> Result<(), CliError>,
 ) -> Result<(), CliError> {
     let mut place = Place { cursor, is_cut_off: false };
-    let mut pause = SHORTEST;
+    let mut backoff = BACKOFF;
     let mut first = true;
     loop {
         match client.watch(query, place.cursor.as_deref()).await {
@@ -63,7 +61,7 @@ pub(crate) async fn follow(
                     if place.advance(event, &mut take)?.is_break() {
                         break;
                     }
-                    pause = SHORTEST;
+                    backoff.reset();
                 }
                 note(&format!("{} has ended the connection", client.shown()));
             }
@@ -77,9 +75,9 @@ pub(crate) async fn follow(
             Err(error) if first => return Err(error),
             Err(error) => note(error.to_string().lines().next().unwrap_or_default()),
         }
+        let pause = backoff.next_delay();
         note(&format!("trying again in {} ms", pause.as_millis()));
         tokio::time::sleep(pause).await;
-        pause = (pause * 2).min(LONGEST);
     }
 }
 

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
-use model::NodeId;
+use model::{Backoff, NodeId};
 use tokio::{
     sync::mpsc,
     task::JoinSet,
@@ -29,8 +29,7 @@ use crate::{
 };
 
 /// Pauses between attempts: short at first, because a node that restarts is wanted soon.
-const FIRST_PAUSE: Duration = Duration::from_millis(50);
-const LONGEST_PAUSE: Duration = Duration::from_secs(1);
+const BACKOFF: Backoff = Backoff::new(Duration::from_millis(50), Duration::from_secs(1));
 /// Between two rounds of asking configured peers that have not answered yet.
 const ASK_AGAIN: Duration = Duration::from_secs(2);
 
@@ -89,7 +88,7 @@ impl Dialer {
 
     /// Keeps one node connected for as long as it is wanted there.
     async fn keep(self, member: Member) {
-        let (mut pause, mut told) = (FIRST_PAUSE, BTreeMap::new());
+        let (mut retries, mut told) = (0, BTreeMap::new());
         // Of several, all but the last were replaced. They end with this.
         let mut carried = JoinSet::new();
         let mut tried = member.clone();
@@ -97,16 +96,16 @@ impl Dialer {
             match self.dial(&tried, &mut carried).await {
                 Ok(link) => {
                     let is_wanted_anew = link.served().await;
-                    pause = if is_wanted_anew { LONGEST_PAUSE } else { FIRST_PAUSE };
+                    retries = if is_wanted_anew { u32::MAX } else { 0 };
                     told.clear();
                 }
                 Err(error) => {
                     self.tell(&tried, error, &mut told);
                     tried.address = self.book.after(&member, &tried.address);
-                    pause = (pause * 2).min(LONGEST_PAUSE);
+                    retries = u32::saturating_add(retries, 1);
                 }
             }
-            sleep(pause).await;
+            sleep(BACKOFF.delay(retries)).await;
             while carried.try_join_next().is_some() {}
         }
     }

@@ -18,6 +18,7 @@ use kube::core::{
     WatchEvent,
     params::{ListParams, WatchParams},
 };
+use model::Backoff;
 use serde::Deserialize;
 use tokio::{
     sync::Semaphore,
@@ -48,8 +49,7 @@ const PAGE: u32 = 500;
 pub(crate) const TURNS: usize = 2;
 /// A watch that has failed for so long is blind.
 const PATIENCE: Duration = Duration::from_secs(30);
-const FIRST_PAUSE: Duration = Duration::from_secs(1);
-const LONGEST_PAUSE: Duration = Duration::from_secs(30);
+const BACKOFF: Backoff = Backoff::new(Duration::from_secs(1), Duration::from_secs(30));
 
 /// What the watches of all kinds share.
 #[derive(Clone, Copy)]
@@ -75,7 +75,7 @@ struct Watch<'a, K> {
 /// A row of failures.
 struct Failing {
     since: Instant,
-    pause: Duration,
+    backoff: Backoff,
 }
 
 /// A part of a list.
@@ -284,17 +284,15 @@ impl<'a, K: Listed> Watch<'a, K> {
             self.version = None;
         }
         let now = Instant::now();
-        let former = self.failing.take();
-        let (since, pause) = former.map_or((now, FIRST_PAUSE), |one| (one.since, one.pause * 2));
-        let pause = pause.min(LONGEST_PAUSE);
-        self.failing = Some(Failing { since, pause });
+        let failing = self.failing.get_or_insert(Failing { since: now, backoff: BACKOFF });
+        let (since, delay) = (failing.since, failing.backoff.next_jittered(rand::random()));
         // An API server that has just begun may refuse for a moment what it permits.
         let is_refused = matches!(trouble, Trouble::Forbidden(_) | Trouble::Absent);
         let is_hopeless = is_refused && self.version.is_none();
         if is_hopeless || now - since >= PATIENCE / self.round.cluster.haste {
             self.turn(Sight::Blind(self.explain(trouble)));
         }
-        pause.mul_f64(rand::random_range(0.5..=1.0))
+        delay
     }
 
     fn explain(&self, trouble: &Trouble) -> String {

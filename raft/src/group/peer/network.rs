@@ -224,8 +224,9 @@ impl Peer {
     }
 }
 
-/// How long the other side of a snapshot is left alone when it cannot be reached: at first, and at most.
-const ALONE: [Duration; 2] = [Duration::from_millis(200), Duration::from_secs(5)];
+/// Delays between attempts to send a snapshot to an unreachable node.
+const SNAPSHOT_BACKOFF: model::Backoff =
+    model::Backoff::new(Duration::from_millis(200), Duration::from_secs(5));
 
 impl RaftNetworkV2<TypeConfig> for Peer {
     type SnapshotData = SnapshotBytes;
@@ -233,9 +234,8 @@ impl RaftNetworkV2<TypeConfig> for Peer {
     /// openraft (0.10.0-alpha.37) has the whole group packed before each try to send it, and the group
     /// applies nothing meanwhile: a node that is away is not tried all the time.
     fn backoff(&self) -> Option<Backoff> {
-        let [first, most] = ALONE;
-        let spans = std::iter::successors(Some(first), move |span| Some((*span * 2).min(most)));
-        self.snapshots.then(|| Backoff::new(spans))
+        let mut backoff = SNAPSHOT_BACKOFF;
+        self.snapshots.then(|| Backoff::new(std::iter::repeat_with(move || backoff.next_delay())))
     }
 
     async fn append_entries(

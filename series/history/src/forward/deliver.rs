@@ -2,6 +2,7 @@
 
 use std::{sync::atomic::Ordering::Relaxed, time::Duration};
 
+use model::Backoff;
 use reqwest::{
     Method, StatusCode,
     header::{CONTENT_ENCODING, CONTENT_TYPE, RETRY_AFTER},
@@ -13,7 +14,7 @@ use wire::remote_write::Message;
 use crate::{Shared, Unavailable, endpoint, settings::Receiver};
 
 const TIMEOUT: Duration = Duration::from_secs(30);
-const PAUSES: (Duration, Duration) = (Duration::from_millis(30), Duration::from_secs(5));
+const BACKOFF: Backoff = Backoff::new(Duration::from_millis(30), Duration::from_secs(5));
 /// After so many refusals in a row, a part of a message is taken to have nothing that the receiver wants.
 const SPLITS: usize = 256;
 const QUIET: Duration = Duration::from_secs(60);
@@ -69,10 +70,10 @@ impl<'a> Courier<'a> {
 
     /// Why it is refused; none if it was taken.
     async fn insist(&mut self, body: Vec<u8>) -> Result<Option<String>, Unavailable> {
-        let mut pause = PAUSES.0;
+        let mut backoff = BACKOFF;
         while self.shared.shards.leads_meta() {
             match self.send(body.clone()).await {
-                Verdict::Taken if pause == PAUSES.1 => {
+                Verdict::Taken if backoff.is_at_max() => {
                     info!(receiver = self.receiver.name, "remote write goes on");
                 }
                 Verdict::Taken => {}
@@ -81,8 +82,8 @@ impl<'a> Courier<'a> {
                     self.is_repeating = true;
                     self.shared.counts.failed_sends.fetch_add(1, Relaxed);
                     self.warn("remote write has failed; the samples wait", &why);
+                    let pause = backoff.next_delay();
                     sleep(asked.unwrap_or(pause).clamp(pause, QUIET)).await;
-                    pause = (2 * pause).min(PAUSES.1);
                     continue;
                 }
             }

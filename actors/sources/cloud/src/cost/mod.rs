@@ -16,7 +16,7 @@ mod text;
 use std::{sync::Arc, time::Duration};
 
 pub use model::cost::DAYS;
-use model::cost::Day;
+use model::{Backoff, cost::Day};
 use object_store::{ObjectStore, local::LocalFileSystem, path::Path};
 use tokio::time::{Instant, sleep};
 use tracing::warn;
@@ -78,8 +78,8 @@ pub(crate) async fn run(cloud: &Arc<Cloud>) {
 }
 
 async fn follow(cloud: &Arc<Cloud>, cost: &Cost) {
-    let (mut deliveries, mut pause, reread) =
-        (Deliveries::default(), cloud.settings.refresh, cost.reread.as_duration());
+    let (mut deliveries, reread) = (Deliveries::default(), cost.reread.as_duration());
+    let mut backoff = Backoff::new(cloud.settings.refresh, reread);
     loop {
         match guarded(read(cloud, cost, &mut deliveries)).await {
             Ok((book, dollars)) => {
@@ -92,15 +92,15 @@ async fn follow(cloud: &Arc<Cloud>, cost: &Cost) {
                     daily,
                 };
                 inventory.changed.extend(inventory.items.keys().cloned());
-                pause = cloud.settings.refresh;
+                backoff.reset();
             }
             Err(why) => {
                 warn!(source = cloud.settings.source, %why, "a billing export cannot be read");
                 // The same would be read again, and a query may be charged each time.
                 let is_final = why.cause == Cause::Refused && cost.folder.is_none();
                 cloud.inventory.write().books.trouble = Some(why);
-                sleep(if is_final { reread } else { pause.min(reread) }).await;
-                pause = (pause * 2).min(reread);
+                let delay = backoff.next_delay();
+                sleep(if is_final { reread } else { delay }).await;
                 continue;
             }
         }

@@ -10,7 +10,7 @@ mod plan;
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use model::{
-    Millis, WallTime,
+    Backoff, Millis, WallTime,
     cost::{Day, rounded},
 };
 use parking_lot::Mutex;
@@ -137,8 +137,8 @@ async fn read(
     period: Duration,
 ) {
     let caller = cloud.gate.caller(&scope.account, &scope.region);
-    let (mut batches, mut pause) =
-        (meters.batches(&cloud, round, Millis::of(period)), cloud.settings.refresh);
+    let mut batches = meters.batches(&cloud, round, Millis::of(period));
+    let mut backoff = Backoff::new(cloud.settings.refresh * 2, AGAIN);
     loop {
         let (mut failed, mut trouble) = (Vec::new(), None::<Trouble>);
         for batch in batches {
@@ -178,8 +178,7 @@ async fn read(
             return;
         }
         batches = failed;
-        pause = AGAIN.min(pause * 2);
-        sleep(pause).await;
+        sleep(backoff.next_delay()).await;
     }
 }
 

@@ -11,6 +11,7 @@ use std::{
 
 use alerts::Outcome;
 use lettre::Address;
+use model::Backoff;
 use tokio::{
     task::AbortHandle,
     time::{sleep, timeout},
@@ -21,7 +22,8 @@ use super::smtp::Delivery;
 
 /// The most mails that wait for a retry.
 const MAX_PENDING: usize = 256;
-/// With pauses from 1 to 64 seconds, this is about half an hour.
+const BACKOFF: Backoff = Backoff::new(Duration::from_secs(1), Duration::from_secs(64));
+/// With [`BACKOFF`], this is about half an hour.
 const MAX_RETRIES: u32 = 34;
 
 /// By channel and group.
@@ -50,7 +52,7 @@ pub(super) fn retry(group: &str, delivery: Delivery, to: Vec<Address>) {
 
 async fn run(delivery: Delivery, mut to: Vec<Address>) {
     for retries in 0..MAX_RETRIES {
-        sleep(Duration::from_secs(1 << retries.min(6))).await;
+        sleep(BACKOFF.delay(retries)).await;
         match timeout(delivery.timeout, delivery.attempt(&to)).await {
             Ok(Ok(deferred)) if deferred.is_empty() => {
                 return info!(channel = delivery.channel, "a deferred mail was sent");
