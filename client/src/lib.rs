@@ -1,1 +1,4 @@
 //! Outbound connections for checks, sources, sinks, receivers, scraping and sign-in.
+
+pub mod http;
+pub mod retry;

@@ -1,21 +1,21 @@
 //! Requests to receivers: Alertmanager's `http_config`, and what an answer means.
 
 use std::{
-    error::Error,
     path::{Path, PathBuf},
     sync::{Arc, Mutex, PoisonError},
     time::Duration,
 };
 
 use alerts::{Outcome, truth};
+use client::{
+    http::{Builder, ErrorKind, Proxy, describe, read_prefix},
+    retry::retry_after,
+};
 use model::{
-    Millis,
+    Millis, WallTime,
     decode::{Fields, texts, word},
 };
-use reqwest::{
-    Certificate, Client, Identity, Method, NoProxy, Proxy, RequestBuilder, header::RETRY_AFTER,
-    redirect,
-};
+use reqwest::{Certificate, Client, Identity, Method, RequestBuilder};
 use serde_json::Value;
 use url::Url;
 
@@ -257,47 +257,35 @@ impl Http {
         if let Some((client, _)) = known.as_ref().filter(|(_, former)| *former == texts) {
             return Ok(client.clone());
         }
-        let client = self.build(&texts).map_err(explain)?;
+        let client = self.build(&texts).map_err(describe)?;
         Ok(known.insert((client, texts)).0.clone())
     }
 
     fn build(&self, [authorities, certificate, key]: &Pems) -> reqwest::Result<Client> {
-        let stays = self.stays;
-        // After other redirects a POST is a GET, which would pass for a message that has arrived.
-        let follow = move |attempt: redirect::Attempt<'_>| {
-            let is_near = attempt.previous().len() < 5
-                && attempt.previous().iter().all(|url| url.origin() == attempt.url().origin());
-            if !stays && is_near && matches!(attempt.status().as_u16(), 307 | 308) {
-                attempt.follow()
-            } else {
-                attempt.stop()
-            }
+        let identity = certificate.as_ref().zip(key.as_ref()).map(|(certificate, key)| {
+            Identity::from_pem(format!("{certificate}\n{key}\n").as_bytes())
+        });
+        let ca_certificates =
+            authorities.as_ref().map(|pem| Certificate::from_pem_bundle(pem.as_bytes()));
+        let builder = Builder {
+            // The sender of a notification applies the receiver's `timeout`.
+            timeout: None,
+            connect_timeout: Some(self.connect_timeout.unwrap_or(CONNECTING)),
+            user_agent: Some(concat!("Bellwether/", env!("CARGO_PKG_VERSION"))),
+            proxy: match self.proxy.clone() {
+                Some((url, no_proxy)) => Proxy::Url { url, no_proxy },
+                None if self.proxy_from_environment => Proxy::Environment,
+                None => Proxy::Direct,
+            },
+            max_redirects: if self.stays { 0 } else { 4 },
+            ca_certificates: ca_certificates.transpose()?,
+            identity: identity.transpose()?,
+            insecure_skip_verify: self.tls.insecure_skip_verify,
+            http1_only: self.http1_only,
+            // A connection that the server closes as it is used again leaves the outcome unknown.
+            idle_timeout: Duration::from_secs(2),
+            ..Builder::default()
         };
-        let mut builder = Client::builder()
-            .user_agent(concat!("Bellwether/", env!("CARGO_PKG_VERSION")))
-            .connect_timeout(self.connect_timeout.unwrap_or(CONNECTING));
-        if self.http1_only {
-            builder = builder.http1_only();
-        }
-        builder = builder
-            .redirect(redirect::Policy::custom(follow))
-            .tls_danger_accept_invalid_certs(self.tls.insecure_skip_verify);
-        // A connection that the server closes as it is used again leaves the outcome unknown.
-        builder = builder.pool_idle_timeout(Duration::from_secs(2));
-        builder = match &self.proxy {
-            Some((url, spared)) => {
-                builder.proxy(Proxy::all(url.clone())?.no_proxy(NoProxy::from_string(spared)))
-            }
-            None if self.proxy_from_environment => builder,
-            None => builder.no_proxy(),
-        };
-        if let Some(authorities) = authorities {
-            builder = builder.tls_certs_only(Certificate::from_pem_bundle(authorities.as_bytes())?);
-        }
-        if let Some((certificate, key)) = certificate.as_ref().zip(key.as_ref()) {
-            builder =
-                builder.identity(Identity::from_pem(format!("{certificate}\n{key}\n").as_bytes())?);
-        }
         builder.build()
     }
 }
@@ -326,42 +314,19 @@ fn headers(all: &Value, base: &Path) -> Result<Vec<(String, Secret)>, String> {
     Ok(found)
 }
 
-/// With its causes, and without the address, which may hold a secret.
-fn explain(error: reqwest::Error) -> String {
-    let error = error.without_url();
-    let deepest = std::iter::successors(error.source(), |cause| (*cause).source()).last();
-    deepest.map_or_else(|| error.to_string(), |cause| format!("{error}: {cause}"))
-}
-
 /// Makes a request, whatever its status turns out to be.
 ///
 /// # Errors
 /// There is no answer.
 pub async fn call(request: RequestBuilder) -> Result<Answer, Outcome> {
-    let failed = |error: reqwest::Error| match error {
-        _ if error.is_builder() => Outcome::Refused(explain(error)),
-        _ if error.is_connect() => Outcome::NotSent(explain(error), None),
-        _ => Outcome::Unknown(explain(error)),
+    let failed = |error: reqwest::Error| match ErrorKind::of(&error) {
+        ErrorKind::InvalidRequest => Outcome::Refused(describe(error)),
+        ErrorKind::Connect => Outcome::NotSent(describe(error), None),
+        ErrorKind::Timeout | ErrorKind::Interrupted => Outcome::Unknown(describe(error)),
     };
     let mut response = request.send().await.map_err(failed)?;
-    let retry_after =
-        response.headers().get(RETRY_AFTER).and_then(|value| value.to_str().ok()).and_then(
-            |text| {
-                let until = || {
-                    Some(
-                        jiff::fmt::rfc2822::parse(text)
-                            .ok()?
-                            .timestamp()
-                            .duration_since(jiff::Timestamp::now())
-                            .as_secs()
-                            .max(0)
-                            .cast_unsigned(),
-                    )
-                };
-                text.trim().parse().ok().or_else(until)
-            },
-        );
-    let (url, mut body) = (response.url().clone(), Vec::new());
+    let retry_after = retry_after(&response, WallTime(jiff::Timestamp::now().as_millisecond()));
+    let url = response.url();
     // Servers like to repeat what they have not found.
     let parts = url
         .path()
@@ -369,14 +334,11 @@ pub async fn call(request: RequestBuilder) -> Result<Answer, Outcome> {
         .chain(url.query().unwrap_or_default().split(['&', '=']))
         .filter(|part| part.len() >= SECRET);
     let secrets = parts.map(str::to_owned).collect();
-    while let Some(chunk) = response.chunk().await.map_err(failed)?.filter(|_| body.len() < LONGEST)
-    {
-        body.extend_from_slice(&chunk);
-    }
+    let body = read_prefix(&mut response, LONGEST).await.map_err(failed)?;
     Ok(Answer {
         status: response.status().as_u16(),
         body: String::from_utf8_lossy(&body).into_owned(),
-        retry_after: retry_after.map(wait),
+        retry_after: retry_after.map(|delay| wait(delay.as_secs())),
         secrets,
     })
 }

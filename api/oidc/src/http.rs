@@ -1,8 +1,9 @@
 //! Asks the provider: answers are bounded in size and time, and no redirect is followed.
 
-use std::{error::Error, io::Read, path::Path, time::Duration};
+use std::{io::Read, path::Path, time::Duration};
 
-use reqwest::{Certificate, Client, RequestBuilder, StatusCode, redirect::Policy};
+use client::http::{Builder, Proxy, parse_ca_certificates, read_body, root_cause};
+use reqwest::{Certificate, Client, RequestBuilder, StatusCode};
 use serde::de::DeserializeOwned;
 use tokio::task::spawn_blocking;
 use url::Url;
@@ -19,35 +20,26 @@ const LONGEST_FILE: u64 = 4 << 20;
 /// A client that trusts whom the settings trust now: files are read anew, because they may have been replaced.
 pub(crate) async fn client(settings: &Settings) -> Result<Client, Rejected> {
     let issuer = address::issuer(&settings.issuer_url);
-    let builder = Client::builder()
-        .timeout(ANSWER)
-        .redirect(Policy::none())
-        .user_agent(concat!("bellwether/", env!("CARGO_PKG_VERSION")));
     // A proxy knows another localhost.
     let is_local = issuer.as_ref().is_some_and(address::is_loopback);
-    let builder = if is_local { builder.no_proxy() } else { builder };
-    let builder = match &settings.ca_file {
-        Some(path) => builder.tls_certs_only(authorities(path).await?),
+    let proxy = if is_local { Proxy::Direct } else { Proxy::Environment };
+    let ca_certificates = match &settings.ca_file {
+        Some(path) => Some(authorities(path).await?),
         // There is none to verify, and a machine without trusted certificates can ask all the same.
-        None if issuer.is_some_and(|url| url.scheme() == "http") => builder.tls_certs_only([]),
-        None => builder,
+        None => issuer.is_some_and(|url| url.scheme() == "http").then(Vec::new),
     };
+    let builder = Builder { timeout: Some(ANSWER), proxy, ca_certificates, ..Builder::default() };
     // It reads the authorities of the system.
     let built = spawn_blocking(move || builder.build()).await;
     let failed =
         |problem: String| Rejected::Misconfigured(format!("cannot set up HTTPS: {problem}"));
-    built.map_err(|panic| failed(panic.to_string()))?.map_err(|error| failed(innermost(&error)))
+    built.map_err(|panic| failed(panic.to_string()))?.map_err(|error| failed(root_cause(&error)))
 }
 
 async fn authorities(path: &Path) -> Result<Vec<Certificate>, Rejected> {
-    let pem = file(path, "ca_file").await?;
-    match Certificate::from_pem_bundle(&pem) {
-        Ok(found) if !found.is_empty() => Ok(found),
-        _ => {
-            let problem = format!("ca_file {} holds no PEM certificate", path.display());
-            Err(Rejected::Misconfigured(problem))
-        }
-    }
+    parse_ca_certificates(&file(path, "ca_file").await?).map_err(|_| {
+        Rejected::Misconfigured(format!("ca_file {} holds no PEM certificate", path.display()))
+    })
 }
 
 /// What a file holds that a setting names.
@@ -67,14 +59,9 @@ pub(crate) async fn file(path: &Path, setting: &str) -> Result<Vec<u8>, Rejected
 
 /// The status and the text of an answer; without one, why.
 pub(crate) async fn answer(request: RequestBuilder) -> Result<(StatusCode, Vec<u8>), String> {
-    let mut answer = request.send().await.map_err(|error| innermost(&error))?;
-    let mut text = Vec::new();
-    while let Some(piece) = answer.chunk().await.map_err(|error| innermost(&error))? {
-        text.extend_from_slice(&piece);
-        if text.len() > LONGEST {
-            return Err(format!("its answer is longer than {} MiB", LONGEST >> 20));
-        }
-    }
+    let mut answer = request.send().await.map_err(|error| root_cause(&error))?;
+    let text = read_body(&mut answer, LONGEST).await.map_err(|error| root_cause(&error))?;
+    let text = text.ok_or_else(|| format!("its answer is longer than {} MiB", LONGEST >> 20))?;
     Ok((answer.status(), text))
 }
 
@@ -93,12 +80,4 @@ pub(crate) async fn document<T: DeserializeOwned>(
         return Err(failed(&format!("it answers {status}; check issuer_url")));
     }
     serde_json::from_slice(&text).map_err(|error| failed(&format!("it is not understood: {error}")))
-}
-
-/// What went wrong in the end: what reqwest says itself names the address, and no cause.
-pub(crate) fn innermost(error: &dyn Error) -> String {
-    match error.source() {
-        Some(source) => innermost(source),
-        None => error.to_string(),
-    }
 }

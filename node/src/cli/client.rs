@@ -13,10 +13,10 @@ use std::{
     time::Duration,
 };
 
+use client::http::{Builder, Proxy, read_body, root_cause};
 use reqwest::{
     Method, RequestBuilder, Response, StatusCode, Url,
     header::{HeaderMap, HeaderValue, LINK, RETRY_AFTER},
-    redirect::Policy,
 };
 use serde_json::Value;
 use tokio::time::sleep;
@@ -26,7 +26,7 @@ use super::{
     output::note,
 };
 pub(crate) use credentials::{Credentials, SOCKET};
-use silence::{causes, disbelief, shown};
+use silence::{disbelief, shown};
 
 /// How long a connection may take.
 const CONNECT: Duration = Duration::from_secs(5);
@@ -97,31 +97,26 @@ impl Client {
             let ip = host.trim_matches(['[', ']']).parse::<std::net::IpAddr>();
             host == "localhost" || ip.is_ok_and(|ip| ip.is_loopback())
         });
-        let builder = |silence| {
-            let builder = reqwest::Client::builder()
-                .connect_timeout(CONNECT)
-                .read_timeout(silence)
-                // It would follow to any server.
-                .redirect(Policy::none())
-                .default_headers(shown_to_it.clone())
-                .user_agent(concat!("bellwether/", env!("CARGO_PKG_VERSION")));
-            let builder = match &socket {
-                Some(path) => builder.unix_socket(path.clone()),
-                None => builder,
-            };
-            let builder = match &authorities {
-                Some(all) => builder.tls_certs_only(all.clone()),
-                None => builder,
-            };
+        let builder = |silence| Builder {
+            // Watches and backups stream for as long as data arrives.
+            timeout: None,
+            connect_timeout: Some(CONNECT),
+            read_timeout: Some(silence),
+            headers: shown_to_it.clone(),
             // A proxy knows another localhost.
-            if local { builder.no_proxy() } else { builder }
+            proxy: if local { Proxy::Direct } else { Proxy::Environment },
+            ca_certificates: authorities.clone(),
+            unix_socket: socket.clone(),
+            ..Builder::default()
         };
         let build = |silence| match builder(silence).build() {
             // A machine without trusted certificates can ask all the same: there is none to verify.
-            Err(_) if base.scheme() == "http" => builder(silence).tls_certs_only([]).build(),
+            Err(_) if base.scheme() == "http" => {
+                Builder { ca_certificates: Some(Vec::new()), ..builder(silence) }.build()
+            }
             built => built,
         };
-        let refused = |e| CliError::Failed(format!("cannot set up HTTPS: {}", causes(&e)));
+        let refused = |e| CliError::Failed(format!("cannot set up HTTPS: {}", root_cause(&e)));
         let (http, patient) = (build(SILENCE).map_err(refused)?, build(LONG).map_err(refused)?);
         Ok(Self { base, named, http, patient, told: Arc::default() })
     }
@@ -358,14 +353,10 @@ impl Client {
     async fn whole(&self, mut response: Response) -> Result<(HeaderMap, Vec<u8>), CliError> {
         let (status, headers) = (response.status(), response.headers().clone());
         self.note_stale(&headers);
-        let mut body = Vec::new();
-        while let Some(chunk) = response.chunk().await.map_err(|e| self.unreachable(&e))? {
-            if body.len() + chunk.len() > MAX_BODY {
-                let limit = MAX_BODY >> 20;
-                return Err(CliError::Failed(format!("the answer is larger than {limit} MiB")));
-            }
-            body.extend_from_slice(&chunk);
-        }
+        let body = read_body(&mut response, MAX_BODY).await.map_err(|e| self.unreachable(&e))?;
+        let body = body.ok_or_else(|| {
+            CliError::Failed(format!("the answer is larger than {} MiB", MAX_BODY >> 20))
+        })?;
         if !status.is_success() {
             let retry = headers.get(RETRY_AFTER).and_then(|value| value.to_str().ok());
             return Err(CliError::Refused(Refusal::read(status, retry, &body)));
@@ -388,14 +379,14 @@ impl Client {
 
     /// Why an answer did not come, or broke off.
     pub(crate) fn unreachable(&self, error: &reqwest::Error) -> CliError {
-        let (base, cause) = (self.shown(), causes(error));
+        let (base, cause) = (self.shown(), root_cause(error));
         if let Some(remedy) = disbelief(&cause) {
             return CliError::Unreachable(format!("{base} is not believed: {cause}\n{remedy}"));
         }
         let what = match (error.is_connect(), error.is_timeout()) {
             (_, true) => format!("{base} does not answer in time"),
-            (true, _) => format!("no node answers at {base}: {}", causes(error)),
-            _ => format!("the connection to {base} broke: {}", causes(error)),
+            (true, _) => format!("no node answers at {base}: {}", root_cause(error)),
+            _ => format!("the connection to {base} broke: {}", root_cause(error)),
         };
         CliError::Unreachable(format!(
             "{what}\nstart a node with `bellwether run`, or name another with --server URL or BELLWETHER_SERVER"

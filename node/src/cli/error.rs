@@ -2,6 +2,7 @@
 
 use std::{io, process::ExitCode};
 
+use client::retry::parse_retry_after;
 use model::decode::Problem;
 use reqwest::StatusCode;
 use serde_json::Value;
@@ -91,8 +92,10 @@ impl Refusal {
             detail
                 .push_str("\nthe command line takes a token from BELLWETHER_TOKEN or --token-file");
         }
-        if let Some(seconds) = retry_after {
-            detail.push_str(&format!("\ntry again in {seconds} s"));
+        if let Some(delay) =
+            retry_after.and_then(|text| parse_retry_after(text, super::text::now()))
+        {
+            detail.push_str(&format!("\ntry again in {} s", delay.as_secs()));
         }
         if let Some(id) = problem["request_id"].as_str().filter(|_| status.is_server_error()) {
             detail.push_str(&format!("\nthe node's log has more under request {id}"));

@@ -1,13 +1,13 @@
 //! Another server, and how this node makes itself known to it.
 
 use std::{
-    error::Error,
     path::{Path, PathBuf},
     sync::{Arc, OnceLock},
 };
 
+use client::http::{Builder, describe_chain, read_body};
 use model::hidden::HIDDEN;
-use reqwest::{Certificate, Client, Method, RequestBuilder, Response, header::HeaderMap, redirect};
+use reqwest::{Certificate, Client, Method, RequestBuilder, Response, header::HeaderMap};
 use url::Url;
 
 /// Credentials and trust. Files with secrets are read for each request, so that they may be renewed.
@@ -59,19 +59,7 @@ impl Endpoint {
             url.set_query(Some(&form));
             self.request(Method::GET, url).await?
         };
-        request.timeout(crate::QUERY_TIME).send().await.map_err(explain)
-    }
-}
-
-/// Within the same server, so that credentials go where they are configured to; and only if a POST stays one.
-fn follow(attempt: redirect::Attempt<'_>) -> redirect::Action {
-    let before = attempt.previous();
-    let is_near =
-        before.len() <= 5 && before.iter().all(|url| url.origin() == attempt.url().origin());
-    if is_near && matches!(attempt.status().as_u16(), 307 | 308) {
-        attempt.follow()
-    } else {
-        attempt.stop()
+        request.timeout(crate::QUERY_TIME).send().await.map_err(describe_chain)
     }
 }
 
@@ -98,27 +86,22 @@ impl Access {
         if let Some(client) = self.client.get() {
             return Ok(client);
         }
-        let mut builder = Client::builder()
-            .user_agent(concat!("Bellwether/", env!("CARGO_PKG_VERSION")))
-            .redirect(redirect::Policy::custom(follow))
-            .no_proxy()
-            .tls_danger_accept_invalid_certs(self.insecure_skip_verify);
+        let mut builder = Builder {
+            // Scrapes, queries and remote write each apply their own.
+            timeout: None,
+            user_agent: Some(concat!("Bellwether/", env!("CARGO_PKG_VERSION"))),
+            max_redirects: 5,
+            insecure_skip_verify: self.insecure_skip_verify,
+            ..Builder::default()
+        };
         if let Some(file) = &self.ca_file {
             let authorities = Certificate::from_pem_bundle(read(file).await?.as_bytes());
-            builder = builder.tls_certs_only(
-                authorities.map_err(|error| format!("{}: {error}", file.display()))?,
-            );
+            builder.ca_certificates =
+                Some(authorities.map_err(|error| format!("{}: {error}", file.display()))?);
         }
-        let client = builder.build().map_err(explain)?;
+        let client = builder.build().map_err(describe_chain)?;
         Ok(self.client.get_or_init(|| client))
     }
-}
-
-/// With its causes, and without the address, which may hold a secret.
-pub(crate) fn explain(error: reqwest::Error) -> String {
-    let error = error.without_url();
-    let causes = std::iter::successors(Some(&error as &dyn Error), |cause| (*cause).source());
-    causes.map(ToString::to_string).collect::<Vec<_>>().join(": ")
 }
 
 /// The status of an answer, and how its body begins.
@@ -142,14 +125,8 @@ pub(crate) async fn body(mut answer: Response, most: usize) -> Result<Vec<u8>, S
     if !answer.status().is_success() {
         return Err(refusal(answer).await);
     }
-    let mut body = Vec::new();
-    while let Some(chunk) = answer.chunk().await.map_err(explain)? {
-        body.extend_from_slice(&chunk);
-        if body.len() > most {
-            return Err(format!("the answer is longer than {} MiB", most >> 20));
-        }
-    }
-    Ok(body)
+    let body = read_body(&mut answer, most).await.map_err(describe_chain)?;
+    body.ok_or_else(|| format!("the answer is longer than {} MiB", most >> 20))
 }
 
 #[cfg(test)]

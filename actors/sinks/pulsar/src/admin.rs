@@ -2,6 +2,7 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
+use client::http::root_cause;
 use kit::sink::SinkError;
 use reqwest::{Client, Method, Response, StatusCode, header::LOCATION};
 use serde::de::DeserializeOwned;
@@ -258,7 +259,7 @@ impl Asked<'_> {
             request = request.header("content-type", *kind).body(body.clone());
         }
         let sent = request.send().await;
-        sent.map_err(|error| self.failed(asked.path, http::innermost(&error)))
+        sent.map_err(|error| self.failed(asked.path, root_cause(&error)))
     }
 
     /// What it answered, where it is no refusal.

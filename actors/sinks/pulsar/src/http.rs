@@ -1,8 +1,9 @@
-//! What asking over HTTP has in common: no redirect is followed unseen, and no answer is endless.
+//! HTTP settings for the admin API and the OAuth 2.0 issuer.
 
-use std::{error::Error, sync::Arc, time::Duration};
+use std::{sync::Arc, time::Duration};
 
-use reqwest::{Client, Response, redirect::Policy};
+use client::http::{Builder, read_body, root_cause};
+use reqwest::{Client, Response};
 use rustls::ClientConfig;
 
 /// How long an answer may take.
@@ -14,32 +15,18 @@ pub(super) const MOST: usize = 64 << 10;
 
 /// One that trusts whom the sink trusts; whom this system trusts where nothing is said.
 pub(super) fn client(tls: Option<&Arc<ClientConfig>>) -> Result<Client, String> {
-    // reqwest would not take the token along to where it is sent on to.
-    let client = Client::builder().timeout(ANSWER).connect_timeout(CONNECT);
-    let client = client.no_proxy().redirect(Policy::none());
-    let client = match tls {
-        Some(config) => client.tls_backend_preconfigured(ClientConfig::clone(config)),
-        None => client,
+    let builder = Builder {
+        timeout: Some(ANSWER),
+        connect_timeout: Some(CONNECT),
+        user_agent: None,
+        tls: tls.cloned(),
+        ..Builder::default()
     };
-    client.build().map_err(|error| innermost(&error))
+    builder.build().map_err(|error| root_cause(&error))
 }
 
 /// The text of an answer; none where it is longer than any that is meant for us.
 pub(super) async fn text(mut answer: Response, most: usize) -> Result<Option<String>, String> {
-    let mut body = Vec::new();
-    while let Some(piece) = answer.chunk().await.map_err(|error| innermost(&error))? {
-        body.extend_from_slice(&piece);
-        if body.len() > most {
-            return Ok(None);
-        }
-    }
-    Ok(Some(String::from_utf8_lossy(&body).into_owned()))
-}
-
-/// What went wrong in the end: what reqwest says itself names the address, and no cause.
-pub(super) fn innermost(error: &dyn Error) -> String {
-    match error.source() {
-        Some(source) => innermost(source),
-        None => error.to_string(),
-    }
+    let body = read_body(&mut answer, most).await.map_err(|error| root_cause(&error))?;
+    Ok(body.map(|body| String::from_utf8_lossy(&body).into_owned()))
 }

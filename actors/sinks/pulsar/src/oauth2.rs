@@ -9,6 +9,7 @@ use std::{
     time::{Duration, Instant},
 };
 
+use client::http::root_cause;
 use futures_util::future::{BoxFuture, FutureExt, Shared};
 use kit::{OF_SINKS, sink::SinkError};
 use parking_lot::Mutex;
@@ -260,7 +261,7 @@ impl Issuer {
         &self,
         answer: Result<reqwest::Response, reqwest::Error>,
     ) -> Result<T, SinkError> {
-        let answer = answer.map_err(|error| self.failed(http::innermost(&error)))?;
+        let answer = answer.map_err(|error| self.failed(root_cause(&error)))?;
         let status = answer.status();
         let text = http::text(answer, http::MOST).await.map_err(|problem| self.failed(problem))?;
         let text = text.unwrap_or_default();

@@ -5,12 +5,12 @@
 
 use std::time::Duration;
 
-use jiff::fmt::rfc2822::DateTimeParser;
-use model::{Millis, WallTime};
-use reqwest::{
-    Client, ClientBuilder, Method, Request, RequestBuilder, Url, header::HeaderMap,
-    redirect::Policy,
+use client::{
+    http::{Builder, ErrorKind, Proxy, read_body},
+    retry::parse_retry_after,
 };
+use model::Millis;
+use reqwest::{Client, Method, Request, RequestBuilder, Url, header::HeaderMap};
 use url::Host;
 
 use crate::{Cause, Clock, Trouble};
@@ -47,15 +47,19 @@ impl Http {
     /// # Errors
     /// The system has no certificates to trust.
     pub fn new(patience: Duration) -> Result<Self, String> {
-        let build = |builder: ClientBuilder| {
-            let builder = builder.redirect(Policy::none()).connect_timeout(CONNECT);
-            let builder = builder.user_agent(concat!("bellwether/", env!("CARGO_PKG_VERSION")));
-            // Hundreds of listings begin at once, and then need few connections.
-            let client = builder.pool_max_idle_per_host(4).build();
-            client
+        let build = |proxy| {
+            let builder = Builder {
+                proxy,
+                connect_timeout: Some(CONNECT),
+                // Hundreds of listings begin at once, and then need few connections.
+                max_idle_per_host: 4,
+                ..Builder::default()
+            };
+            builder
+                .build()
                 .map_err(|error| Trouble::of(Cause::Refused, "no HTTP client", &error).to_string())
         };
-        let (client, direct) = (build(Client::builder())?, build(Client::builder().no_proxy())?);
+        let (client, direct) = (build(Proxy::Environment)?, build(Proxy::Direct)?);
         Ok(Self { client, direct, patience, clock: Clock::default() })
     }
 
@@ -75,11 +79,11 @@ impl Http {
 
     async fn execute(&self, mut request: Request) -> Result<Reply, Trouble> {
         let patience = *request.timeout_mut().get_or_insert(self.patience);
-        let failed = |error: reqwest::Error| match error {
-            _ if error.is_connect() => {
+        let failed = |error: reqwest::Error| match ErrorKind::of(&error) {
+            ErrorKind::Connect => {
                 Trouble::of(Cause::Passing, "no connection", &error.without_url())
             }
-            _ if error.is_timeout() => {
+            ErrorKind::Timeout => {
                 Trouble::new(Cause::Passing, format!("no answer within {}", Millis::of(patience)))
             }
             _ => Trouble::of(Cause::Passing, "the answer broke off", &error.without_url()),
@@ -89,26 +93,16 @@ impl Http {
         let (status, headers) = (answer.status().as_u16(), std::mem::take(answer.headers_mut()));
         let mut reply = Reply { status, headers, body: Vec::new() };
         reply.header("date").into_iter().for_each(|date| self.clock.hear(date));
-        while let Some(chunk) = answer.chunk().await.map_err(failed)? {
-            if reply.body.len() + chunk.len() > LARGEST {
-                return Err(Trouble::new(
-                    Cause::Refused,
-                    format!("an answer has more than {} MiB", LARGEST >> 20),
-                ));
-            }
-            reply.body.extend_from_slice(&chunk);
-        }
+        reply.body = read_body(&mut answer, LARGEST).await.map_err(failed)?.ok_or_else(|| {
+            Trouble::new(Cause::Refused, format!("an answer has more than {} MiB", LARGEST >> 20))
+        })?;
         Ok(reply)
     }
 
     /// `Retry-After`, in seconds or as a date (RFC 9110, section 10.2.3).
     #[must_use]
     pub fn retry_after(&self, header: Option<&str>) -> Option<Duration> {
-        let header = header?.trim();
-        header.parse().ok().map(Duration::from_secs).or_else(|| {
-            let at = DateTimeParser::new().parse_timestamp(header).ok()?;
-            Some(WallTime(at.as_millisecond()).since(self.clock.now()).as_duration())
-        })
+        parse_retry_after(header?, self.clock.now())
     }
 }
 

@@ -56,9 +56,8 @@ impl Trouble {
     /// One with what a library says, and what that follows from.
     #[must_use]
     pub fn of(cause: Cause, what: &str, error: &(dyn Error + 'static)) -> Self {
-        let last =
-            std::iter::successors(Some(error), |error| (*error).source()).last().unwrap_or(error);
-        let words = last.to_string().split_whitespace().collect::<Vec<_>>().join(" ");
+        let words =
+            client::http::root_cause(error).split_whitespace().collect::<Vec<_>>().join(" ");
         Self::new(cause, format!("{what}: {words:.QUOTED$}"))
     }
 

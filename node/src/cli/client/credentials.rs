@@ -3,6 +3,7 @@
 use std::{env, fs, path::PathBuf};
 
 use clap::Args;
+use client::http::parse_ca_certificates;
 use reqwest::{
     Certificate, Url,
     header::{AUTHORIZATION, HeaderMap, HeaderValue},
@@ -70,12 +71,7 @@ impl Credentials {
             ))
         };
         let pem = fs::read(path).map_err(|error| unusable(error.to_string()))?;
-        let found =
-            Certificate::from_pem_bundle(&pem).map_err(|error| unusable(error.to_string()))?;
-        if found.is_empty() {
-            return Err(unusable("it has no PEM certificate".to_owned()));
-        }
-        Ok(Some(found))
+        parse_ca_certificates(&pem).map(Some).map_err(unusable)
     }
 }
 

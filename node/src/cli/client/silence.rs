@@ -23,12 +23,3 @@ pub(super) fn shown(url: &Url) -> Url {
     let _ = shown.set_username("").and_then(|()| shown.set_password(None));
     shown
 }
-
-/// The innermost cause says most.
-pub(super) fn causes(error: &dyn std::error::Error) -> String {
-    let mut innermost = error;
-    while let Some(cause) = innermost.source() {
-        innermost = cause;
-    }
-    innermost.to_string()
-}

@@ -2,10 +2,11 @@
 
 use std::{sync::atomic::Ordering::Relaxed, time::Duration};
 
+use client::{http::describe_chain, retry::retry_after};
 use model::Backoff;
 use reqwest::{
     Method, StatusCode,
-    header::{CONTENT_ENCODING, CONTENT_TYPE, RETRY_AFTER},
+    header::{CONTENT_ENCODING, CONTENT_TYPE},
 };
 use tokio::time::{Instant, sleep};
 use tracing::{info, warn};
@@ -109,13 +110,9 @@ impl<'a> Courier<'a> {
         {
             Ok(answer) if answer.status().is_success() => return Verdict::Taken,
             Ok(answer) => answer,
-            Err(error) => return Verdict::Later(endpoint::explain(error), None),
+            Err(error) => return Verdict::Later(describe_chain(error), None),
         };
-        let asked = answer
-            .headers()
-            .get(RETRY_AFTER)
-            .and_then(|after| after.to_str().ok()?.parse().ok())
-            .map(Duration::from_secs);
+        let asked = retry_after(&answer, self.shared.shards.now());
         let status = answer.status();
         let why = endpoint::refusal(answer).await;
         match status {

@@ -2,6 +2,7 @@
 
 use std::{collections::HashSet, sync::Arc, time::Instant};
 
+use client::http::describe_chain;
 use reqwest::{
     Method,
     header::{ACCEPT, ACCEPT_ENCODING, CONTENT_ENCODING, CONTENT_TYPE},
@@ -103,7 +104,7 @@ async fn fetch<'a>(
     let answer = tokio::time::timeout(timeout, request.send())
         .await
         .map_err(late)?
-        .map_err(endpoint::explain)?;
+        .map_err(describe_chain)?;
     let says = |header, what| {
         answer
             .headers()

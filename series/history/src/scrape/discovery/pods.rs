@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use client::http::describe_chain;
 use reqwest::Method;
 use serde_json::Value;
 use series::Labels;
@@ -50,7 +51,7 @@ async fn list(server: &Endpoint, path: &str, next: &str) -> Result<Value, String
         .timeout(PATIENCE)
         .send()
         .await
-        .map_err(endpoint::explain)?;
+        .map_err(describe_chain)?;
     let page: Value = serde_json::from_slice(&endpoint::body(answer, MOST_BYTES).await?)
         .map_err(|error| error.to_string())?;
     if page["kind"] == "PodList" {

@@ -1,0 +1,223 @@
+//! The HTTP client of sinks, sources, receivers, scraping, sign-in and the command line.
+//!
+//! Invariant: no redirect leaves the origin of its request, so credentials go only where they were sent.
+
+#[cfg(test)]
+mod tests;
+
+use std::{error::Error, iter::successors, path::PathBuf, sync::Arc, time::Duration};
+
+use reqwest::{
+    Certificate, Client, ClientBuilder, Identity, NoProxy, Response, Url,
+    header::HeaderMap,
+    redirect::{Attempt, Policy},
+};
+
+/// Settings of an HTTP client. The default has a timeout, trusts the system's CAs, connects directly and follows no
+/// redirect.
+#[derive(Debug, Clone)]
+pub struct Builder {
+    /// Limit for a whole request, including its response body. A request's own timeout overrides it.
+    pub timeout: Option<Duration>,
+    /// Limit for resolving, connecting and the TLS handshake.
+    pub connect_timeout: Option<Duration>,
+    /// Limit for each read, for responses that stream.
+    pub read_timeout: Option<Duration>,
+    /// The `User-Agent` header.
+    pub user_agent: Option<&'static str>,
+    /// Headers of every request.
+    pub headers: HeaderMap,
+    /// The proxy to use.
+    pub proxy: Proxy,
+    /// Number of 307 and 308 redirects to follow within the origin. Other redirects are returned to the caller: they
+    /// turn a POST into a GET, whose success would pass for a delivery.
+    pub max_redirects: usize,
+    /// CAs to trust instead of the system's; see [`parse_ca_certificates`].
+    pub ca_certificates: Option<Vec<Certificate>>,
+    /// Client certificate with its private key.
+    pub identity: Option<Identity>,
+    /// Accepts any server certificate.
+    pub insecure_skip_verify: bool,
+    /// A complete TLS configuration, which replaces the three fields above.
+    pub tls: Option<Arc<rustls::ClientConfig>>,
+    /// Turns HTTP/2 off.
+    pub http1_only: bool,
+    /// Time after which an idle connection is closed.
+    pub idle_timeout: Duration,
+    /// Number of idle connections to keep for each host.
+    pub max_idle_per_host: usize,
+    /// A Unix socket to connect to instead of the URL's host.
+    pub unix_socket: Option<PathBuf>,
+}
+
+/// The route to a server.
+#[derive(Debug, Clone)]
+pub enum Proxy {
+    /// No proxy.
+    Direct,
+    /// As `HTTP_PROXY`, `HTTPS_PROXY`, `ALL_PROXY` and `NO_PROXY` say.
+    Environment,
+    /// One proxy for all requests.
+    Url {
+        /// Its address.
+        url: Url,
+        /// Hosts to reach directly, in the format of `NO_PROXY`.
+        no_proxy: String,
+    },
+}
+
+/// The reason that a request got no complete response. It decides if a retry is safe.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum ErrorKind {
+    /// The request is invalid and was not sent. A retry fails again.
+    InvalidRequest,
+    /// Resolving, connecting or the TLS handshake failed or timed out. The request was not sent.
+    Connect,
+    /// The request timed out. The server may have processed it.
+    Timeout,
+    /// The connection broke. The server may have processed the request.
+    Interrupted,
+}
+
+impl Default for Builder {
+    fn default() -> Self {
+        Self {
+            timeout: Some(Duration::from_secs(30)),
+            connect_timeout: None,
+            read_timeout: None,
+            user_agent: Some(concat!("bellwether/", env!("CARGO_PKG_VERSION"))),
+            headers: HeaderMap::new(),
+            proxy: Proxy::Direct,
+            max_redirects: 0,
+            ca_certificates: None,
+            identity: None,
+            insecure_skip_verify: false,
+            tls: None,
+            http1_only: false,
+            idle_timeout: Duration::from_secs(90),
+            max_idle_per_host: usize::MAX,
+            unix_socket: None,
+        }
+    }
+}
+
+impl Builder {
+    /// Builds a client that uses the system's resolver and may connect anywhere. Blocks while it reads the system's CAs.
+    ///
+    /// # Errors
+    /// A certificate or the proxy is invalid, or the system has no CAs.
+    pub fn build(self) -> reqwest::Result<Client> {
+        self.into_reqwest()?.build()
+    }
+
+    fn into_reqwest(self) -> reqwest::Result<ClientBuilder> {
+        let max_redirects = self.max_redirects;
+        let mut builder = Client::builder()
+            .default_headers(self.headers)
+            .redirect(Policy::custom(move |attempt| {
+                if may_follow(&attempt, max_redirects) { attempt.follow() } else { attempt.stop() }
+            }))
+            .tls_danger_accept_invalid_certs(self.insecure_skip_verify)
+            .pool_idle_timeout(self.idle_timeout)
+            .pool_max_idle_per_host(self.max_idle_per_host);
+        builder = self.timeout.into_iter().fold(builder, ClientBuilder::timeout);
+        builder = self.connect_timeout.into_iter().fold(builder, ClientBuilder::connect_timeout);
+        builder = self.read_timeout.into_iter().fold(builder, ClientBuilder::read_timeout);
+        builder = self.user_agent.into_iter().fold(builder, ClientBuilder::user_agent);
+        builder = self.ca_certificates.into_iter().fold(builder, ClientBuilder::tls_certs_only);
+        builder = self.identity.into_iter().fold(builder, ClientBuilder::identity);
+        builder = self.unix_socket.into_iter().fold(builder, ClientBuilder::unix_socket);
+        if let Some(tls) = self.tls {
+            builder = builder.tls_backend_preconfigured(Arc::unwrap_or_clone(tls));
+        }
+        if self.http1_only {
+            builder = builder.http1_only();
+        }
+        Ok(match self.proxy {
+            Proxy::Direct => builder.no_proxy(),
+            Proxy::Environment => builder,
+            Proxy::Url { url, no_proxy } => {
+                builder.proxy(reqwest::Proxy::all(url)?.no_proxy(NoProxy::from_string(&no_proxy)))
+            }
+        })
+    }
+}
+
+fn may_follow(attempt: &Attempt<'_>, max_redirects: usize) -> bool {
+    matches!(attempt.status().as_u16(), 307 | 308)
+        && attempt.previous().len() <= max_redirects
+        && attempt.previous().iter().all(|url| url.origin() == attempt.url().origin())
+}
+
+impl ErrorKind {
+    /// Classifies an error.
+    #[must_use]
+    pub fn of(error: &reqwest::Error) -> Self {
+        match error {
+            _ if error.is_builder() => Self::InvalidRequest,
+            _ if error.is_connect() => Self::Connect,
+            _ if error.is_timeout() => Self::Timeout,
+            _ => Self::Interrupted,
+        }
+    }
+}
+
+/// Parses the content of a CA file.
+///
+/// # Errors
+/// It has no certificate, or an invalid one.
+pub fn parse_ca_certificates(pem: &[u8]) -> Result<Vec<Certificate>, String> {
+    match Certificate::from_pem_bundle(pem) {
+        Ok(found) if found.is_empty() => Err("it has no PEM certificate".to_owned()),
+        parsed => parsed.map_err(|error| error.to_string()),
+    }
+}
+
+/// Reads a response body. Returns `None` if it is longer than `max_bytes`.
+///
+/// # Errors
+/// The connection broke or timed out.
+pub async fn read_body(
+    response: &mut Response,
+    max_bytes: usize,
+) -> reqwest::Result<Option<Vec<u8>>> {
+    let body = read_prefix(response, max_bytes).await?;
+    Ok((body.len() <= max_bytes).then_some(body))
+}
+
+/// Reads a response body up to its end, or up to and including the chunk that exceeds `max_bytes`.
+///
+/// # Errors
+/// The connection broke or timed out.
+pub async fn read_prefix(response: &mut Response, max_bytes: usize) -> reqwest::Result<Vec<u8>> {
+    let mut body = Vec::new();
+    while body.len() <= max_bytes
+        && let Some(chunk) = response.chunk().await?
+    {
+        body.extend_from_slice(&chunk);
+    }
+    Ok(body)
+}
+
+/// The message of the innermost cause. That of reqwest itself has the URL and no cause.
+#[must_use]
+pub fn root_cause(error: &dyn Error) -> String {
+    error.source().map_or_else(|| error.to_string(), root_cause)
+}
+
+/// The error and its root cause, without the URL, which may hold a secret.
+#[must_use]
+pub fn describe(error: reqwest::Error) -> String {
+    let error = error.without_url();
+    error
+        .source()
+        .map_or_else(|| error.to_string(), |cause| format!("{error}: {}", root_cause(cause)))
+}
+
+/// Like [`describe`], with all causes in between.
+#[must_use]
+pub fn describe_chain(error: reqwest::Error) -> String {
+    let error = error.without_url();
+    let causes = successors(Some(&error as &dyn Error), |cause| (*cause).source());
+    causes.map(ToString::to_string).collect::<Vec<_>>().join(": ")
+}
