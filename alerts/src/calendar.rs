@@ -3,7 +3,8 @@
 use jiff::{Timestamp, ZonedDateTime, tz::TimeZone};
 use model::{
     WallTime,
-    decode::{Fields, texts, word},
+    decode::{texts, word},
+    kind::{Key, SCALAR, SCALARS, Table, Takes},
 };
 use serde_json::Value;
 
@@ -25,6 +26,24 @@ const MONTHS: [&str; 13] = [
     "december",
 ];
 
+pub(crate) const INTERVAL: &[Key] = &[
+    Key::new("times", Takes::List(100, &Takes::Object(TIMES)), "Ranges within a day."),
+    Key::new("weekdays", SCALARS, "Days or ranges of days, such as `monday:friday`."),
+    Key::new(
+        "days_of_month",
+        SCALARS,
+        "Days or ranges, such as `1:5`. Negative days count from the end of the month.",
+    ),
+    Key::new("months", SCALARS, "Months or ranges, by name or number, such as `may` or `1:3`."),
+    Key::new("years", SCALARS, "Years or ranges, such as `2027:2030`."),
+    Key::new("location", SCALAR, "Time zone, such as Europe/Berlin.").defaults_to("UTC"),
+];
+
+const TIMES: &[Key] = &[
+    Key::new("start_time", SCALAR, "Start as HH:MM, inclusive.").required(),
+    Key::new("end_time", SCALAR, "End as HH:MM, exclusive.").required(),
+];
+
 /// First and last, both included.
 type Ranges = Vec<(i16, i16)>;
 
@@ -42,10 +61,9 @@ pub(crate) struct Interval {
 }
 
 impl Interval {
-    pub(crate) fn decode(fields: &mut Fields<'_>) -> Self {
-        let minutes = fields.each("times", 100, |times| {
-            let (start, end) =
-                (times.required("start_time", minute), times.required("end_time", minute));
+    pub(crate) fn decode(table: &Table<'_>) -> Self {
+        let minutes = table.each("times", |times| {
+            let (start, end) = (times.parse("start_time", minute), times.parse("end_time", minute));
             if start? >= end? {
                 times.problem(
                     "end_time",
@@ -54,12 +72,12 @@ impl Interval {
             }
             Some((start?, end? - 1))
         });
-        let mut ranges = |key, read: &dyn Fn(&str) -> Option<i16>, example: &str| {
+        let ranges = |key, read: &dyn Fn(&str) -> Option<i16>, example: &str| {
             let one = |text: &String| {
                 range(text, read, key == "weekdays").ok_or_else(|| format!("expected such as {example}, the first not after the last; found {text:.40?}"))
             };
-            fields
-                .optional(key, |all| texts(all)?.iter().map(one).collect::<Result<Ranges, _>>())
+            table
+                .parse(key, |all| texts(all)?.iter().map(one).collect::<Result<Ranges, _>>())
                 .unwrap_or_default()
         };
         let named = |names: &[&str], text: &str| {
@@ -78,7 +96,7 @@ impl Interval {
             days: ranges("days_of_month", &day, "1:5 or -3:-1"),
             months: ranges("months", &month, "may or 1:3"),
             years: ranges("years", &|text| text.parse().ok(), "2027 or 2027:2030"),
-            zone: fields.optional("location", zone).unwrap_or(TimeZone::UTC),
+            zone: table.parse("location", zone).unwrap_or(TimeZone::UTC),
         }
     }
 
@@ -134,6 +152,8 @@ fn minute(value: &Value) -> Result<i16, String> {
 /// Reads the name of a time zone.
 pub(crate) fn zone(value: &Value) -> Result<TimeZone, String> {
     match &*word(value)? {
+        // The default must work without a time zone database.
+        "UTC" => Ok(TimeZone::UTC),
         "Local" => {
             Err("nodes may have different local times; name the zone, such as Europe/Berlin"
                 .to_owned())

@@ -36,5 +36,5 @@ pub use objective::{Burn, Objective};
 pub use people::{People, Schedule};
 pub use plan::{Channel, Now, Plan};
 pub use routing::{Route, Routing};
-pub use scalars::{human_duration, span, truth};
+pub use scalars::{BOOLEAN, DURATION, LABELS, human_duration, span, truth};
 pub use silence::{Condition, Silence};

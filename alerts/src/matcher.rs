@@ -2,7 +2,7 @@
 
 use std::{fmt, str::FromStr};
 
-use model::decode::{Fields, texts};
+use model::{decode::texts, kind::Table};
 use series::{Matcher, Operator};
 
 use crate::{Labels, decode_labels, labels::value};
@@ -26,16 +26,13 @@ impl Matchers {
     }
 
     /// Reads the three ways to write them: the keys of `matchers`, `match` and `match_re`.
-    pub(crate) fn decode(
-        fields: &mut Fields<'_>,
-        [list, equal, pattern]: [&'static str; 3],
-    ) -> Self {
-        let listed = fields.optional(list, |all| {
+    pub(crate) fn decode(table: &Table<'_>, [list, equal, pattern]: [&'static str; 3]) -> Self {
+        let listed = table.parse(list, |all| {
             texts(all)?.iter().map(|one| one.parse()).collect::<Result<Vec<Self>, _>>()
         });
         let mut all: Vec<_> = listed.into_iter().flatten().flat_map(|one| one.0).collect();
         for (key, operator) in [(equal, Operator::Is), (pattern, Operator::Matches)] {
-            let mapped = fields.optional(key, |map| {
+            let mapped = table.parse(key, |map| {
                 decode_labels(map)?
                     .iter()
                     .map(|(name, value)| Matcher::new(name, operator, value))

@@ -2,12 +2,14 @@
 
 use model::{
     Millis, Resource, ResourceType, WallTime,
-    decode::{Fields, duration, number, word},
+    decode::{number, word},
+    kind::{Form, Key, SCALAR, Table, Takes},
     selector::Selector,
     uptime::{LONGEST, Span, Tally},
 };
+use serde_json::{Value, json};
 
-use crate::{Labels, NAME, Wanted, decode_labels, labels};
+use crate::{LABELS, Labels, NAME, Wanted, labels};
 
 const MINUTE: Millis = Millis::from_secs(60);
 /// The severity, the long and the short window in minutes, and the share of the budget that the long one may take.
@@ -15,6 +17,22 @@ const WINDOWS: [(&str, u64, u64, f64); 3] =
     [("critical", 60, 5, 0.02), ("critical", 360, 30, 0.05), ("warning", 4_320, 360, 0.1)];
 /// One failed check a minute would burn 16.7 times the budget of 99.9 %.
 const LEAST_CHECKS: u64 = 3;
+
+const TARGET_RANGE: [f64; 2] = [50.0, 99.9999];
+const TARGET: Form =
+    Form { read: |value| percent(value, TARGET_RANGE), schema: || percent_schema(TARGET_RANGE) };
+const SHARE_RANGE: [f64; 2] = [0.0, 100.0];
+const SHARE: Form =
+    Form { read: |value| percent(value, SHARE_RANGE), schema: || percent_schema(SHARE_RANGE) };
+
+fn percent(value: &Value, [min, max]: [f64; 2]) -> Result<Value, String> {
+    let is_valid = (min..=max).contains(&number(value)?);
+    is_valid.then(|| value.clone()).ok_or_else(|| format!("expected a number from {min} to {max}"))
+}
+
+fn percent_schema([min, max]: [f64; 2]) -> Value {
+    json!({"type": "number", "minimum": min, "maximum": max})
+}
 
 /// How much of a period some resources are to be up.
 #[derive(Debug, Clone)]
@@ -44,41 +62,48 @@ impl Objective {
     /// How far back [`Objective::burning`] looks.
     pub const LOOKS_BACK: Millis = MINUTE.times(4_320);
 
+    /// The keys of one objective.
+    pub const KEYS: &[Key] = &[
+        Key::new("name", SCALAR, "Name of the objective.").required(),
+        Key::new("target_percent", Takes::Own(&TARGET), "Availability target, such as 99.9.")
+            .required(),
+        Key::new(
+            "selector",
+            SCALAR,
+            "Label selector for the resources that count. Defaults to all.",
+        ),
+        Key::new("resource_type", SCALAR, "Count only resources of this type."),
+        Key::new(
+            "period",
+            Takes::Span(MINUTE.times(7 * 1_440), LONGEST),
+            "Rolling window of the error budget.",
+        )
+        .defaults_to("30d"),
+        Key::new(
+            "warning_percent",
+            Takes::Own(&SHARE),
+            "Share of the time in WARNING that counts as downtime.",
+        )
+        .defaults_to("0"),
+        Key::new("labels", LABELS, "Labels added to the objective's alerts."),
+    ];
+
     /// Reads one.
-    pub fn decode(fields: &mut Fields<'_>) -> Option<Self> {
-        let percent = |least: f64, most: f64| {
-            move |value: &serde_json::Value| {
-                let found = number(value)?;
-                if (least..=most).contains(&found) {
-                    Ok(found / 100.0)
-                } else {
-                    Err(format!("expected a number from {least} to {most}"))
-                }
-            }
-        };
-        let (name, target) = (
-            fields.required("name", word),
-            fields.required("target_percent", percent(50.0, 99.9999)),
-        );
-        let selector = fields.optional("selector", |text| {
+    pub fn decode(table: &Table<'_>) -> Option<Self> {
+        let selector = table.parse("selector", |text| {
             word(text)?.parse::<Selector>().map_err(|why| why.to_string())
         });
-        let resource_type = fields.optional("resource_type", |text| {
+        let resource_type = table.parse("resource_type", |text| {
             word(text)?.parse::<ResourceType>().map_err(|why| why.to_string())
         });
-        let period = fields
-            .optional("period", duration(MINUTE.times(7 * 1_440), LONGEST))
-            .unwrap_or(MINUTE.times(30 * 1_440));
-        let degraded = fields.optional("warning_percent", percent(0.0, 100.0)).unwrap_or(0.0);
-        let labels = fields.optional("labels", decode_labels).unwrap_or_default();
         Some(Self {
-            name: name?,
-            target: target?,
-            period,
-            degraded,
+            name: table.get("name")?,
+            target: table.get::<f64>("target_percent")? / 100.0,
+            period: table.value("period"),
+            degraded: table.value::<f64>("warning_percent") / 100.0,
             selector: selector.unwrap_or_default(),
             resource_type,
-            labels,
+            labels: table.value("labels"),
         })
     }
 
@@ -146,7 +171,6 @@ impl Burn {
 #[cfg(test)]
 mod tests {
     use model::{HealthStatus, decode::Problems};
-    use serde_json::json;
 
     use super::*;
 
@@ -155,7 +179,8 @@ mod tests {
         let (document, problems) =
             (json!({"name": "shop", "target_percent": 99.9}), Problems::default());
         let objective =
-            Objective::decode(&mut Fields::new(&document, "", &problems).unwrap()).unwrap();
+            Objective::decode(&Table::new(Objective::KEYS, &document, "", &problems).unwrap())
+                .unwrap();
         let now = WallTime(Objective::LOOKS_BACK.0.cast_signed());
         let severity = |began: u64, ended: u64| {
             let [began, ended] = [began, ended].map(|minutes| now.minus(MINUTE.times(minutes)));

@@ -5,18 +5,63 @@ use std::collections::BTreeMap;
 use jiff::{Span, ZonedDateTime, civil::DateTime, tz::TimeZone};
 use model::{
     Millis, WallTime,
-    decode::{Fields, texts, word},
+    decode::{texts, word},
+    kind::{Key, SCALAR, SCALARS, Table, Takes},
 };
 use serde_json::Value;
 
 use crate::{
     calendar::{zone, zoned},
     routing::one_of,
-    scalars::{positive, span},
+    scalars::{DURATION, POSITIVE_DURATION},
 };
 
 const MOST: usize = 1_000;
 const DAY: u64 = 86_400_000;
+
+const SCHEDULE: &[Key] = &[
+    Key::new("name", SCALAR, "Name of the schedule, which must differ from all receiver names.")
+        .required(),
+    Key::new("time_zone", SCALAR, "Time zone, such as Europe/Berlin.").defaults_to("UTC"),
+    Key::new(
+        "starts",
+        SCALAR,
+        "Start of the first shift in `time_zone`, such as 2027-01-04 09:00.",
+    )
+    .required(),
+    Key::new("shift", POSITIVE_DURATION, "Length of one shift.").defaults_to("7d"),
+    Key::new("rotation", SCALARS, "Receivers that are on call in turn.").required(),
+    Key::new(
+        "overrides",
+        Takes::List(MOST, &Takes::Object(OVERRIDE)),
+        "Periods in which another receiver is on call.",
+    ),
+];
+
+const OVERRIDE: &[Key] = &[
+    Key::new("from", SCALAR, "Start, as a date and time in `time_zone`.").required(),
+    Key::new("to", SCALAR, "End, as a date and time in `time_zone`.").required(),
+    Key::new("receiver", SCALAR, "Receiver that is on call instead.").required(),
+];
+
+const ESCALATION: &[Key] = &[
+    Key::new("receiver", SCALAR, "Receiver whose notifications escalate.").required(),
+    Key::new(
+        "steps",
+        Takes::List(20, &Takes::Object(STEP)),
+        "Steps that run until somebody acknowledges.",
+    ),
+];
+
+const STEP: &[Key] = &[
+    Key::new("after", DURATION, "Delay after the first notification.").required(),
+    Key::new("notify", SCALAR, "Receiver or schedule to notify.").required(),
+];
+
+const FALLBACK: &[Key] = &[
+    Key::new("receiver", SCALAR, "Receiver that may fail.").required(),
+    Key::new("notify", SCALAR, "Receiver to notify while it fails.").required(),
+];
 
 /// What Alertmanager's configuration has no words for. All names are those of its receivers.
 #[derive(Debug, Clone, Default)]
@@ -45,11 +90,27 @@ pub struct Schedule {
 }
 
 impl People {
+    /// The key `schedules`.
+    pub const SCHEDULES: Key =
+        Key::new("schedules", Takes::List(MOST, &Takes::Object(SCHEDULE)), "On-call schedules.");
+    /// The key `escalations`.
+    pub const ESCALATIONS: Key = Key::new(
+        "escalations",
+        Takes::List(MOST, &Takes::Object(ESCALATION)),
+        "Escalation policies for unacknowledged alerts.",
+    );
+    /// The key `fallbacks`.
+    pub const FALLBACKS: Key = Key::new(
+        "fallbacks",
+        Takes::List(MOST, &Takes::Object(FALLBACK)),
+        "Backup receivers for failed deliveries.",
+    );
+
     /// Reads `schedules`, `escalations` and `fallbacks`.
-    pub fn decode(fields: &mut Fields<'_>, receivers: &[&str]) -> Self {
+    pub fn decode(table: &Table<'_>, receivers: &[&str]) -> Self {
         let receiver = |name: &Value| one_of(word(name)?, receivers, "receiver");
-        let schedules = fields.each("schedules", MOST, |one| {
-            let name = one.required("name", |name| match word(name)? {
+        let schedules = table.each("schedules", |one| {
+            let name = one.parse("name", |name| match word(name)? {
                 name if receivers.contains(&&*name) => Err("a receiver has this name".to_owned()),
                 name => Ok(name),
             });
@@ -57,25 +118,22 @@ impl People {
         });
         let targets: Vec<&str> =
             receivers.iter().copied().chain(schedules.iter().map(|(name, _)| &**name)).collect();
-        let escalations = fields.each("escalations", MOST, |one| {
-            let mut steps = one.each("steps", 20, |step| {
-                let notify = step.required("notify", |name| {
-                    one_of(word(name)?, &targets, "receiver or schedule")
-                });
-                step.required("after", span)
-                    .zip(notify)
-                    .map(|(after, notify)| Step { after, notify })
+        let escalations = table.each("escalations", |one| {
+            let mut steps = one.each("steps", |step| {
+                let notify = step
+                    .parse("notify", |name| one_of(word(name)?, &targets, "receiver or schedule"));
+                step.get("after").zip(notify).map(|(after, notify)| Step { after, notify })
             });
             steps.sort_by_key(|step| step.after);
-            Some((one.required("receiver", receiver)?, steps))
+            Some((one.parse("receiver", receiver)?, steps))
         });
-        let fallbacks = fields.each("fallbacks", MOST, |one| {
-            one.required("receiver", receiver).zip(one.required("notify", receiver))
+        let fallbacks = table.each("fallbacks", |one| {
+            one.parse("receiver", receiver).zip(one.parse("notify", receiver))
         });
         Self {
-            schedules: distinct(fields, "schedules", schedules),
-            escalations: distinct(fields, "escalations", escalations),
-            fallbacks: distinct(fields, "fallbacks", fallbacks),
+            schedules: distinct(table, "schedules", schedules),
+            escalations: distinct(table, "escalations", escalations),
+            fallbacks: distinct(table, "fallbacks", fallbacks),
         }
     }
 
@@ -85,11 +143,11 @@ impl People {
     }
 }
 
-fn distinct<T>(fields: &Fields<'_>, key: &str, all: Vec<(String, T)>) -> BTreeMap<String, T> {
+fn distinct<T>(table: &Table<'_>, key: &str, all: Vec<(String, T)>) -> BTreeMap<String, T> {
     let mut found = BTreeMap::new();
     for (name, one) in all {
         if found.contains_key(&name) {
-            fields.problem(key, format!("{name:?} is there twice"));
+            table.problem(key, format!("{name:?} is there twice"));
         }
         found.insert(name, one);
     }
@@ -97,8 +155,8 @@ fn distinct<T>(fields: &Fields<'_>, key: &str, all: Vec<(String, T)>) -> BTreeMa
 }
 
 impl Schedule {
-    fn decode(fields: &mut Fields<'_>, receivers: &[&str]) -> Option<Self> {
-        let zone = fields.optional("time_zone", zone).unwrap_or(TimeZone::UTC);
+    fn decode(table: &Table<'_>, receivers: &[&str]) -> Option<Self> {
+        let zone = table.parse("time_zone", zone).unwrap_or(TimeZone::UTC);
         let moment = |value: &Value| {
             let local = word(value)?
                 .parse::<DateTime>()
@@ -107,26 +165,20 @@ impl Schedule {
                 "expected a date and time in time_zone, such as 2027-01-04 09:00".to_owned()
             })
         };
-        let overrides = fields.each("overrides", MOST, |one| {
-            let [from, to] = ["from", "to"].map(|key| one.required(key, moment).as_ref().map(wall));
-            let receiver =
-                one.required("receiver", |name| one_of(word(name)?, receivers, "receiver"));
+        let overrides = table.each("overrides", |one| {
+            let [from, to] = ["from", "to"].map(|key| one.parse(key, moment).as_ref().map(wall));
+            let receiver = one.parse("receiver", |name| one_of(word(name)?, receivers, "receiver"));
             if from? >= to? {
                 one.problem("to", "it must be after `from`");
             }
             Some((from?, to?, receiver?))
         });
-        let rotation = fields.required("rotation", |all| match texts(all)? {
+        let rotation = table.parse("rotation", |all| match texts(all)? {
             all if all.is_empty() => Err("expected at least one receiver".to_owned()),
             all => all.into_iter().map(|name| one_of(name, receivers, "receiver")).collect(),
         });
-        let shift = fields.optional("shift", positive).unwrap_or(Millis(7 * DAY));
-        Some(Self {
-            starts: fields.required("starts", moment)?,
-            shift,
-            rotation: rotation?,
-            overrides,
-        })
+        let shift = table.value("shift");
+        Some(Self { starts: table.parse("starts", moment)?, shift, rotation: rotation?, overrides })
     }
 
     /// Who is on call at a moment, and until when at least.

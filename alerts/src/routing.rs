@@ -4,18 +4,97 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use model::{
     Millis, WallTime,
-    decode::{Fields, nearest, texts, word},
+    decode::{nearest, texts, word},
+    kind::{Key, SCALAR, SCALARS, Table, Takes},
 };
 
 use crate::{
     Labels, Matchers,
-    calendar::Interval,
-    scalars::{positive, span},
+    calendar::{INTERVAL, Interval},
+    scalars::{BOOLEAN, DURATION, LABELS, POSITIVE_DURATION},
 };
 
 /// The most entries of each list.
 pub(crate) const MOST: usize = 10_000;
 const MATCHERS: [&str; 3] = ["matchers", "match", "match_re"];
+
+const ROUTE: &[Key] = &[
+    Key::new("receiver", SCALAR, "Receiver to notify. Required in the root route."),
+    Key::new(
+        "matchers",
+        SCALARS,
+        "Label matchers that an alert must satisfy, such as `severity=critical`.",
+    ),
+    Key::new("match", LABELS, "Older form of `matchers`: labels with exact values."),
+    Key::new("match_re", LABELS, "Older form of `matchers`: labels with regular expressions."),
+    Key::new("continue", BOOLEAN, "Also try the following sibling routes after this one matches.")
+        .defaults_to("false"),
+    Key::new(
+        "group_by",
+        SCALARS,
+        "Labels that group alerts into one notification. `...` means all labels.",
+    ),
+    Key::new("group_wait", DURATION, "Delay before the first notification of a new group.")
+        .defaults_to("30s"),
+    Key::new(
+        "group_interval",
+        POSITIVE_DURATION,
+        "Time between notifications about changes in a group.",
+    )
+    .defaults_to("5m"),
+    Key::new(
+        "repeat_interval",
+        POSITIVE_DURATION,
+        "Time before an unchanged notification is repeated.",
+    )
+    .defaults_to("4h"),
+    Key::new(
+        "mute_time_intervals",
+        SCALARS,
+        "Names of time intervals in which the route is muted.",
+    ),
+    Key::new(
+        "active_time_intervals",
+        SCALARS,
+        "Names of time intervals outside of which the route is muted.",
+    ),
+    Key::new(
+        "routes",
+        Takes::List(MOST, &Takes::Recursive),
+        "Child routes, with the same keys. They inherit the receiver, grouping and timing.",
+    ),
+];
+
+const INHIBIT_RULE: &[Key] = &[
+    Key::new("name", SCALAR, "Name of the rule. It has no effect."),
+    Key::new("source_matchers", SCALARS, "Matchers for the alerts that inhibit others."),
+    Key::new("source_match", LABELS, "Older form of `source_matchers`: labels with exact values."),
+    Key::new(
+        "source_match_re",
+        LABELS,
+        "Older form of `source_matchers`: labels with regular expressions.",
+    ),
+    Key::new("target_matchers", SCALARS, "Matchers for the alerts that are inhibited."),
+    Key::new("target_match", LABELS, "Older form of `target_matchers`: labels with exact values."),
+    Key::new(
+        "target_match_re",
+        LABELS,
+        "Older form of `target_matchers`: labels with regular expressions.",
+    ),
+    Key::new("equal", SCALARS, "Labels that must have the same value in source and target."),
+];
+
+const NAMED_INTERVALS: Takes = Takes::List(
+    MOST,
+    &Takes::Object(&[
+        Key::new("name", SCALAR, "Name that routes refer to.").required(),
+        Key::new(
+            "time_intervals",
+            Takes::List(MOST, &Takes::Object(INTERVAL)),
+            "Periods. A time is in a period if it meets all of its conditions.",
+        ),
+    ]),
+);
 
 /// Where alerts go. Without a configuration they go nowhere.
 #[derive(Debug, Clone, Default)]
@@ -66,17 +145,30 @@ pub(crate) fn one_of(name: String, known: &[&str], what: &str) -> Result<String,
 }
 
 impl Routing {
+    /// The keys that [`Self::decode`] reads.
+    pub const KEYS: &[Key] = &[
+        Key::new("route", Takes::Object(ROUTE), "Root of the routing tree. It matches all alerts.")
+            .required(),
+        Key::new(
+            "inhibit_rules",
+            Takes::List(MOST, &Takes::Object(INHIBIT_RULE)),
+            "Rules that mute alerts while other alerts fire.",
+        ),
+        Key::new("time_intervals", NAMED_INTERVALS, "Named time intervals for muting routes."),
+        Key::new("mute_time_intervals", NAMED_INTERVALS, "Older name of `time_intervals`."),
+    ];
+
     /// Reads `route`, `inhibit_rules` and the time intervals of a file that has these receivers.
-    pub fn decode(root: &mut Fields<'_>, receivers: &[&str]) -> Self {
+    pub fn decode(root: &Table<'_>, receivers: &[&str]) -> Self {
         let mut routing = Self {
-            inhibitions: root.each("inhibit_rules", MOST, |rule| Some(Inhibition::decode(rule))),
+            inhibitions: root.each("inhibit_rules", |rule| Some(Inhibition::decode(rule))),
             ..Self::default()
         };
         for key in ["mute_time_intervals", "time_intervals"] {
-            root.each(key, MOST, |named| {
+            root.each(key, |named| {
                 let (name, all) = (
-                    named.required("name", word),
-                    named.each("time_intervals", MOST, |one| Some(Interval::decode(one))),
+                    named.get("name"),
+                    named.each("time_intervals", |one| Some(Interval::decode(one))),
                 );
                 routing
                     .intervals
@@ -84,10 +176,9 @@ impl Routing {
                     .map(|_| named.problem("name", "another time interval has this name"))
             });
         }
-        root.required("route", |_| Ok(()));
-        root.within("route", |fields| {
-            if fields.raw("receiver").is_none() {
-                fields.problem(
+        if let Some(table) = root.table("route") {
+            if table.raw("receiver").is_none() {
+                table.problem(
                     "receiver",
                     "the root route needs a `receiver`, which gets what no other route takes",
                 );
@@ -100,23 +191,23 @@ impl Routing {
                 let says_nothing = |value: &serde_json::Value| {
                     *value == false || value.as_array().is_some_and(Vec::is_empty)
                 };
-                if fields.raw(key).is_some_and(|value| !says_nothing(value)) {
-                    fields.problem(
+                if table.raw(key).is_some_and(|value| !says_nothing(value)) {
+                    table.problem(
                         key,
                         "the root route takes all alerts at all times; move this into `routes`",
                     );
                 }
             }
-            routing.add(fields, &Route::above_all(), receivers)
-        });
+            routing.add(&table, &Route::above_all(&table), receivers);
+        }
         routing
     }
 
-    fn add(&mut self, fields: &mut Fields<'_>, parent: &Route, receivers: &[&str]) -> usize {
+    fn add(&mut self, table: &Table<'_>, parent: &Route, receivers: &[&str]) -> usize {
         let known: Vec<&str> = self.intervals.keys().map(String::as_str).collect();
-        let mut intervals = |key| {
-            fields
-                .optional(key, |all| {
+        let intervals = |key| {
+            table
+                .parse(key, |all| {
                     texts(all)?
                         .into_iter()
                         .map(|name| one_of(name, &known, "time interval"))
@@ -125,27 +216,23 @@ impl Routing {
                 .unwrap_or_default()
         };
         let (mute, active) = (intervals("mute_time_intervals"), intervals("active_time_intervals"));
-        let matchers = Matchers::decode(fields, MATCHERS);
+        let matchers = Matchers::decode(table, MATCHERS);
         let route = Route {
             path: if parent.path.is_empty() {
                 matchers.to_string()
             } else {
                 format!("{}/{matchers}", parent.path)
             },
-            receiver: fields
-                .optional("receiver", |name| one_of(word(name)?, receivers, "receiver"))
+            receiver: table
+                .parse("receiver", |name| one_of(word(name)?, receivers, "receiver"))
                 .unwrap_or_else(|| parent.receiver.clone()),
-            group_by: fields
-                .optional("group_by", |all| group_by(texts(all)?))
+            group_by: table
+                .parse("group_by", |all| group_by(texts(all)?))
                 .unwrap_or_else(|| parent.group_by.clone()),
-            group_wait: fields.optional("group_wait", span).unwrap_or(parent.group_wait),
-            group_interval: fields
-                .optional("group_interval", positive)
-                .unwrap_or(parent.group_interval),
-            repeat_interval: fields
-                .optional("repeat_interval", positive)
-                .unwrap_or(parent.repeat_interval),
-            continues: fields.optional("continue", crate::truth).unwrap_or(false),
+            group_wait: table.written("group_wait").unwrap_or(parent.group_wait),
+            group_interval: table.written("group_interval").unwrap_or(parent.group_interval),
+            repeat_interval: table.written("repeat_interval").unwrap_or(parent.repeat_interval),
+            continues: table.value("continue"),
             children: Vec::new(),
             mute,
             active,
@@ -154,7 +241,7 @@ impl Routing {
         let place = self.routes.len();
         self.routes.push(route.clone());
         self.routes[place].children =
-            fields.each("routes", MOST, |child| Some(self.add(child, &route, receivers)));
+            table.each("routes", |child| Some(self.add(child, &route, receivers)));
         place
     }
 
@@ -207,14 +294,14 @@ impl Routing {
 
 impl Route {
     /// What the root inherits.
-    fn above_all() -> Self {
+    fn above_all(root: &Table<'_>) -> Self {
         Self {
             path: String::new(),
             receiver: String::new(),
             group_by: Some(BTreeSet::new()),
-            group_wait: Millis::from_secs(30),
-            group_interval: Millis::from_secs(300),
-            repeat_interval: Millis::from_secs(4 * 3_600),
+            group_wait: root.default("group_wait").unwrap_or_default(),
+            group_interval: root.default("group_interval").unwrap_or_default(),
+            repeat_interval: root.default("repeat_interval").unwrap_or_default(),
             mute: Vec::new(),
             active: Vec::new(),
             matchers: Matchers::default(),
@@ -249,18 +336,11 @@ fn group_by(names: Vec<String>) -> Result<Option<BTreeSet<String>>, String> {
 }
 
 impl Inhibition {
-    fn decode(fields: &mut Fields<'_>) -> Self {
-        fields.optional("name", word);
+    fn decode(table: &Table<'_>) -> Self {
         Self {
-            source: Matchers::decode(
-                fields,
-                ["source_matchers", "source_match", "source_match_re"],
-            ),
-            target: Matchers::decode(
-                fields,
-                ["target_matchers", "target_match", "target_match_re"],
-            ),
-            equal: fields.optional("equal", texts).unwrap_or_default(),
+            source: Matchers::decode(table, ["source_matchers", "source_match", "source_match_re"]),
+            target: Matchers::decode(table, ["target_matchers", "target_match", "target_match_re"]),
+            equal: table.value("equal"),
         }
     }
 }

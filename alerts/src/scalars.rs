@@ -1,9 +1,36 @@
 //! Durations and truth values, as Prometheus and Alertmanager write them.
 
-use model::{Millis, decode::word};
-use serde_json::Value;
+use model::{
+    Millis,
+    decode::word,
+    kind::{Form, Takes},
+};
+use serde_json::{Value, json};
 
 const MAX_DURATION: Millis = Millis::from_secs(36_600 * 86_400);
+
+/// The type of a key that [`span`] parses.
+pub const DURATION: Takes = Takes::Own(&Form {
+    read: |value| span(value).map(|found| json!(found)),
+    schema: || json!({"title": "duration", "type": ["string", "integer"]}),
+});
+
+pub(crate) const POSITIVE_DURATION: Takes = Takes::Own(&Form {
+    read: |value| positive(value).map(|found| json!(found)),
+    schema: || json!({"title": "duration above 0", "type": "string"}),
+});
+
+/// The type of a key that [`truth`] parses.
+pub const BOOLEAN: Takes = Takes::Own(&Form {
+    read: |value| truth(value).map(Value::from),
+    schema: || json!({"type": ["boolean", "string"]}),
+});
+
+/// The type of a key that holds [`crate::Labels`].
+pub const LABELS: Takes = Takes::Own(&Form {
+    read: |value| crate::decode_labels(value).map(|labels| json!(labels)),
+    schema: || json!({"title": "map of strings", "type": "object"}),
+});
 
 /// Reads one such as `1h30m`, or `0`.
 ///

@@ -9,7 +9,7 @@ use kit::sink::SinkKind;
 use model::{
     Kinds, ResourceSpec,
     decode::{Fields, Problems, nearest, shown_key},
-    kind::Section,
+    kind::{Form, Section, Takes},
     selector::is_plain_value,
     spec::{Defaults, Origin, SpecDecoder},
 };
@@ -80,7 +80,7 @@ impl Context<'_> {
 
     /// Decodes `secrets`, and checks that their files are readable.
     pub fn secrets(&self, root: &mut Fields<'_>) -> BTreeMap<String, Secret> {
-        secrets::decode(root, &|pointer, written| self.path(pointer, written), self.problems)
+        secrets::decode(root, &|pointer, written| self.path(pointer, written))
     }
 
     /// Decodes `sinks`. `omitted` has the name and the error message of each kind that this build leaves out.
@@ -151,6 +151,12 @@ fn missing_entries(
         }
     }
 }
+
+/// The type of a key that [`name`] decodes.
+pub const NAME: Takes = Takes::Own(&Form {
+    read: |value| name(value).map(Value::from),
+    schema: || crate::schema::name(""),
+});
 
 /// Decodes the name of a cluster, node, region, zone or source.
 ///

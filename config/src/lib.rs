@@ -32,7 +32,7 @@ mod text;
 mod thresholds;
 pub mod yaml;
 
-pub use context::{Context, Resources, Scope, Sections, name};
+pub use context::{Context, NAME, Resources, Scope, Sections, name};
 pub use document::{Document, Loaded};
 pub use home::expanded;
 pub use problem::{ConfigProblem, Invalid};

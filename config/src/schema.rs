@@ -5,7 +5,7 @@ mod resource;
 use kit::sink::SinkKind;
 use model::{
     Kinds,
-    kind::schema::{DURATION, object},
+    kind::schema::{DURATION, object, of_key},
 };
 use serde_json::{Value, json};
 
@@ -21,10 +21,10 @@ const NAME: &str = "^[A-Za-z0-9]([A-Za-z0-9._-]*[A-Za-z0-9])?$";
 #[must_use]
 pub fn document(description: &str, kinds: Kinds, mut properties: Value) -> Value {
     properties["defaults"] = resource::defaults();
-    properties["templates"] = json!({"description": "Parts of resources, for those that `use` them.",
+    properties["templates"] = json!({"description": "Named parts of resources and sources, applied with `use`. They have the same keys.",
         "type": ["object", "null"], "maxProperties": MAX_TEMPLATES, "additionalProperties": resource::template(kinds)});
-    properties["secrets"] = secrets();
-    properties["resources"] = json!({"description": "What is watched.", "type": ["array", "null"],
+    properties["secrets"] = of_key(&crate::secrets::KEY);
+    properties["resources"] = json!({"description": "Resources to monitor.", "type": ["array", "null"],
         "maxItems": MAX_RESOURCES, "items": resource::resource(kinds)});
     properties["sources"] = sources(kinds);
     for section in kinds.sections() {
@@ -43,12 +43,12 @@ pub fn document(description: &str, kinds: Kinds, mut properties: Value) -> Value
 pub fn sinks(kinds: &[SinkKind]) -> Value {
     let names: Vec<&str> = kinds.iter().map(|kind| kind.name).collect();
     let names = names.join("` or `");
-    let mut properties = json!({"name": text("Its name; that of its kind if absent.", 63)});
+    let mut properties = json!({"name": text("Name of the sink. Defaults to its kind.", 63)});
     for kind in kinds {
         properties[kind.name] = kind.schema();
     }
     let sink = object(&format!("Where events are sent: `{names}`."), &[], properties);
-    json!({"description": "Where events are sent; a file in the data directory if absent.",
+    json!({"description": "Destinations for events. Defaults to a file in the data directory.",
         "type": ["array", "null"], "maxItems": MAX_SINKS, "items": sink})
 }
 
@@ -57,37 +57,20 @@ fn sources(kinds: Kinds) -> Value {
     let mut source = object("A source, of one kind.", &[], resource::beside_sources(kinds));
     for kind in kinds.sources() {
         let mut schema = kind.schema();
-        schema["properties"]["name"] = name("Its name; that of its kind if absent.");
+        schema["properties"]["name"] = name("Name of the source. Defaults to its kind.");
         source["properties"][kind.name] = schema;
     }
-    json!({"description": "What finds resources, and says how they are.",
+    json!({"description": "Sources, which discover resources and report their health.",
         "type": ["array", "null"], "maxItems": MAX_SOURCES, "items": source})
 }
 
-fn secrets() -> Value {
-    let secret = object(
-        "One secret.",
-        &["file"],
-        json!({
-            "file": text("The file that holds it; a relative path starts at this file.", 1_000),
-            "origins": {"description": "Where it may be sent, such as https://api.example.org, https://*.shop.example:8443 \
-                    or proxy.example:3128 (any protocol); if absent, only where checks of this file send it.",
-                "type": ["array", "null"], "maxItems": 100, "items": text("An origin.", 300)},
-        }),
-    );
-    json!({"description": "Secrets by name.", "type": ["object", "null"], "maxProperties": 1_000,
-        "additionalProperties": secret})
-}
-
 /// The schema of a text of 1 to `longest` characters.
-#[must_use]
-pub fn text(description: &str, longest: usize) -> Value {
+fn text(description: &str, longest: usize) -> Value {
     json!({"description": description, "type": "string", "minLength": 1, "maxLength": longest})
 }
 
 /// The schema of a [name](crate::name).
-#[must_use]
-pub fn name(description: &str) -> Value {
+pub(crate) fn name(description: &str) -> Value {
     json!({"description": description, "type": "string", "pattern": NAME, "maxLength": 63})
 }
 

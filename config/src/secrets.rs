@@ -9,15 +9,11 @@ use std::{
 
 use model::{
     Kinds, ResourceSpec,
-    decode::{Fields, Problems, child, text},
-    kind::Holds,
+    decode::{Fields, Problems, child, word},
+    kind::{Holds, Key, Table, Takes},
     origins::AllowedOrigin,
 };
 
-/// The most secrets of a node.
-const MAX_SECRETS: usize = 1_000;
-/// The most origins of one secret.
-const MAX_ORIGINS: usize = 100;
 /// The largest secret or certificate file, in bytes.
 const MAX_FILE: u64 = 1 << 20;
 
@@ -35,41 +31,43 @@ pub struct Secret {
     pub origins: Vec<AllowedOrigin>,
 }
 
+/// The section `secrets`.
+pub const KEY: Key = Key::new(
+    "secrets",
+    Takes::Map(1_000, &Takes::Object(SECRET)),
+    "Secrets that checks refer to by name.",
+);
+
+const SECRET: &[Key] = &[
+    Key::new("file", Takes::File(Holds::Anything), "File that contains the secret.").required(),
+    Key::new(
+        "origins",
+        Takes::List(100, &Takes::Text(300)),
+        "Origins that the secret may be sent to, such as `https://api.example.org`, `https://*.shop.example:8443` or \
+         `proxy.example:3128` (any protocol). Defaults to those that the checks in this file send it to.",
+    ),
+];
+
 /// Reads the map. `place` says where a relative path starts.
 pub(crate) fn decode(
     root: &mut Fields<'_>,
     place: &dyn Fn(&str, &str) -> PathBuf,
-    problems: &Problems,
 ) -> BTreeMap<String, Secret> {
     let mut secrets = BTreeMap::new();
-    for (pointer, name, value) in root.entries("secrets", MAX_SECRETS) {
-        let Some(mut fields) = Fields::new(value, &pointer, problems) else { continue };
-        let path = fields.required("file", text(1_000));
-        let origins = origins(&mut fields, problems);
-        fields.finish();
+    for (name, table) in Table::of(root, &[KEY]).entries(KEY.name) {
+        let origins =
+            table.list("origins", |_, origin| word(origin)?.parse().map_err(str::to_owned));
         if name.is_empty() || name.len() > 100 {
-            problems.report(pointer, "a secret's name has 1 to 100 bytes");
-        } else if let Some(path) = path {
-            let pointer = format!("{pointer}/file");
-            let file = place(&pointer, &path);
+            table.reject("a secret's name has 1 to 100 bytes");
+        } else if let Some(path) = table.get::<String>("file") {
+            let file = place(&table.at("file"), &path);
             if let Err(detail) = readable(&file, None) {
-                problems.report(pointer, detail);
+                table.problem("file", detail);
             }
             secrets.insert(name.to_owned(), Secret { file, origins });
         }
     }
     secrets
-}
-
-fn origins(fields: &mut Fields<'_>, problems: &Problems) -> Vec<AllowedOrigin> {
-    let mut origins = Vec::new();
-    for (pointer, value) in fields.list("origins", MAX_ORIGINS) {
-        match text(300)(value).and_then(|text| text.parse().map_err(str::to_owned)) {
-            Ok(origin) => origins.push(origin),
-            Err(detail) => problems.report(pointer, detail),
-        }
-    }
-    origins
 }
 
 /// Checks that send a secret where its `origins` do not let it go: they are never made.

@@ -71,9 +71,9 @@ impl Problems {
 /// Reads the keys of one object. Call [`Fields::finish`] last: it reports unknown keys.
 pub struct Fields<'a> {
     map: &'a Map<String, Value>,
-    pointer: String,
+    pub(crate) pointer: String,
     known: Vec<&'static str>,
-    problems: &'a Problems,
+    pub(crate) problems: &'a Problems,
 }
 
 impl<'a> Fields<'a> {

@@ -7,10 +7,12 @@ mod key;
 mod metric;
 mod read;
 pub mod schema;
+mod table;
 #[cfg(test)]
 pub(crate) mod testing;
 #[cfg(test)]
 mod tests;
+mod types;
 mod visit;
 
 use std::fmt;
@@ -25,9 +27,11 @@ use crate::{
     origins::Place,
 };
 
-pub use key::{Absent, Form, Holds, Key, Section, Takes};
+pub use key::{Absent, Blank, Form, Holds, Key, Section, Takes};
 pub use metric::{Metric, can_have};
 pub use read::{Context, Files};
+pub use table::Table;
+pub use types::{PATH, SCALAR, SCALARS};
 
 /// A declaration of one kind, as its document says it. What is left out there has its default here.
 pub trait Check: DeserializeOwned + 'static {

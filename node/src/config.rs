@@ -5,7 +5,6 @@
 mod alerts;
 mod auth;
 pub(crate) mod cluster_wide;
-mod history;
 mod peers;
 pub(crate) mod quickstart;
 pub(crate) mod schema;
@@ -26,7 +25,12 @@ pub(crate) use config::{
     written_id, written_source_id,
 };
 use config::{Context, Document, Loaded, Resources, Scope, Sections, overrides, secrets};
-use model::{ResourceSpec, decode::Fields, spec::Defaults};
+use model::{
+    ResourceSpec,
+    decode::Fields,
+    kind::{Key, Table, Takes},
+    spec::Defaults,
+};
 use serde_json::Value;
 
 use crate::kinds::{KINDS, OMITTED_SINKS, SINKS};
@@ -34,6 +38,27 @@ pub(crate) use auth::Auth;
 pub(crate) use peers::Peers;
 pub(crate) use sections::{Cluster, Grpc, Listen, ListenTls, Node};
 pub(crate) use targets::Targets;
+
+/// The node's own sections. The `config` crate has the others.
+pub(crate) const KEYS: &[Key] = &[
+    sections::CLUSTER,
+    sections::NODE,
+    sections::LISTEN,
+    auth::KEY,
+    peers::PEERS,
+    peers::TLS,
+    targets::KEY,
+    Key::new(
+        "history",
+        Takes::Object(history::KEYS),
+        "Storage, scraping and remote write of samples. Must be the same on all nodes.",
+    ),
+    Key::new(
+        "alerts",
+        Takes::Object(pager::KEYS),
+        "Alerting: rules, routing, on-call schedules and objectives.",
+    ),
+];
 
 /// What the node runs by.
 #[derive(Debug, Clone)]
@@ -51,7 +76,7 @@ pub(crate) struct Config {
     /// Where events go.
     pub(crate) sinks: Vec<Sink>,
     /// How samples are kept, scraped and sent on.
-    pub(crate) history: ::history::Settings,
+    pub(crate) history: history::Settings,
     /// Who is told of what.
     pub(crate) alerts: pager::Settings,
     /// Secrets by name.
@@ -150,17 +175,19 @@ fn read(origins: &Origins) -> Result<Document, Invalid> {
 fn decode(root: &mut Fields<'_>, context: &Context<'_>, lint: bool) -> Config {
     let place = |pointer: &str, written: &str| context.path(pointer, written);
     let problems = context.problems;
-    let cluster = sections::cluster(root.object("cluster"));
-    let node = sections::node(root.object("node"), &place);
-    let listen = sections::listen(root.object("listen"), &place);
-    let auth = auth::decode(root, &place, problems);
+    let table = Table::of(root, KEYS);
+    let cluster = sections::cluster(&table.section("cluster"));
+    let node = sections::node(&table.section("node"), &place);
+    let listen = sections::listen(&table.section("listen"), &place);
+    let auth = auth::decode(root, &table, &place);
     let defaults = context.defaults(root);
-    let peers = peers::decode(root, &place, problems);
+    let peers = peers::decode(&table, &place);
     let secrets = context.secrets(root);
-    let targets = targets::decode(root, problems);
+    let targets = targets::decode(&table);
     let sinks = context.sinks(root, SINKS, OMITTED_SINKS);
-    let history = history::decode(root, &place, problems);
-    let (alerts, warnings) = alerts::decode(root, &listen, &place, problems);
+    let reading = history::Reading { place: &place, parse_yaml: config::prometheus::parse_yaml };
+    let history = history::Settings::decode(&table.section("history"), &reading);
+    let (alerts, warnings) = alerts::decode(&table.section("alerts"), &listen, &place, problems);
     let region = node.region.as_deref();
     let scope = Scope { node: &node.name, region, defaults: &defaults, secrets: &secrets, lint };
     let Resources { specs: resources, sections } = context.resources(root, &scope);

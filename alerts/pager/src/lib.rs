@@ -27,7 +27,7 @@ use model::{Revision, WallTime};
 use parking_lot::Mutex;
 use raft::Shards;
 pub use rules::Evaluations;
-pub use settings::{Alertmanager, Reading, Settings, files, schema};
+pub use settings::{ALERTMANAGER_KEYS, Alertmanager, KEYS, Reading, Settings, files};
 use tokio::{
     runtime::{Builder, Handle, Runtime},
     sync::{Semaphore, watch},

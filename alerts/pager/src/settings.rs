@@ -1,6 +1,6 @@
 //! The section `alerts`, and the files that it names.
 
-mod schema;
+mod declared;
 
 use std::{
     collections::BTreeMap,
@@ -9,18 +9,17 @@ use std::{
 };
 
 use alerts::{
-    Labels, NAME, Objective, People, Plan, Routing, Wanted, decode_labels, labels, rules, span,
-    template::Library,
+    Labels, NAME, Objective, People, Plan, Routing, Wanted, labels, rules, template::Library,
 };
+pub use declared::{ALERTMANAGER_KEYS, KEYS};
 use model::{
     Millis,
-    decode::{Fields, Problems, duration, text, texts, word},
+    decode::{Fields, Problems, word},
+    kind::Table,
 };
 use receivers::{Http, Integration};
-pub use schema::schema;
 use serde_json::{Value, json};
 
-const MINUTE: Millis = Millis::from_secs(60);
 const MAX_RETIRED: usize = 1_000;
 
 /// All that alerting goes by.
@@ -109,7 +108,8 @@ impl Alertmanager {
     /// Reads the keys of a file, whose paths start beside it.
     pub fn decode(root: &mut Fields<'_>, file: &Path) -> Self {
         let (base, mut library) = (file.parent().unwrap_or(Path::new("")), Library::default());
-        for pattern in root.optional("templates", texts).unwrap_or_default() {
+        let root = Table::of(root, &ALERTMANAGER_KEYS);
+        for pattern in root.value::<Vec<String>>("templates") {
             let pattern = base.join(pattern);
             let added = files(&pattern).and_then(|found| {
                 if found.is_empty() {
@@ -126,23 +126,18 @@ impl Alertmanager {
             }
         }
         let mut reading = receivers::Reading::new(base, &library);
-        let resolve_timeout = root.within("global", |global| {
-            reading.globals(global);
-            global.optional("resolve_timeout", span)
-        });
-        // It changes nothing about who is told.
-        root.raw("tracing");
+        let global = root.section("global");
+        reading.globals(&global);
         let mut receivers = BTreeMap::new();
-        root.each("receivers", 10_000, |fields| {
-            let name = fields.required("name", word).unwrap_or_default();
-            fields.optional("labels", decode_labels);
-            let integrations = reading.integrations(fields, &name);
+        root.each("receivers", |table| {
+            let name: String = table.value("name");
+            let integrations = reading.integrations(table, &name);
             receivers
                 .insert(name, integrations)
-                .map(|_| fields.problem("name", "another receiver has this name"))
+                .map(|_| table.problem("name", "another receiver has this name"))
         });
         let routing =
-            Routing::decode(root, &receivers.keys().map(String::as_str).collect::<Vec<_>>());
+            Routing::decode(&root, &receivers.keys().map(String::as_str).collect::<Vec<_>>());
         let mut shown = json!({"global": {}, "receivers": receivers.keys().map(|name| json!({"name": name})).collect::<Value>()});
         for key in ["route", "inhibit_rules", "mute_time_intervals", "time_intervals"] {
             shown[key] = root.raw(key).cloned().unwrap_or_default();
@@ -150,70 +145,57 @@ impl Alertmanager {
         Self {
             routing,
             receivers,
-            resolve_timeout: resolve_timeout.flatten(),
+            resolve_timeout: global.get("resolve_timeout"),
             shown: Some(format!("{shown:#}")),
         }
     }
 }
 
 impl Peer {
-    fn decode(fields: &mut Fields<'_>, name: String, reading: &Reading<'_>) -> Option<Self> {
-        let file = fields
-            .optional("url_file", text(4_096))
-            .map(|file| (reading.place)(&fields.at("url_file"), &file));
-        let url = if file.is_some() {
-            fields.optional("url", receivers::url)
-        } else {
-            fields.required("url", receivers::url)
-        };
+    fn decode(table: &Table<'_>, name: String, reading: &Reading<'_>) -> Option<Self> {
+        let file = table
+            .get::<String>("url_file")
+            .map(|file| (reading.place)(&table.at("url_file"), &file));
+        let url = table.parse("url", receivers::url);
+        if file.is_none() {
+            table.require("url");
+        }
         if let Some(file) = &file {
-            receivers::check_file(fields, "url_file", file, receivers::check_url);
+            receivers::check_file(table, "url_file", file, receivers::check_url);
             if url.is_some() {
-                fields.warn("url", "ignored, because `url_file` is set; remove one of them");
+                table.warn("url", "ignored, because `url_file` is set; remove one of them");
             }
         }
-        let http = Http::decode(fields, &(reading.place)(&fields.at("http_config"), ""))
-            .unwrap_or_default();
+        let http =
+            Http::decode(table, &(reading.place)(&table.at("http_config"), "")).unwrap_or_default();
         Some(Self { name, url: file.map(Err).or(url.map(|url| Ok(url.into())))?, http })
     }
 }
 
 impl Settings {
-    /// Reads the section, which may be absent.
-    pub fn decode(section: Option<Fields<'_>>, reading: &Reading<'_>) -> Self {
-        let nothing = json!({});
-        match section {
-            Some(fields) => fields.whole(|fields| Self::read(fields, reading)),
-            None => Fields::new(&nothing, "", reading.problems)
-                .map(|mut fields| Self::read(&mut fields, reading))
-                .unwrap_or_default(),
-        }
-    }
-
-    fn read(fields: &mut Fields<'_>, reading: &Reading<'_>) -> Self {
+    /// Decodes the section, which is declared by [`KEYS`].
+    #[must_use]
+    pub fn decode(table: &Table<'_>, reading: &Reading<'_>) -> Self {
         let mut alertmanager = Alertmanager::default();
-        if let Some(written) = fields.optional("alertmanager_config_file", text(4_096)) {
-            let file = (reading.place)(&fields.at("alertmanager_config_file"), &written);
+        if let Some(written) = table.get::<String>("alertmanager_config_file") {
+            let file = (reading.place)(&table.at("alertmanager_config_file"), &written);
             for problem in (reading.document)(&file, &mut |root| {
                 alertmanager = Alertmanager::decode(root, &file);
             }) {
-                fields.problem("alertmanager_config_file", problem);
+                table.problem("alertmanager_config_file", problem);
             }
         }
         let Alertmanager { routing, receivers, resolve_timeout, shown } = alertmanager;
         let people =
-            People::decode(fields, &receivers.keys().map(String::as_str).collect::<Vec<_>>());
+            People::decode(table, &receivers.keys().map(String::as_str).collect::<Vec<_>>());
         let channels = receivers
             .iter()
             .map(|(name, all)| (name.clone(), all.iter().map(|one| one.channel.clone()).collect()))
             .collect();
-        let heartbeat = fields.within("heartbeat", |beat| {
-            let interval = beat
-                .optional("interval", duration(Millis(1_000), MINUTE.times(60)))
-                .unwrap_or(MINUTE);
-            Some((Peer::decode(beat, "heartbeat".to_owned(), reading)?, interval))
+        let heartbeat = table.table("heartbeat").and_then(|beat| {
+            Some((Peer::decode(&beat, "heartbeat".to_owned(), reading)?, beat.value("interval")))
         });
-        let explicit_external_url = fields.optional("external_url", receivers::url);
+        let explicit_external_url = table.parse("external_url", receivers::url);
         let external_url =
             explicit_external_url.clone().map_or_else(|| reading.own_url.clone(), String::from);
         Self {
@@ -226,21 +208,17 @@ impl Settings {
             shown: shown.unwrap_or_else(|| {
                 "route: {receiver: nobody}\nreceivers: [{name: nobody}]\n".to_owned()
             }),
-            rules: rule_files(fields, reading),
-            evaluation_interval: fields
-                .optional("evaluation_interval", duration(Millis(100), MINUTE.times(1_440)))
-                .unwrap_or(MINUTE),
-            resolve_timeout: resolve_timeout.unwrap_or(MINUTE.times(5)),
+            rules: rule_files(table, reading),
+            evaluation_interval: table.value("evaluation_interval"),
+            resolve_timeout: resolve_timeout.unwrap_or_else(default_resolve_timeout),
             external_url: external_url.trim_end_matches('/').to_owned(),
             explicit_external_url,
-            external_labels: fields.optional("external_labels", decode_labels).unwrap_or_default(),
-            monitoring_labels: fields
-                .optional("monitoring_labels", decode_labels)
-                .unwrap_or_else(|| labels([("team", "monitoring")])),
-            health_for: fields.optional("health_for", span).unwrap_or_default(),
-            objectives: fields.each("objectives", 1_000, Objective::decode),
-            alertmanagers: alertmanagers(fields, reading),
-            heartbeat: heartbeat.flatten(),
+            external_labels: table.value("external_labels"),
+            monitoring_labels: table.value("monitoring_labels"),
+            health_for: table.value("health_for"),
+            objectives: table.each("objectives", Objective::decode),
+            alertmanagers: alertmanagers(table, reading),
+            heartbeat,
         }
     }
 
@@ -278,41 +256,33 @@ impl Settings {
     }
 }
 
-fn rule_files(fields: &mut Fields<'_>, reading: &Reading<'_>) -> Vec<rules::Group> {
+/// Applies if there is no Alertmanager configuration file.
+fn default_resolve_timeout() -> Millis {
+    Table::defaults(&receivers::GLOBAL, &Problems::default()).value("resolve_timeout")
+}
+
+fn rule_files(table: &Table<'_>, reading: &Reading<'_>) -> Vec<rules::Group> {
     let (mut groups, mut seen) = (Vec::new(), std::collections::BTreeSet::new());
-    for (at, pattern) in fields.list("rule_files", 1_000) {
-        let found = word(pattern)
-            .and_then(|pattern| {
-                let pattern = (reading.place)(&at, &pattern);
-                let found = files(&pattern)?;
-                if found.is_empty() {
-                    reading.problems.warn(&at, no_match(&pattern, "rules"));
-                }
-                Ok(found)
-            })
-            .map_err(|why| reading.problems.report(&at, why));
-        for file in found.into_iter().flatten().filter(|file| seen.insert(file.clone())) {
+    table.list("rule_files", |at, pattern| {
+        let pattern = (reading.place)(at, &word(pattern)?);
+        let found = files(&pattern)?;
+        if found.is_empty() {
+            reading.problems.warn(at, no_match(&pattern, "rules"));
+        }
+        for file in found.into_iter().filter(|file| seen.insert(file.clone())) {
             for problem in (reading.document)(&file, &mut |root| {
                 groups.extend(rules::decode(root, &file.to_string_lossy()));
             }) {
-                reading.problems.report(&at, problem);
+                reading.problems.report(at, problem);
             }
         }
-    }
+        Ok(())
+    });
     rules::tell_apart(&mut groups);
     groups
 }
 
-/// Each is an address, or `url` with `http_config`.
-fn alertmanagers(fields: &mut Fields<'_>, reading: &Reading<'_>) -> Vec<Peer> {
-    let one = |(place, (at, written)): (usize, (String, &Value))| {
-        let name = format!("alertmanagers[{place}]");
-        if written.is_object() {
-            return Fields::new(written, &at, reading.problems)?
-                .whole(|fields| Peer::decode(fields, name, reading));
-        }
-        let url = receivers::url(written).map_err(|why| reading.problems.report(at, why)).ok()?;
-        Some(Peer { name, url: Ok(url.into()), http: Http::default() })
-    };
-    fields.list("alertmanagers", 20).into_iter().enumerate().filter_map(one).collect()
+fn alertmanagers(table: &Table<'_>, reading: &Reading<'_>) -> Vec<Peer> {
+    let mut names = (0..).map(|index| format!("alertmanagers[{index}]"));
+    table.each("alertmanagers", |one| Peer::decode(one, names.next()?, reading))
 }

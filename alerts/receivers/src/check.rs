@@ -6,7 +6,7 @@
 
 use std::path::Path;
 
-use model::decode::Fields;
+use model::kind::Table;
 
 use crate::{Integration, read, url};
 
@@ -18,7 +18,7 @@ const MAX_FILE: u64 = 4 * 1_024 * 1_024;
 
 /// Warns at `key` if a file is missing, unreadable or empty, or if `check` rejects its content.
 pub fn check_file(
-    fields: &Fields<'_>,
+    table: &Table<'_>,
     key: &str,
     file: &Path,
     check: impl Fn(&str) -> Result<(), String>,
@@ -36,19 +36,19 @@ pub fn check_file(
         }),
     };
     if let Err(why) = outcome {
-        fields.warn(key, format!("{why}; fix the file or its path, or sending will fail"));
+        table.warn(key, format!("{why}; fix the file or its path, or sending will fail"));
     }
 }
 
 /// Warns of settings that are empty, as after an unset variable was substituted, or that do not go together.
-pub(crate) fn combinations(fields: &Fields<'_>, integration: &Integration) {
+pub(crate) fn combinations(table: &Table<'_>, integration: &Integration) {
     let Integration { kind, settings, own, .. } = integration;
     let is_set = |key: &str| settings.get(key).is_some_and(|setting| !setting.is_empty());
     let mut overridden: Vec<&&str> = Vec::new();
     for either in kind.needs {
         let chosen: Vec<_> = either.iter().filter(|key| own.contains(key) && is_set(key)).collect();
         if let [first, second] = chosen[..] {
-            fields.warn(
+            table.warn(
                 second,
                 format!("only one of `{first}` and `{second}` is used; remove the other"),
             );
@@ -56,17 +56,14 @@ pub(crate) fn combinations(fields: &Fields<'_>, integration: &Integration) {
         if !either.iter().any(|key| is_set(key))
             && let Some(key) = either.iter().find(|key| settings.contains_key(*key))
         {
-            fields.warn(key, format!("`{key}` is empty; set it, or sending will fail"));
+            table.warn(key, format!("`{key}` is empty; set it, or sending will fail"));
         }
         // The receiver's own choice wins over an alternative from `global`.
         overridden.extend(either.iter().filter(|key| !chosen.is_empty() && !chosen.contains(key)));
     }
-    for key in kind.keys.iter().filter(|key| is_set(key.name) && !overridden.contains(&&key.name)) {
-        if let Some(partner) = key.partner.filter(|partner| !is_set(partner)) {
-            fields.warn(
-                key.name,
-                format!("`{}` does not work without `{partner}`; set it", key.name),
-            );
+    for (key, partner) in kind.partners {
+        if is_set(key) && !overridden.contains(&key) && !is_set(partner) {
+            table.warn(key, format!("`{key}` does not work without `{partner}`; set it"));
         }
     }
 }

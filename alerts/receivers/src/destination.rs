@@ -1,9 +1,9 @@
 //! Identifies where a channel delivers, whatever it is called in the configuration.
 
 use alerts::{Labels, digest};
-use model::decode::Fields;
+use model::kind::Table;
 
-use crate::{Reading, keys::Setting, kinds::Kind};
+use crate::{Reading, kinds::Kind, setting::Setting};
 
 /// The keys that choose a recipient, in any kind. Others only change what is sent.
 const ADDRESS_KEYS: [&str; 10] = [
@@ -23,12 +23,12 @@ pub(crate) const INCIDENT_KINDS: [&str; 3] =
     ["pagerduty_configs", "opsgenie_configs", "servicenow_configs"];
 
 /// Returns the digest of an integration's address, and whether a template makes that address.
-pub(crate) fn of(fields: &mut Fields<'_>, kind: &Kind, reading: &Reading<'_>) -> (String, bool) {
+pub(crate) fn of(table: &Table<'_>, kind: &Kind, reading: &Reading<'_>) -> (String, bool) {
     let mut address = Labels::from([(String::new(), kind.key.to_owned())]);
-    for key in kind.keys.iter().filter(|key| ADDRESS_KEYS.contains(&key.name)) {
+    for param in kind.params().filter(|param| ADDRESS_KEYS.contains(&param.key.name)) {
         // A file counts by its name as written, so that nodes agree and a secret can be rotated.
-        let written = key.names().find_map(|name| fields.raw(name));
-        let global = || match reading.globals.get(key.global?.0)? {
+        let (key, written) = (param.key, param.raw(table));
+        let global = || match reading.globals.get(key.global?)? {
             Setting::Plain(value) => Some(value),
             _ => None,
         };

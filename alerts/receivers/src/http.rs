@@ -6,14 +6,15 @@ use std::{
     time::Duration,
 };
 
-use alerts::{Outcome, truth};
+use alerts::Outcome;
 use client::{
     http::{Builder, ErrorKind, Proxy, describe, read_prefix},
     retry::retry_after,
 };
 use model::{
     Millis, WallTime,
-    decode::{Fields, texts, word},
+    decode::{texts, word},
+    kind::Table,
 };
 use reqwest::{Certificate, Client, Identity, Method, RequestBuilder};
 use serde_json::Value;
@@ -98,17 +99,13 @@ impl std::fmt::Debug for Secret {
 }
 
 impl Secret {
-    fn decode(
-        fields: &mut Fields<'_>,
-        [written, file]: [&'static str; 2],
-        base: &Path,
-    ) -> Option<Self> {
-        let (text, named) = (fields.optional(written, word), fields.optional(file, path(base)));
+    fn decode(table: &Table<'_>, [written, file]: [&'static str; 2], base: &Path) -> Option<Self> {
+        let (text, named) = (table.get::<String>(written), path(table, file, base));
         if text.is_some() && named.is_some() {
-            fields.problem(written, format!("write `{written}` or `{file}`, not both"));
+            table.problem(written, format!("write `{written}` or `{file}`, not both"));
         }
         if let Some(named) = &named {
-            check_file(fields, file, named, one_line);
+            check_file(table, file, named, one_line);
         }
         text.map(Self::Written).or(named.map(Self::File))
     }
@@ -122,24 +119,21 @@ impl Secret {
 }
 
 impl Tls {
-    pub(crate) fn decode(fields: &mut Fields<'_>, base: &Path) -> Self {
+    pub(crate) fn decode(table: &Table<'_>, base: &Path) -> Self {
         let keys =
             [("ca_file", "CERTIFICATE"), ("cert_file", "CERTIFICATE"), ("key_file", "PRIVATE KEY")];
         let files = keys.map(|(key, label)| {
-            let file = fields.optional(key, path(base))?;
+            let file = path(table, key, base)?;
             let is_pem = |text: &str| {
                 expect(text.contains(&format!("{label}-----")), &format!("a {label} in PEM format"))
             };
-            check_file(fields, key, &file, is_pem);
+            check_file(table, key, &file, is_pem);
             Some(file)
         });
         if files[1].is_some() != files[2].is_some() {
-            fields.problem("cert_file", "`cert_file` and `key_file` go together");
+            table.problem("cert_file", "`cert_file` and `key_file` go together");
         }
-        Self {
-            files,
-            insecure_skip_verify: fields.optional("insecure_skip_verify", truth).unwrap_or(false),
-        }
+        Self { files, insecure_skip_verify: table.value("insecure_skip_verify") }
     }
 
     /// What its files hold.
@@ -152,54 +146,46 @@ impl Tls {
 
 impl Http {
     /// Reads `http_config`, if there is one. Its paths start at `base`.
-    pub fn decode(of: &mut Fields<'_>, base: &Path) -> Option<Self> {
-        of.within("http_config", |fields| {
-            let basic_auth = fields.within("basic_auth", |basic| {
-                (
-                    basic.required("username", word).unwrap_or_default(),
-                    Secret::decode(basic, ["password", "password_file"], base),
-                )
-            });
-            let authorization = fields.within("authorization", |header| {
-                let scheme = header.optional("type", word).unwrap_or_else(|| "Bearer".to_owned());
-                Secret::decode(header, ["credentials", "credentials_file"], base)
-                    .map(|secret| (scheme, secret))
-            });
-            let bearer = Secret::decode(fields, ["bearer_token", "bearer_token_file"], base)
-                .map(|secret| ("Bearer".to_owned(), secret));
-            if [basic_auth.is_some(), authorization.is_some(), bearer.is_some()]
-                .into_iter()
-                .filter(|is| *is)
-                .count()
-                > 1
-            {
-                fields.problem(
-                    "authorization",
-                    "write one of `basic_auth`, `authorization` and `bearer_token`",
-                );
+    #[must_use]
+    pub fn decode(of: &Table<'_>, base: &Path) -> Option<Self> {
+        let table = &of.table("http_config")?;
+        let basic_auth = table.table("basic_auth").map(|basic| {
+            (basic.value("username"), Secret::decode(&basic, ["password", "password_file"], base))
+        });
+        let authorization = table.table("authorization").map(|header| {
+            Secret::decode(&header, ["credentials", "credentials_file"], base)
+                .map(|secret| (header.value("type"), secret))
+        });
+        let bearer = Secret::decode(table, ["bearer_token", "bearer_token_file"], base)
+            .map(|secret| ("Bearer".to_owned(), secret));
+        if [basic_auth.is_some(), authorization.is_some(), bearer.is_some()]
+            .into_iter()
+            .filter(|is| *is)
+            .count()
+            > 1
+        {
+            table.problem(
+                "authorization",
+                "write one of `basic_auth`, `authorization` and `bearer_token`",
+            );
+        }
+        let headers = table.parse("http_headers", |all| headers(all, base)).unwrap_or_default();
+        for (_, value) in &headers {
+            if let Secret::File(file) = value {
+                check_file(table, "http_headers", file, one_line);
             }
-            let headers =
-                fields.optional("http_headers", |all| headers(all, base)).unwrap_or_default();
-            for (_, value) in &headers {
-                if let Secret::File(file) = value {
-                    check_file(fields, "http_headers", file, one_line);
-                }
-            }
-            let spared = fields.optional("no_proxy", word).unwrap_or_default();
-            Self {
-                basic_auth,
-                authorization: authorization.flatten().or(bearer),
-                headers,
-                tls: fields.within("tls_config", |tls| Tls::decode(tls, base)).unwrap_or_default(),
-                proxy: fields.optional("proxy_url", url).map(|url| (url, spared)),
-                proxy_from_environment: fields
-                    .optional("proxy_from_environment", truth)
-                    .unwrap_or(false),
-                stays: fields.optional("follow_redirects", truth) == Some(false),
-                http1_only: fields.optional("enable_http2", truth) == Some(false),
-                connect_timeout: None,
-                client: Arc::default(),
-            }
+        }
+        Some(Self {
+            basic_auth,
+            authorization: authorization.flatten().or(bearer),
+            headers,
+            tls: Tls::decode(&table.section("tls_config"), base),
+            proxy: table.parse("proxy_url", url).map(|url| (url, table.value("no_proxy"))),
+            proxy_from_environment: table.value("proxy_from_environment"),
+            stays: !table.value::<bool>("follow_redirects"),
+            http1_only: !table.value::<bool>("enable_http2"),
+            connect_timeout: None,
+            client: Arc::default(),
         })
     }
 

@@ -12,9 +12,12 @@ mod webhook;
 
 use alerts::Outcome;
 use futures_util::future::BoxFuture;
-use model::Millis;
+use model::{
+    Millis,
+    kind::{Key, Table},
+};
 
-use crate::{Post, keys::Key};
+use crate::{Post, check::Check};
 
 pub(crate) const KINDS: [&Kind; 9] = [
     &email::KIND,
@@ -39,7 +42,15 @@ type Sent = Result<(), Outcome>;
 pub(crate) struct Kind {
     /// Its list in a receiver.
     pub(crate) key: &'static str,
+    pub(crate) about: &'static str,
+    /// Its own keys; all kinds also have `send_resolved`, `timeout` and `http_config`.
     pub(crate) keys: &'static [Key],
+    /// Validators for keys whose text is literal or in a file. A failure is a warning.
+    pub(crate) checks: &'static [(&'static str, Check)],
+    /// Pairs of a key and another one without which it does not work.
+    pub(crate) partners: &'static [(&'static str, &'static str)],
+    /// Returns the key whose template produces HTML, and so escapes values.
+    pub(crate) html: fn(&Table<'_>) -> Option<&'static str>,
     /// Of each list one key must be set.
     pub(crate) needs: &'static [&'static [&'static str]],
     /// The default.

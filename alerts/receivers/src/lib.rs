@@ -6,11 +6,12 @@
 //! - no error holds a URL or a secret.
 
 mod check;
+mod declared;
 mod destination;
 mod http;
-mod keys;
 mod kinds;
 mod post;
+mod setting;
 #[cfg(test)]
 mod tests;
 
@@ -22,40 +23,14 @@ use std::{
 
 use alerts::{Channel, template::Library};
 pub use check::{check_file, check_url};
+pub use declared::{GLOBAL, HTTP_CONFIG, RECEIVER, URL};
 pub use http::{Answer, Http, call, url};
-use keys::Setting;
 use kinds::{KINDS, Kind};
-use model::{Millis, decode::Fields};
+use model::{Millis, kind::Table};
 pub use post::Post;
-use serde_json::Value;
+use setting::Setting;
 
-/// How long a message may take unless `timeout` says otherwise.
-const TIMEOUT: Millis = Millis::from_secs(10);
 const MAX_TIMEOUT: Millis = Millis::from_secs(120);
-/// What Alertmanager has, and this has not.
-const OTHERS: [&str; 11] = [
-    "msteams_configs",
-    "discord_configs",
-    "incidentio_configs",
-    "jira_configs",
-    "mattermost_configs",
-    "pushover_configs",
-    "rocketchat_configs",
-    "sns_configs",
-    "victorops_configs",
-    "webex_configs",
-    "wechat_configs",
-];
-
-/// What `global` may say of those, although no receiver uses it.
-const UNUSED: [&str; 6] = [
-    "jira_api_url",
-    "rocketchat_api_url",
-    "victorops_api_url",
-    "victorops_api_key",
-    "webex_api_url",
-    "wechat_api_url",
-];
 
 /// One entry of a receiver's `…_configs`.
 #[derive(Debug)]
@@ -87,73 +62,62 @@ impl<'a> Reading<'a> {
         Self { base, library, globals: BTreeMap::new(), http: Http::default() }
     }
 
-    /// Takes in what `global` says of receivers.
-    pub fn globals(&mut self, fields: &mut Fields<'_>) {
-        self.http = Http::decode(fields, self.base).unwrap_or_default();
-        for unused in UNUSED {
-            fields.raw(unused);
-        }
-        for key in KINDS.iter().flat_map(|kind| kind.keys) {
-            if let Some(names) = key.global {
-                let found = key.read(fields, names, self, false);
-                self.globals.extend(found.map(|setting| (names.0, setting)));
-            }
+    /// Takes in `global`, which is declared by [`GLOBAL`].
+    pub fn globals(&mut self, table: &Table<'_>) {
+        self.http = Http::decode(table, self.base).unwrap_or_default();
+        for param in
+            KINDS.iter().flat_map(|kind| kind.params()).filter_map(|param| param.in_global())
+        {
+            let found = param.read(table, self, false);
+            self.globals.extend(found.map(|setting| (param.key.name, setting)));
         }
     }
 
-    /// Reads the integrations of a receiver.
-    pub fn integrations(&self, fields: &mut Fields<'_>, receiver: &str) -> Vec<Arc<Integration>> {
-        for other in OTHERS {
-            if fields.raw(other).is_some() {
-                fields.problem(other, "this kind of receiver is not built in; use webhook_configs, or keep an Alertmanager in alerts.alertmanagers");
-            }
-        }
+    /// Reads the integrations of a receiver, which is declared by [`RECEIVER`].
+    #[must_use]
+    pub fn integrations(&self, table: &Table<'_>, receiver: &str) -> Vec<Arc<Integration>> {
         let mut all = Vec::new();
         for kind in KINDS {
             let mut names = (0..).map(|place| {
                 format!("{receiver}/{}[{place}]", kind.key.trim_end_matches("_configs"))
             });
-            all.extend(fields.each(kind.key, 100, |one| {
-                Some(Arc::new(self.integration(one, kind, names.next()?)))
-            }));
+            all.extend(
+                table.each(kind.key, |one| {
+                    Some(Arc::new(self.integration(one, kind, names.next()?)))
+                }),
+            );
         }
         all
     }
 
-    fn integration(
-        &self,
-        fields: &mut Fields<'_>,
-        kind: &'static Kind,
-        name: String,
-    ) -> Integration {
+    fn integration(&self, table: &Table<'_>, kind: &'static Kind, name: String) -> Integration {
+        let html = (kind.html)(table);
         let settings: BTreeMap<_, _> = kind
-            .keys
-            .iter()
-            .filter_map(|key| Some((key.name, key.settle(fields, self)?)))
+            .params()
+            .filter_map(|param| {
+                Some((param.key.name, param.resolve(table, self, html == Some(param.key.name))?))
+            })
             .collect();
-        let mut is_there =
-            |key: &&'static str| settings.contains_key(key) || fields.raw(key).is_some();
-        for either in
-            kind.needs.iter().filter(|either| !either.iter().any(&mut is_there)).collect::<Vec<_>>()
-        {
-            fields.problem(either[0], format!("`{}` is missing", either.join("` or `")));
+        let is_there = |key: &&str| settings.contains_key(key) || table.raw(key).is_some();
+        for either in kind.needs.iter().filter(|either| !either.iter().any(is_there)) {
+            table.problem(either[0], format!("`{}` is missing", either.join("` or `")));
         }
-        let timeout = fields
-            .optional("timeout", alerts::span)
-            .filter(|timeout| timeout.0 > 0)
-            .unwrap_or(TIMEOUT);
+        let timeout = table.written("timeout").filter(|timeout: &Millis| timeout.0 > 0);
+        let timeout = timeout.or_else(|| table.default("timeout")).unwrap_or_default();
         if timeout > MAX_TIMEOUT {
-            fields.warn("timeout", format!("the maximum of {MAX_TIMEOUT} is used instead"));
+            table.warn("timeout", format!("the maximum of {MAX_TIMEOUT} is used instead"));
         }
         let timeout = timeout.min(MAX_TIMEOUT);
-        let send_resolved =
-            fields.optional("send_resolved", alerts::truth).unwrap_or(kind.send_resolved);
-        let http = Http::decode(fields, self.base).unwrap_or_else(|| self.http.clone());
+        let send_resolved = table.value("send_resolved");
+        let http = Http::decode(table, self.base).unwrap_or_else(|| self.http.clone());
         let http = http.with_timeout(timeout);
-        let own =
-            kind.keys.iter().filter(|key| key.is_written(fields)).map(|key| key.name).collect();
+        let own = kind
+            .params()
+            .filter(|param| param.raw(table).is_some())
+            .map(|param| param.key.name)
+            .collect();
         let at_once = if kind.pace.0 == 0 { 16 } else { 2 };
-        let (destination, is_templated) = destination::of(fields, kind, self);
+        let (destination, is_templated) = destination::of(table, kind, self);
         let opens_incidents = destination::INCIDENT_KINDS.contains(&kind.key);
         let integration = Integration {
             channel: Channel {
@@ -171,7 +135,7 @@ impl<'a> Reading<'a> {
             own,
             http,
         };
-        check::combinations(fields, &integration);
+        check::combinations(table, &integration);
         integration
     }
 }
@@ -185,6 +149,6 @@ pub fn read(file: &Path) -> Result<String, String> {
     Ok(text.trim_start_matches('\u{feff}').trim().to_owned())
 }
 
-fn path(base: &Path) -> impl Fn(&Value) -> Result<PathBuf, String> {
-    move |value| model::decode::text(4_096)(value).map(|written| base.join(written))
+fn path(table: &Table<'_>, key: &str, base: &Path) -> Option<PathBuf> {
+    table.get::<String>(key).map(|written| base.join(written))
 }

@@ -14,7 +14,7 @@ use tokio::time::{Instant, timeout_at};
 use crate::{
     Integration,
     http::{Answer, call},
-    keys::{BLANK, Setting},
+    setting::{BLANK, Setting},
 };
 
 type Requests = Box<dyn Fn(Method, &str) -> RequestBuilder + Send + Sync>;

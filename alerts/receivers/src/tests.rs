@@ -7,14 +7,11 @@ mod services;
 use std::{path::Path, sync::Arc, time::Duration};
 
 use alerts::{Alert, Fingerprint, Letter, Now, Outcome, labels, template::Library};
-use model::{
-    WallTime,
-    decode::{Fields, Problems},
-};
+use model::{WallTime, decode::Problems, kind::Table};
 use serde_json::{Value, json};
 use tokio::time::Instant;
 
-use crate::{Integration, Post, Reading};
+use crate::{GLOBAL, Integration, Post, RECEIVER, Reading};
 
 /// A template that prints only white space.
 const BLANK_TEMPLATE: &str = " {{ .CommonAnnotations.absent }}\n";
@@ -23,10 +20,11 @@ const BLANK_TEMPLATE: &str = " {{ .CommonAnnotations.absent }}\n";
 fn load(base: &Path, global: &Value, receiver: &Value) -> (Vec<Arc<Integration>>, Vec<String>) {
     let (library, problems) = (Library::default(), Problems::default());
     let mut reading = Reading::new(base, &library);
-    Fields::new(global, "/global", &problems).unwrap().whole(|fields| reading.globals(fields));
-    let all = Fields::new(receiver, "", &problems)
-        .unwrap()
-        .whole(|fields| reading.integrations(fields, "ops"));
+    reading.globals(&Table::new(&GLOBAL, global, "/global", &problems).unwrap());
+    let mut receiver = receiver.clone();
+    receiver["name"] = json!("ops");
+    let all =
+        reading.integrations(&Table::new(&RECEIVER, &receiver, "", &problems).unwrap(), "ops");
     let warnings = problems.take_warnings().into_iter();
     let warnings = warnings.map(|found| format!("{}: {}", found.pointer, found.detail)).collect();
     assert_eq!(problems.into_vec(), []);

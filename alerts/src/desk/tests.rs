@@ -3,6 +3,7 @@
 use model::{
     WallTime,
     decode::{Fields, Problems},
+    kind::{Key, Table},
 };
 use rand::{RngExt, SeedableRng, rngs::StdRng};
 use serde_json::{Value, json};
@@ -10,6 +11,7 @@ use serde_json::{Value, json};
 use super::*;
 use crate::{Channel, Condition, People, Routing, Wanted, labels};
 
+const PEOPLE: &[Key] = &[People::SCHEDULES, People::ESCALATIONS, People::FALLBACKS];
 const RECEIVERS: [&str; 4] = ["team", "ann", "bob", "spare"];
 
 struct Office {
@@ -33,9 +35,12 @@ impl Office {
             config["route"][key] = json!(value);
         }
         let problems = Problems::default();
-        let (routing, people) = Fields::new(&config, "", &problems)
-            .unwrap()
-            .whole(|root| (Routing::decode(root, &RECEIVERS), People::decode(root, &RECEIVERS)));
+        let (routing, people) = Fields::new(&config, "", &problems).unwrap().whole(|root| {
+            (
+                Routing::decode(&Table::of(root, Routing::KEYS), &RECEIVERS),
+                People::decode(&Table::of(root, PEOPLE), &RECEIVERS),
+            )
+        });
         assert_eq!(problems.into_vec(), []);
         let channel = |name: &str| Channel {
             name: name.to_owned(),

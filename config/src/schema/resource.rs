@@ -10,12 +10,12 @@ use crate::sources::BESIDE;
 pub(super) fn defaults() -> Value {
     let mut properties = timing();
     let own = json!({
-        "labels": labels("Labels; a resource may add others, or other values."),
-        "namespace": text("The namespace.", 100),
-        "thresholds": thresholds("Limits by metric, for those checks that have the metric."),
+        "labels": labels("Labels of all resources. A resource can add to or override them."),
+        "namespace": text("Namespace of resources that set none.", 100),
+        "thresholds": thresholds("Thresholds by metric, for all checks that report the metric."),
     });
     extend(&mut properties, own);
-    object("Values for resources that have none of their own.", &[], properties)
+    object("Defaults for all resources.", &[], properties)
 }
 
 /// One entry of `templates:`: anything that a resource can have.
@@ -36,30 +36,30 @@ pub(super) fn resource(kinds: Kinds) -> Value {
     let types: Vec<&str> = ResourceType::declared().map(ResourceType::as_str).collect();
     let mut properties = timing();
     let own = json!({
-        "id": {"description": "Its id; made of type and name if absent.", "type": "string",
+        "id": {"description": "Resource ID. Defaults to `type:name`.", "type": "string",
             "pattern": "^[A-Za-z0-9._:@-]{1,200}$"},
-        "type": {"description": "What kind of thing it is, in any case.", "type": "string",
+        "type": {"description": "Resource type, such as HOST or ENDPOINT. Case is ignored.", "type": "string",
             "examples": types},
-        "name": text("A name for people.", 200),
-        "description": {"description": "What people should know about it, in any language.",
+        "name": text("Display name.", 200),
+        "description": {"description": "Free-form description.",
             "type": ["string", "null"], "maxLength": 2000},
         "namespace": text("A Kubernetes namespace, or any other grouping.", 100),
-        "cluster_id": text("The cluster that it is part of.", 100),
-        "region": text("Where it is; the node's region if absent.", 100),
-        "probe_region": text("Where it is checked from: a node of this region makes its checks, by the rules for the API's. \
-            If absent, any node does.", 100),
+        "cluster_id": text("Cluster that the resource belongs to.", 100),
+        "region": text("Region of the resource. Defaults to the node's region.", 100),
+        "probe_region": text("Region whose nodes run the check, with the restrictions of checks declared over the API. \
+            Defaults to any node.", 100),
         "labels": labels("Labels for selectors."),
-        "depends_on": {"description": "What it cannot work without: while one of these is CRITICAL or in MAINTENANCE, nobody is to be paged for this one. Cycles are refused.",
+        "depends_on": {"description": "IDs of dependencies. While one is CRITICAL or in MAINTENANCE, this resource pages nobody. Cycles are rejected.",
             "type": ["array", "null"], "maxItems": 64, "items": {"type": "string"}},
-        "stale_after": duration("UNKNOWN if there is no result for so long: at least `interval` and `timeout` together, or the `ttl` of a push; if absent, 3 intervals or the `ttl`."),
-        "thresholds": thresholds("Limits by metric; `false` switches one of the defaults off."),
+        "stale_after": duration("Time without a result before the health becomes UNKNOWN: at least `interval` plus `timeout`, or the `ttl` of a push check. Defaults to 3 intervals or the `ttl`."),
+        "thresholds": thresholds("Thresholds by metric. `false` disables one from `defaults`."),
         "check": check(kinds),
-        "use": {"description": "The template that fills in what is absent here, or a list of them, of which the last \
-                has precedence.", "type": ["string", "array", "null"], "items": {"type": "string"}},
+        "use": {"description": "Template, or list of templates, that supplies missing keys. \
+                The last one has precedence.", "type": ["string", "array", "null"], "items": {"type": "string"}},
     });
     extend(&mut properties, own);
     for (key, names) in kinds.targets() {
-        let about = format!("In short for `{key}` of a check of `{}`.", names.join("` or `"));
+        let about = format!("Short for `{key}` in a check of kind `{}`.", names.join("` or `"));
         properties[key] = text(&about, 2_000);
     }
     let mut resource = object("Something that is watched.", &["name"], properties);
@@ -81,6 +81,8 @@ fn check(kinds: Kinds) -> Value {
     let mut check = kinds.schema();
     let properties = check["properties"].as_object_mut().into_iter();
     properties.for_each(|all| all.retain(|name, _| kinds.sources().all(|kind| kind.name != name)));
+    check["description"] =
+        json!("The check, with its kind as the only key. `bellwether explain` lists the kinds.");
     check
 }
 
@@ -103,10 +105,10 @@ fn thresholds(description: &str) -> Value {
 
 fn timing() -> Value {
     json!({
-        "interval": duration("How often to check; 10s if absent, 100ms to 1d."),
-        "timeout": duration("How long one check may take; 3s if absent, never above interval."),
-        "failures": count("Failed checks in a row before the health gets worse; 2 if absent.", 1_000),
-        "successes": count("Passed checks in a row before it recovers; 1 if absent.", 1_000),
+        "interval": duration("Time between checks, 100ms to 1d. Defaults to 10s."),
+        "timeout": duration("Timeout of one check, at most `interval`. Defaults to 3s."),
+        "failures": count("Consecutive failed checks before the health gets worse. Defaults to 2.", 1_000),
+        "successes": count("Consecutive passed checks before the health recovers. Defaults to 1.", 1_000),
         "flapping": flapping(),
     })
 }
@@ -116,11 +118,11 @@ fn flapping() -> Value {
         "After so many changes of health within a window, the worst of them holds until the health is stable.",
         &["changes", "window"],
         json!({
-            "changes": {"type": "integer", "minimum": 2, "maximum": 100},
-            "window": duration("The length of the window."),
+            "changes": {"description": "Number of health changes that counts as flapping.", "type": "integer", "minimum": 2, "maximum": 100},
+            "window": duration("Window in which changes are counted."),
         }),
     );
-    json!({"description": "When a resource counts as flapping; `false` switches a default off.",
+    json!({"description": "Flap detection: a flapping resource keeps its worst health until it is stable. `false` disables it.",
         "anyOf": [{"const": false}, {"type": "null"}, rule]})
 }
 
@@ -129,13 +131,13 @@ fn threshold() -> Value {
         "Limits on one metric; `warning`, `critical` or both.",
         &[],
         json!({
-            "warning": {"description": "Beyond this it is WARNING.", "type": "number"},
-            "critical": {"description": "Beyond this it is CRITICAL.", "type": "number"},
-            "direction": {"description": "Which side of the limits is bad; above if absent.",
+            "warning": {"description": "Threshold for WARNING.", "type": "number"},
+            "critical": {"description": "Threshold for CRITICAL.", "type": "number"},
+            "direction": {"description": "Side of the thresholds that is unhealthy. Defaults to above.",
                 "enum": ["above", "below"]},
-            "hysteresis": {"description": "How far a value must come back before a level is left.",
+            "hysteresis": {"description": "Margin by which the value must recover before the health improves.",
                 "type": "number", "minimum": 0},
-            "for": duration("How long a value must violate before a level is entered."),
+            "for": duration("How long a threshold must be exceeded before the health changes."),
         }),
     );
     threshold["type"] = json!("object");

@@ -17,6 +17,8 @@ pub struct Key {
     pub absent: Absent,
     /// Whether it may stand beside the resource's name, in short.
     pub is_target: bool,
+    /// The key in a receiver's `global` section that applies if this one is absent.
+    pub global: Option<&'static str>,
 }
 
 /// What holds if a key is absent.
@@ -26,7 +28,7 @@ pub enum Absent {
     Nothing,
     /// It is refused: the key must be there.
     Refused,
-    /// This value, as JSON, which is then part of the declaration.
+    /// This value, as JSON or an unquoted string, which is then part of the declaration.
     Filled(&'static str),
     /// This value, as JSON. Who writes it has said nothing, too.
     Usual(&'static str),
@@ -69,10 +71,41 @@ pub enum Takes {
     List(usize, &'static Takes),
     /// An object with these keys.
     Object(&'static [Key]),
+    /// An object with these keys, or the value of the first key alone.
+    Shorthand(&'static [Key]),
+    /// An object with the same keys as the one that contains it, for trees.
+    Recursive,
+    /// A map from names to values, with at most so many entries.
+    Map(usize, &'static Takes),
+    /// A notification template.
+    Template(Blank),
     /// Any JSON.
     Any,
     /// Something of the kind's own.
     Own(&'static Form),
+}
+
+impl Takes {
+    /// The keys of the objects in such a value; empty if it has none.
+    #[must_use]
+    pub fn keys(&self) -> &'static [Key] {
+        match self {
+            Self::Object(keys) | Self::Shorthand(keys) => keys,
+            Self::List(_, item) | Self::Map(_, item) => item.keys(),
+            _ => &[],
+        }
+    }
+}
+
+/// Handling of a template that is blank or prints nothing.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Blank {
+    /// The text stays blank.
+    Keep,
+    /// The default replaces blank output, but a literal `''` leaves the text out.
+    DefaultUnlessLiteral,
+    /// The default replaces it, because the service requires the text.
+    Default,
 }
 
 /// A map of the node's configuration whose entries the checks of a kind name. It belongs to who runs the node: clients
@@ -117,7 +150,7 @@ impl Key {
     /// A key that may be absent.
     #[must_use]
     pub const fn new(name: &'static str, takes: Takes, about: &'static str) -> Self {
-        Self { name, about, takes, absent: Absent::Nothing, is_target: false }
+        Self { name, about, takes, absent: Absent::Nothing, is_target: false, global: None }
     }
 
     /// It must be there.
@@ -132,6 +165,18 @@ impl Key {
         Self { absent, ..self }
     }
 
+    /// Sets the default, written as JSON or as an unquoted string: `true`, `30s`.
+    #[must_use]
+    pub const fn defaults_to(self, value: &'static str) -> Self {
+        self.or(Absent::Filled(value))
+    }
+
+    /// Names the key in `global` that applies before the default.
+    #[must_use]
+    pub const fn global(self, name: &'static str) -> Self {
+        Self { global: Some(name), ..self }
+    }
+
     /// It may stand beside the resource's name.
     #[must_use]
     pub const fn target(self) -> Self {
@@ -143,7 +188,7 @@ impl Key {
     pub fn default(&self) -> Option<Value> {
         match self.absent {
             Absent::Filled(json) | Absent::Usual(json) => {
-                Some(serde_json::from_str(json).expect("a kind's defaults are JSON"))
+                Some(serde_json::from_str(json).unwrap_or_else(|_| json.into()))
             }
             Absent::Nothing | Absent::Refused | Absent::ThisNode => None,
         }

@@ -8,7 +8,7 @@ use super::{Absent, Holds, Key, Section, Takes};
 use crate::{
     decode::{
         Fields, Problems, body, boolean, duration, entries, integer, items, nearest, number, size,
-        text,
+        text, word,
     },
     spec::Origin,
 };
@@ -85,7 +85,7 @@ impl Reader<'_> {
         }
     }
 
-    fn value(&self, takes: &Takes, value: &Value, at: &str) -> Option<Value> {
+    pub(super) fn value(&self, takes: &Takes, value: &Value, at: &str) -> Option<Value> {
         let read = match takes {
             Takes::Text(most) => text(*most)(value).map(Value::from),
             Takes::Body(most) => body(*most)(value).map(Value::from),
@@ -100,11 +100,24 @@ impl Reader<'_> {
             Takes::File(holds) => return self.file(*holds, value, at),
             Takes::Secret => self.secret(value),
             Takes::Entry => text(MAX_SECRET)(value).map(Value::from),
-            Takes::Any => Ok(value.clone()),
+            Takes::Template(_) => word(value).map(Value::from),
+            Takes::Any | Takes::Recursive => Ok(value.clone()),
             Takes::Own(form) => (form.read)(value),
             Takes::Headers => return self.headers(value, at),
             Takes::List(most, item) => return self.list(*most, item, value, at),
-            Takes::Object(keys) => return self.object(keys, value, at).map(Value::Object),
+            Takes::Map(max, item) => {
+                let all = entries(value, at, *max, self.problems)?.into_iter();
+                return Some(
+                    all.filter_map(|(at, name, one)| Some((name, self.value(item, one, &at)?)))
+                        .collect(),
+                );
+            }
+            Takes::Shorthand(keys) if !value.is_object() => {
+                return self.value(takes, &json!({keys[0].name: value}), at);
+            }
+            Takes::Object(keys) | Takes::Shorthand(keys) => {
+                return self.object(keys, value, at).map(Value::Object);
+            }
         };
         read.map_err(|detail| self.problems.report(at, detail)).ok()
     }
@@ -215,7 +228,7 @@ fn within(value: &Value, from: f64, below: f64) -> Result<Value, String> {
 /// In any case, as people type it.
 fn one_of(what: &str, known: &[&str], value: &Value) -> Result<Value, String> {
     let word = value.as_str().unwrap_or_default();
-    let found = known.iter().find(|known| known.eq_ignore_ascii_case(word));
+    let found = known.iter().find(|known| value.is_string() && known.eq_ignore_ascii_case(word));
     found
         .map(|known| (*known).into())
         .ok_or_else(|| format!("unknown {what}{}", nearest(word, known)))

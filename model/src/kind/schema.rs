@@ -5,6 +5,7 @@ use serde_json::{Map, Value, json};
 use super::{
     Absent, Key, Kind, Kinds, Section, Takes,
     read::{MAX_ADDRESS, MAX_HEADER, MAX_HEADERS, MAX_PATH, MAX_SECRET, MAX_URL},
+    types::scalar,
 };
 
 /// Durations as [`crate::Millis`] reads them.
@@ -52,7 +53,9 @@ pub fn of_keys(about: &str, keys: &[Key]) -> Value {
     object(about, &required, Value::Object(properties))
 }
 
-fn of_key(key: &Key) -> Value {
+/// The schema of one key, with its help text and default.
+#[must_use]
+pub fn of_key(key: &Key) -> Value {
     let mut schema = of_value(&key.takes);
     schema["description"] = json!(key.about);
     if let Some(default) = key.default() {
@@ -61,7 +64,9 @@ fn of_key(key: &Key) -> Value {
     schema
 }
 
-fn of_value(takes: &Takes) -> Value {
+/// The schema of a value type.
+#[must_use]
+pub fn of_value(takes: &Takes) -> Value {
     match takes {
         Takes::Text(most) => text(*most),
         Takes::Body(most) => json!({"type": "string", "maxLength": most}),
@@ -86,6 +91,17 @@ fn of_value(takes: &Takes) -> Value {
             json!({"type": ["array", "null"], "maxItems": most, "items": of_value(item)})
         }
         Takes::Object(keys) => of_keys("", keys),
+        Takes::Shorthand(keys) => json!({"anyOf": [of_key(&keys[0]), of_keys("", keys)]}),
+        Takes::Recursive => json!({"type": "object"}),
+        Takes::Map(max, item) => {
+            let mut schema =
+                json!({"type": ["object", "null"], "additionalProperties": of_value(item)});
+            if *max < usize::MAX {
+                schema["maxProperties"] = json!(max);
+            }
+            schema
+        }
+        Takes::Template(_) => scalar(),
         Takes::Any => json!({}),
         Takes::Own(form) => (form.schema)(),
     }

@@ -99,15 +99,17 @@ pub(crate) enum Command {
     /// Check a configuration, rules or routes without running them
     #[command(subcommand)]
     Check(CheckCommand),
-    /// Show which checks, sources and sinks there are, their keys and what they measure
+    /// Show the keys of the configuration, and the keys and metrics of checks, sources and sinks
     #[command(after_help = "Examples:\n  \
-        bellwether explain             the kinds of check, source and sink\n  \
-        bellwether explain http        its keys, defaults and metrics")]
+        bellwether explain                    all sections, and the kinds of check, source, sink and receiver\n  \
+        bellwether explain http               its keys, defaults and metrics\n  \
+        bellwether explain history            the keys of a configuration section\n  \
+        bellwether explain node.memory_limit  one key")]
     Explain {
-        /// The kind of check, source or sink
+        /// A configuration section or a kind of check, source, sink or receiver, optionally followed by .KEY
         #[arg(value_name = "NAME")]
         kind: Option<String>,
-        /// Print all of them as a page of the documentation
+        /// Print all of them as a page of the documentation: that of the kinds, or with NAME `configuration` the other
         #[arg(long, hide = true)]
         page: bool,
     },

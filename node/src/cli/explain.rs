@@ -1,7 +1,8 @@
-//! `bellwether explain`: the kinds of check, source and sink, their keys and what they measure, as the node itself knows
-//! them.
+//! `bellwether explain`: the keys of each section of the configuration, and the keys and metrics of each kind of check,
+//! source and sink.
 
 pub(crate) mod markdown;
+mod sections;
 
 use model::{
     decode::nearest,
@@ -9,6 +10,7 @@ use model::{
 };
 use serde_json::{Value, json};
 
+use self::sections::{ALERTMANAGER, Row};
 use super::{
     error::{CliError, Verdict},
     output::Output,
@@ -74,35 +76,105 @@ impl Topic {
     }
 }
 
-/// Shows one kind, or names all of them.
+/// Shows one topic or key, or lists all topics.
 pub(super) fn run(name: Option<&str>, as_page: bool, output: &Output) -> Result<Verdict, CliError> {
-    if as_page {
-        output.print(&markdown::page())?;
-        return Ok(Verdict::Good);
-    }
     match name {
+        Some("configuration") if as_page => output.print(&sections::page())?,
+        _ if as_page => output.print(&markdown::page())?,
         None => {
-            let all = topics().map(|topic| value(&topic)).collect();
-            let names = |_: &Value| topics().map(|topic| topic.name.to_owned()).collect();
-            output.show(&Value::Array(all), names, overview)?;
+            let all: Vec<Value> =
+                topics().map(|topic| value(&topic)).chain(section_topics()).collect();
+            let names = |_: &Value| all.iter().map(|topic| plain(&topic["name"])).collect();
+            output.show(&json!(all), names, |output| overview(&all, output))?;
         }
-        Some(name) => {
-            let topic = find(name)?;
-            let names = |_: &Value| keys(topic.keys).into_iter().map(|(name, _)| name).collect();
-            output.show(&value(&topic), names, |output| details(&topic, output))?;
-        }
+        Some(name) => explain(&name.to_ascii_lowercase(), output)?,
     }
     Ok(Verdict::Good)
 }
 
-fn find(name: &str) -> Result<Topic, CliError> {
-    let known: Vec<&str> = topics().map(|topic| topic.name).collect();
-    topics().find(|topic| topic.name.eq_ignore_ascii_case(name)).ok_or_else(|| {
-        CliError::Failed(format!(
-            "there is no check, source or sink `{name}`{}",
-            nearest(name, &known)
-        ))
-    })
+/// A name can have several meanings: `tls` is a check and a section. Tables show all of them, other formats the first.
+fn explain(name: &str, output: &Output) -> Result<(), CliError> {
+    let mut rows = sections::select(sections::configuration(), name);
+    rows.extend(sections::select_alertmanager(name));
+    if let Some(topic) = topics().find(|topic| topic.name == name) {
+        let names = |_: &Value| keys(topic.keys).into_iter().map(|(name, _)| name).collect();
+        let section = |output: &Output| match rows.is_empty() {
+            true => String::new(),
+            false => format!(
+                "\nThe configuration also has a section `{name}`:\n\n{}",
+                key_table(&rows, output)
+            ),
+        };
+        return output
+            .show(&value(&topic), names, |output| details(&topic, output) + &section(output));
+    }
+    rows.extend(sections::select(kind_rows(), name));
+    let rows = sections::deduplicate(rows);
+    let Some(first) = rows.first() else { return Err(unknown(name)) };
+    let value = match name {
+        ALERTMANAGER => alertmanager_topic(),
+        _ => key_topic(if first.is_section() { "section" } else { "key" }, &first.path, first),
+    };
+    let names = |_: &Value| rows.iter().map(|row| row.path.clone()).collect();
+    output.show(&value, names, |output| key_table(&rows, output))
+}
+
+/// The keys of all kinds, as `http.url`.
+fn kind_rows() -> Vec<Row> {
+    topics()
+        .flat_map(|topic| sections::from_keys(topic.keys, &format!("{}.", topic.name)))
+        .collect()
+}
+
+/// Suggests a sibling if the parent of a key exists, and a topic otherwise.
+fn unknown(name: &str) -> CliError {
+    if let Some((parent, key)) = name.rsplit_once('.') {
+        let mut rows = sections::select(sections::configuration(), parent);
+        rows.extend(sections::select_alertmanager(parent));
+        rows.extend(sections::select(kind_rows(), parent));
+        let known: Vec<&str> =
+            rows.iter().filter_map(|row| Some(row.path.rsplit_once('.')?.1)).collect();
+        if known.is_empty() {
+            return unknown(parent);
+        }
+        return CliError::Failed(format!("`{parent}` has no key `{key}`{}", nearest(key, &known)));
+    }
+    let sections = section_topics();
+    let known: Vec<&str> = topics()
+        .map(|topic| topic.name)
+        .chain(sections.iter().filter_map(|topic| topic["name"].as_str()))
+        .collect();
+    CliError::Failed(format!(
+        "there is no check, source, sink, section or receiver `{name}`{}",
+        nearest(name, &known)
+    ))
+}
+
+/// The sections of the configuration, the Alertmanager file and the kinds of receiver.
+fn section_topics() -> Vec<Value> {
+    let (own, file) = (sections::configuration(), sections::alertmanager());
+    let own =
+        own.iter().filter(|row| row.is_section()).map(|row| key_topic("section", &row.path, row));
+    let receivers =
+        file.iter().filter_map(|row| Some(key_topic("receiver", row.integration()?, row)));
+    own.chain([alertmanager_topic()]).chain(receivers).collect()
+}
+
+fn key_topic(sort: &str, name: &str, row: &Row) -> Value {
+    json!({"sort": sort, "name": name, "about": row.help, "schema": row.schema, "metrics": []})
+}
+
+fn alertmanager_topic() -> Value {
+    let about =
+        "Routes, receivers and inhibition rules, in the file `alerts.alertmanager_config_file`.";
+    let schema = of_keys(about, &pager::ALERTMANAGER_KEYS);
+    json!({"sort": "file", "name": ALERTMANAGER, "about": about, "schema": schema, "metrics": []})
+}
+
+fn key_table(rows: &[Row], output: &Output) -> String {
+    let mut table = TableView::new(&["KEY", "TYPE", "DEFAULT", "MEANING"]);
+    rows.iter().for_each(|row| table.row([&row.path, &row.value_type, &row.default, &row.help]));
+    whole(&table, output)
 }
 
 fn value(topic: &Topic) -> Value {
@@ -122,11 +194,13 @@ fn value(topic: &Topic) -> Value {
     })
 }
 
-fn overview(output: &Output) -> String {
+fn overview(all: &[Value], output: &Output) -> String {
     let mut table = TableView::new(&["KIND", "NAME", "WHAT IT IS"]);
-    topics().for_each(|topic| table.row([topic.sort, topic.name, topic.about]));
+    all.iter().for_each(|topic| {
+        table.row(["sort", "name", "about"].map(|key| topic[key].as_str().unwrap_or_default()));
+    });
     format!(
-        "{}\n`bellwether explain NAME` shows the keys and metrics of one.\n",
+        "{}\n`bellwether explain NAME[.KEY]` shows the keys and metrics of one.\n",
         whole(&table, output)
     )
 }
@@ -163,10 +237,7 @@ fn whole(table: &TableView, output: &Output) -> String {
 /// All keys with those within, such as `basic_auth.username`.
 fn keys(keys: &'static [Key]) -> Vec<(String, &'static Key)> {
     let all = keys.iter().flat_map(|key| {
-        let within = match key.takes {
-            Takes::Object(inner) | Takes::List(_, &Takes::Object(inner)) => self::keys(inner),
-            _ => Vec::new(),
-        };
+        let within = self::keys(key.takes.keys());
         let within =
             within.into_iter().map(|(name, inner)| (format!("{}.{name}", key.name), inner));
         std::iter::once((key.name.to_owned(), key)).chain(within)
@@ -184,17 +255,19 @@ fn says(key: &Key) -> String {
 
 /// The default of a key, in a word.
 fn absent(key: &Key) -> String {
-    match (key.absent, key.default()) {
-        (Absent::Refused, _) => REQUIRED.to_owned(),
-        (Absent::ThisNode, _) => "this node".to_owned(),
-        (_, Some(Value::String(text))) => text,
-        (_, Some(Value::Array(values))) => {
-            let shown = values
-                .iter()
-                .map(|value| value.as_str().map_or_else(|| value.to_string(), str::to_owned));
-            shown.collect::<Vec<_>>().join(", ")
-        }
-        (_, Some(value)) => value.to_string(),
-        (_, None) => String::new(),
+    match key.absent {
+        Absent::Refused => REQUIRED.to_owned(),
+        Absent::ThisNode => "this node".to_owned(),
+        _ => plain(&key.default().unwrap_or_default()),
+    }
+}
+
+/// A value without JSON's quotes and brackets.
+fn plain(value: &Value) -> String {
+    match value {
+        Value::Null => String::new(),
+        Value::String(text) => text.clone(),
+        Value::Array(values) => values.iter().map(plain).collect::<Vec<_>>().join(", "),
+        value => value.to_string(),
     }
 }

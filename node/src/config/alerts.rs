@@ -5,14 +5,17 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use model::decode::{Fields, Problems};
+use model::{
+    decode::{Fields, Problems},
+    kind::Table,
+};
 use pager::{Reading, Settings};
 
 use super::{ConfigProblem, Listen, document_with_warnings};
 
 /// Also returns the warnings about the files that the section names.
 pub(super) fn decode(
-    root: &mut Fields<'_>,
+    table: &Table<'_>,
     listen: &Listen,
     place: &dyn Fn(&str, &str) -> PathBuf,
     problems: &Problems,
@@ -29,9 +32,7 @@ pub(super) fn decode(
         listen.http.to_string()
     };
     let own_url = format!("{}://{host}", if listen.tls.is_some() { "https" } else { "http" });
-    let settings = Settings::decode(
-        root.object("alerts"),
-        &Reading { problems, place, document: &document, own_url },
-    );
+    let settings =
+        Settings::decode(table, &Reading { problems, place, document: &document, own_url });
     (settings, warnings.into_inner())
 }

@@ -5,16 +5,82 @@ use std::path::PathBuf;
 use api::{Group, People};
 use model::{
     access::{Right, Role},
-    decode::{Fields, Problems, integer, text},
+    decode::{Fields, text, word},
+    kind::{Form, Holds, Key, Table, Takes},
     selector::{MAX_SELECTOR, Selector},
 };
 use oidc::{Provider, Settings};
 use reqwest::Url;
+use serde_json::{Value, json};
 
-/// The most groups that have a role.
-pub(super) const MAX_GROUPS: usize = 1_000;
-pub(super) const MAX_CALLS: u64 = 1_000_000;
-const MAX_TEXT: usize = 1_000;
+const TEXT: Takes = Takes::Text(1_000);
+const MAX_ITEMS: usize = 1_000;
+
+pub(super) const KEY: Key = Key::new(
+    "auth",
+    Takes::Object(&[
+        Key::new("oidc", Takes::Object(OIDC), "OpenID Connect provider that users sign in with."),
+        Key::new(
+            "calls_per_second",
+            Takes::Whole(1, 1_000_000),
+            "Rate limit for each token or user on each node.",
+        )
+        .defaults_to("2000"),
+    ]),
+    "Requires every caller to authenticate, with a token from `bellwether token create` or through `oidc`. \
+     `auth: {}` enables tokens alone. Must be the same on all nodes.",
+);
+
+const OIDC: &[Key] = &[
+    Key::new("issuer_url", TEXT, "Issuer URL, exactly as in the provider's discovery document.")
+        .required(),
+    Key::new("client_id", TEXT, "Client ID that is registered with the provider.").required(),
+    Key::new(
+        "client_secret_file",
+        Takes::File(Holds::Anything),
+        "File that contains the client secret.",
+    ),
+    Key::new(
+        "ca_file",
+        Takes::File(Holds::Authorities),
+        "CA certificates (PEM) used to verify the provider. Defaults to the system's.",
+    ),
+    Key::new("groups_claim", TEXT, "Claim that lists a user's groups.").defaults_to("groups"),
+    Key::new(
+        "redirect_url",
+        TEXT,
+        "URL that browsers return to after signing in. Defaults to /auth/callback on the requested host. \
+         Set it behind a proxy that terminates TLS.",
+    ),
+    Key::new("scopes", Takes::List(MAX_ITEMS, &TEXT), "Scopes to request in addition to `openid`.")
+        .defaults_to(r#"["profile"]"#),
+    Key::new(
+        "audiences",
+        Takes::List(MAX_ITEMS, &TEXT),
+        "Other clients of the provider whose tokens are also accepted.",
+    ),
+    Key::new(
+        "roles",
+        Takes::List(MAX_ITEMS, &Takes::Object(GROUP)),
+        "Roles by group. The first entry that matches one of a user's groups applies.",
+    )
+    .required(),
+];
+
+const GROUP: &[Key] = &[
+    Key::new("group", TEXT, "Name of the group at the provider.").required(),
+    Key::new("role", Takes::Own(&ROLE), "Role of the group's members.").required(),
+    Key::new(
+        "selector",
+        Takes::Text(MAX_SELECTOR),
+        "Label selector that limits the role to some resources, such as team=shop. Defaults to all.",
+    ),
+];
+
+const ROLE: Form = Form {
+    read: |value| role(value).map(|_| value.clone()),
+    schema: || json!({"enum": Role::ALL.map(Role::as_str)}),
+};
 
 /// How callers are known: by tokens, and people by a provider, if there is one.
 #[derive(Debug, Clone, Default)]
@@ -27,99 +93,75 @@ pub(crate) struct Auth {
 /// Where a relative path starts.
 type Place<'a> = &'a dyn Fn(&str, &str) -> PathBuf;
 
-pub(super) fn decode(root: &mut Fields<'_>, place: Place<'_>, problems: &Problems) -> Option<Auth> {
-    let value = root.raw("auth");
-    if root.is_left_empty("auth") {
+/// `fields` and `root` are the same mapping: only `fields` can tell an empty key from an absent one.
+pub(super) fn decode(fields: &Fields<'_>, root: &Table<'_>, place: Place<'_>) -> Option<Auth> {
+    if fields.is_left_empty("auth") {
         // Taken as absent it would leave the node open.
         let detail =
             "is empty; write `auth: {}` to have all callers show a token, or remove the key";
-        problems.report("/auth", detail);
+        root.problem("auth", detail);
     }
-    let value = value?;
-    let mut fields = Fields::new(value, "/auth", problems)?;
-    let people = fields.object("oidc").and_then(|fields| people(fields, place, problems));
-    let calls = fields.optional("calls_per_second", integer(1, MAX_CALLS));
-    fields.finish();
-    Some(Auth { people, calls_per_second: calls.and_then(|calls| u32::try_from(calls).ok()) })
+    let table = root.table("auth")?;
+    let people = table.table("oidc").and_then(|oidc| people(&oidc, place));
+    Some(Auth { people, calls_per_second: table.written("calls_per_second") })
 }
 
-fn people(mut fields: Fields<'_>, place: Place<'_>, problems: &Problems) -> Option<People> {
-    let mut file = |key: &'static str| {
-        fields.optional(key, text(MAX_TEXT)).map(|path| place(&format!("/auth/oidc/{key}"), &path))
-    };
-    let (client_secret_file, ca_file) = (file("client_secret_file"), file("ca_file"));
-    let issuer_url = fields.required("issuer_url", text(MAX_TEXT));
-    let client_id = fields.required("client_id", text(MAX_TEXT));
-    let groups_claim = fields.optional("groups_claim", text(MAX_TEXT));
-    let redirect_url = fields.optional("redirect_url", |value| {
-        text(MAX_TEXT)(value)?.parse::<Url>().map_err(|error| error.to_string())
-    });
-    let scopes = texts(&mut fields, "scopes", problems);
-    let also_audiences = texts(&mut fields, "audiences", problems);
-    let groups = groups(&mut fields, problems);
-    if groups.is_empty() {
-        fields.problem("roles", "names no group, so that nobody who signs in may do anything");
+fn people(table: &Table<'_>, place: Place<'_>) -> Option<People> {
+    let file = |key| table.get::<String>(key).map(|path| place(&table.at(key), &path));
+    let redirect_url = table
+        .parse("redirect_url", |url| word(url)?.parse::<Url>().map_err(|error| error.to_string()));
+    let groups = table.each("roles", group);
+    if groups.is_empty() && table.raw("roles").is_some() {
+        table.problem("roles", "names no group, so that nobody who signs in may do anything");
     }
-    fields.finish();
+    let scopes = table.written("scopes").filter(|scopes: &Vec<String>| !scopes.is_empty());
     let settings = Settings {
-        issuer_url: issuer_url?,
-        client_id: client_id?,
-        client_secret_file,
-        scopes: if scopes.is_empty() { vec!["profile".to_owned()] } else { scopes },
-        groups_claim: groups_claim.unwrap_or_else(|| "groups".to_owned()),
-        ca_file,
-        also_audiences,
+        issuer_url: table.get("issuer_url")?,
+        client_id: table.get("client_id")?,
+        client_secret_file: file("client_secret_file"),
+        scopes: scopes.or_else(|| table.default("scopes")).unwrap_or_default(),
+        groups_claim: table.value("groups_claim"),
+        ca_file: file("ca_file"),
+        also_audiences: table.value("audiences"),
     };
-    match Provider::new(settings) {
-        Ok(provider) => Some(People { provider, groups, redirect_url }),
-        Err(why) => {
-            problems.report("/auth/oidc", why.to_string());
-            None
-        }
-    }
+    let provider = Provider::new(settings).map_err(|why| table.reject(why.to_string())).ok()?;
+    Some(People { provider, groups, redirect_url })
 }
 
-fn texts(fields: &mut Fields<'_>, key: &'static str, problems: &Problems) -> Vec<String> {
-    let mut found = Vec::new();
-    for (pointer, value) in fields.list(key, MAX_GROUPS) {
-        match text(MAX_TEXT)(value) {
-            Ok(text) => found.push(text),
-            Err(detail) => problems.report(pointer, detail),
-        }
-    }
-    found
+fn role(value: &Value) -> Result<Role, String> {
+    text(20)(value)?.parse()
 }
 
-fn groups(fields: &mut Fields<'_>, problems: &Problems) -> Vec<Group> {
-    let mut found = Vec::new();
-    for (pointer, value) in fields.list("roles", MAX_GROUPS) {
-        let Some(mut one) = Fields::new(value, &pointer, problems) else { continue };
-        let name = one.required("group", text(MAX_TEXT));
-        let role = one.required("role", |value| text(20)(value)?.parse::<Role>());
-        let within = one.optional("selector", |value| {
-            text(MAX_SELECTOR)(value)?.parse::<Selector>().map_err(|error| error.to_string())
-        });
-        let within = within.unwrap_or_default();
-        if role.is_some_and(|role| role.has(Right::Manage)) && !within.is_empty() {
-            one.problem("selector", "an admin reaches all resources; leave it out");
-        }
-        one.finish();
-        found.extend(name.zip(role).map(|(name, role)| Group { name, role, within }));
+fn group(table: &Table<'_>) -> Option<Group> {
+    let within = table.parse("selector", |value| {
+        word(value)?.parse::<Selector>().map_err(|error| error.to_string())
+    });
+    let (role, within) = (table.parse("role", role)?, within.unwrap_or_default());
+    if role.has(Right::Manage) && !within.is_empty() {
+        table.problem("selector", "an admin reaches all resources; leave it out");
     }
-    found
+    Some(Group { name: table.get("group")?, role, within })
 }
 
 #[cfg(test)]
 mod tests {
-    use serde_json::{Value, json};
+    use model::decode::Problems;
 
     use super::*;
 
     fn read(document: &Value) -> (Option<Auth>, Vec<String>) {
         let problems = Problems::default();
         let mut root = Fields::new(document, "", &problems).unwrap();
-        let auth = decode(&mut root, &|_, path| path.into(), &problems);
+        let table = Table::of(&mut root, &[KEY]);
+        let auth = decode(&root, &table, &|_, path| path.into());
         (auth, problems.into_vec().into_iter().map(|found| found.pointer).collect())
+    }
+
+    #[test]
+    fn the_documented_rate_limit_is_the_default_of_the_api() {
+        let declared =
+            Table::defaults(KEY.takes.keys(), &Problems::default()).get("calls_per_second");
+        assert_eq!(declared, Some(api::Limits::default().calls_per_second));
     }
 
     #[test]
@@ -151,7 +193,7 @@ mod tests {
             "roles": [{"group": "sre", "role": "admin", "selector": "a=b"}, {"group": "x", "role": "root"}]});
         let expected = ["/auth/oidc/roles/0/selector", "/auth/oidc/roles/1/role", "/auth/oidc"];
         assert_eq!(read(&json!({"auth": {"oidc": oidc}})).1, expected);
-        let nobody = json!({"issuer_url": "https://login.example", "client_id": "b"});
+        let nobody = json!({"issuer_url": "https://login.example", "client_id": "b", "roles": []});
         assert_eq!(read(&json!({"auth": {"oidc": nobody}})).1, ["/auth/oidc/roles"]);
     }
 }

@@ -2,14 +2,42 @@
 
 use std::path::PathBuf;
 
-use model::decode::{Fields, Problems, text};
+use model::kind::{Form, Holds, Key, Table, Takes};
 use net::TlsFiles;
-use serde_json::Value;
+use serde_json::{Value, json};
 
-use super::secrets::{PEM_CERTIFICATE, PEM_KEY, readable};
+use super::{
+    secrets::{PEM_CERTIFICATE, PEM_KEY},
+    sections::pem_file,
+};
 
-/// The most peers that are configured: one that is reached tells of the others.
-pub(super) const MAX_PEERS: usize = 100;
+pub(super) const PEERS: Key = Key::new(
+    "peers",
+    Takes::List(100, &ADDRESS),
+    "Addresses of other nodes, such as n2.example:7422. If empty, this node bootstraps a cluster by itself.",
+);
+
+pub(super) const TLS: Key = Key::new(
+    "tls",
+    Takes::Object(&[
+        Key::new(
+            "ca_file",
+            Takes::File(Holds::Authorities),
+            "CA certificate (PEM) of the cluster.",
+        )
+        .required(),
+        Key::new("cert_file", Takes::File(Holds::Certificates), "Certificate (PEM) of this node.")
+            .required(),
+        Key::new("key_file", Takes::File(Holds::PrivateKey), "Private key (PEM) of this node.")
+            .required(),
+    ]),
+    "Mutual TLS between nodes. `bellwether certs` creates the files.",
+);
+
+pub(super) const ADDRESS: Takes = Takes::Own(&Form {
+    read: |value| address(value).map(Value::from),
+    schema: || json!({"title": "host:port", "type": "string"}),
+});
 
 /// How a node takes part in a cluster of several.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -21,19 +49,8 @@ pub(crate) struct Peers {
 }
 
 /// Reads `peers` and `tls`. `place` says where a relative path starts.
-pub(super) fn decode(
-    root: &mut Fields<'_>,
-    place: &dyn Fn(&str, &str) -> PathBuf,
-    problems: &Problems,
-) -> Peers {
-    let mut addresses = Vec::new();
-    for (pointer, value) in root.list("peers", MAX_PEERS) {
-        match address(value) {
-            Ok(address) => addresses.push(address),
-            Err(detail) => problems.report(pointer, detail),
-        }
-    }
-    let section = root.object("tls");
+pub(super) fn decode(root: &Table<'_>, place: &dyn Fn(&str, &str) -> PathBuf) -> Peers {
+    let (addresses, section): (Vec<String>, _) = (root.value("peers"), root.table("tls"));
     if !addresses.is_empty() && section.is_none() {
         root.problem(
             "peers",
@@ -41,29 +58,17 @@ pub(super) fn decode(
              tls.key_file, which `bellwether certs` creates",
         );
     }
-    let tls = section.and_then(|fields| tls(fields, place));
+    let tls = section.and_then(|table| {
+        let ca = pem_file(&table, "ca_file", PEM_CERTIFICATE, place);
+        let cert = pem_file(&table, "cert_file", PEM_CERTIFICATE, place);
+        let key = pem_file(&table, "key_file", PEM_KEY, place);
+        Some(TlsFiles { ca: ca?, cert: cert?, key: key? })
+    });
     Peers { addresses, tls }
 }
 
-fn tls(mut fields: Fields<'_>, place: &dyn Fn(&str, &str) -> PathBuf) -> Option<TlsFiles> {
-    let mut file = |key: &'static str, marker: &str| {
-        let written = fields.required(key, text(1_000))?;
-        let path = place(&format!("/tls/{key}"), &written);
-        if let Err(detail) = readable(&path, Some(marker)) {
-            fields.problem(key, detail);
-            return None;
-        }
-        Some(path)
-    };
-    let ca = file("ca_file", PEM_CERTIFICATE);
-    let cert = file("cert_file", PEM_CERTIFICATE);
-    let key = file("key_file", PEM_KEY);
-    fields.finish();
-    Some(TlsFiles { ca: ca?, cert: cert?, key: key? })
-}
-
 /// A host's name or address, and a port.
-pub(super) fn address(value: &Value) -> Result<String, String> {
+fn address(value: &Value) -> Result<String, String> {
     let text = value.as_str().unwrap_or_default();
     let parts = text.rsplit_once(':').filter(|(host, port)| {
         let bare = !host.contains(':') || (host.starts_with('[') && host.ends_with(']'));
@@ -82,8 +87,6 @@ pub(super) fn address(value: &Value) -> Result<String, String> {
 
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
-
     use super::*;
 
     #[test]

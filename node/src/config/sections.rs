@@ -6,14 +6,105 @@ use std::{
 };
 
 use api::HostName;
-use config::name;
-use model::decode::{Fields, boolean, integer, size, text};
-use serde_json::Value;
+use config::NAME;
+use model::{
+    decode::Fields,
+    kind::{Form, Holds, Key, Table, Takes},
+};
+use serde_json::{Value, json};
 
 use super::{
     peers,
     secrets::{PEM_CERTIFICATE, PEM_KEY, readable},
 };
+
+pub(super) const CLUSTER: Key = Key::new(
+    "cluster",
+    Takes::Object(&[
+        Key::new("name", NAME, "Name of the cluster. Must be the same on all nodes.").defaults_to("bellwether"),
+        Key::new("shards", Takes::Whole(1, 256), "Number of shards that resources are split into. Fixed when the cluster is created.").defaults_to("16"),
+        Key::new("founder", NAME, "Node that bootstraps the cluster once all `peers` report that they belong to none. \
+             If absent, run `bellwether cluster init`."),
+        Key::new("replace_lost", Takes::YesNo, "Let a node with an empty `data_dir` replace an unreachable node with the same name and key. \
+             Anybody who has that key and can cut the node off can then replace it, too.").defaults_to("false"),
+    ]),
+    "The cluster that this node belongs to.",
+);
+
+/// A node without resources takes less than this.
+const MIN_MEMORY: u64 = 64 << 20;
+const MAX_BYTES: u64 = 1 << 50;
+
+pub(super) const NODE: Key = Key::new(
+    "node",
+    Takes::Object(&[
+        Key::new("name", NAME, "Name of the node. `host` checks refer to nodes by it.")
+            .defaults_to("n1"),
+        Key::new("region", NAME, "Region of the node, and of resources that set none."),
+        Key::new("zone", NAME, "Zone within the region."),
+        Key::new("data_dir", Takes::File(Holds::Files), "Directory for the node's state.")
+            .defaults_to("./data"),
+        Key::new(
+            "disk_reserve",
+            Takes::Size(0, MAX_BYTES),
+            "Free space to keep on the file system of `data_dir`; below it, writes are rejected. \
+             Defaults to the smaller of 256MiB and 5%.",
+        ),
+        Key::new(
+            "memory_limit",
+            Takes::Size(MIN_MEMORY, MAX_BYTES),
+            "Memory that the node may use; close to it, list and watch requests are rejected. \
+             Defaults to the cgroup's limit.",
+        ),
+    ]),
+    "Identity, storage and limits of this node.",
+);
+
+const DEFAULT_GRPC: &str = "127.0.0.1:7421";
+
+pub(super) const LISTEN: Key = Key::new(
+    "listen",
+    Takes::Object(&[
+        Key::new("http", SOCKET, "Address for the HTTP API, streams and metrics.")
+            .defaults_to("127.0.0.1:7420"),
+        Key::new("grpc", SOCKET, "Address for gRPC. The default is used only if its port is free.")
+            .defaults_to(DEFAULT_GRPC),
+        Key::new("peer", SOCKET, "Address for connections from other nodes.")
+            .defaults_to("127.0.0.1:7422"),
+        Key::new(
+            "advertise",
+            peers::ADDRESS,
+            "Address at which other nodes reach this one. Defaults to `peer`.",
+        ),
+        Key::new(
+            "hosts",
+            Takes::List(100, &HOST),
+            "Public host names that clients use, such as that of a proxy that forwards `Host`. \
+             `*.example.org` matches all names below example.org.",
+        ),
+        Key::new(
+            "tls",
+            Takes::Object(LISTEN_TLS),
+            "Server certificate for `http` and `grpc`. Renewed files are reloaded automatically.",
+        ),
+    ]),
+    "Addresses that the node listens on.",
+);
+
+const LISTEN_TLS: &[Key] = &[
+    Key::new("cert_file", Takes::File(Holds::Certificates), "Certificate chain (PEM).").required(),
+    Key::new("key_file", Takes::File(Holds::PrivateKey), "Private key (PEM).").required(),
+];
+
+const SOCKET: Takes = Takes::Own(&Form {
+    read: |value| Ok(address(value)?.to_string().into()),
+    schema: || json!({"title": "IP:port", "type": "string"}),
+});
+
+const HOST: Takes = Takes::Own(&Form {
+    read: |value| host(value).map(|_| value.clone()),
+    schema: || json!({"title": "host name", "type": "string"}),
+});
 
 /// Who the cluster is.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -27,12 +118,6 @@ pub(crate) struct Cluster {
     /// Whether a node with the certificate of a silent one takes its place by itself.
     pub(crate) replace_lost: bool,
 }
-
-/// A node without resources takes less than this.
-pub(super) const MIN_MEMORY: u64 = 64 << 20;
-pub(super) const MAX_BYTES: u64 = 1 << 50;
-/// The most names that clients ask by.
-pub(super) const MAX_HOSTS: usize = 100;
 
 /// Who and where this node is.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -108,7 +193,7 @@ impl Listen {
     pub(crate) fn grpc(&self) -> SocketAddr {
         match self.grpc {
             Grpc::At(address) => address,
-            Grpc::Usual => SocketAddr::from(([127, 0, 0, 1], 7421)),
+            Grpc::Usual => DEFAULT_GRPC.parse().expect("the default is an address"),
         }
     }
 
@@ -143,67 +228,48 @@ pub(super) fn local_address(listener: SocketAddr) -> SocketAddr {
     SocketAddr::new(ip, listener.port())
 }
 
-pub(super) fn cluster(fields: Option<Fields<'_>>) -> Cluster {
-    let Some(mut fields) = fields else {
-        let name = "bellwether".to_owned();
-        return Cluster { name, shards: 16, founder: None, replace_lost: false };
-    };
-    let name = fields.optional("name", name).unwrap_or_else(|| "bellwether".to_owned());
-    let shards = fields.optional("shards", integer(1, 256)).unwrap_or(16);
-    let founder = fields.optional("founder", self::name);
-    let replace_lost = fields.optional("replace_lost", boolean).unwrap_or_default();
-    fields.finish();
-    Cluster { name, shards: u32::try_from(shards).unwrap_or(16), founder, replace_lost }
+pub(super) fn cluster(table: &Table<'_>) -> Cluster {
+    Cluster {
+        name: table.value("name"),
+        shards: table.value("shards"),
+        founder: table.get("founder"),
+        replace_lost: table.value("replace_lost"),
+    }
 }
 
 /// `place` says where a relative path starts.
-pub(super) fn node(fields: Option<Fields<'_>>, place: &dyn Fn(&str, &str) -> PathBuf) -> Node {
-    let Some(mut fields) = fields else {
-        let data_dir = place("/node/data_dir", "./data");
-        return Node {
-            name: "n1".to_owned(),
-            region: None,
-            zone: None,
-            data_dir,
-            disk_reserve: None,
-            memory_limit: None,
-        };
-    };
-    let name = fields.optional("name", self::name).unwrap_or_else(|| "n1".to_owned());
-    let region = fields.optional("region", self::name);
-    let zone = fields.optional("zone", self::name);
-    let written = fields.optional("data_dir", text(1_000));
-    let data_dir = place("/node/data_dir", written.as_deref().unwrap_or("./data"));
+pub(super) fn node(table: &Table<'_>, place: &dyn Fn(&str, &str) -> PathBuf) -> Node {
+    let data_dir = place(&table.at("data_dir"), &table.value::<String>("data_dir"));
     if let Some(file) = first_existing(&data_dir).filter(|path| !path.is_dir()) {
-        fields.problem("data_dir", format!("{} is not a directory", file.display()));
+        table.problem("data_dir", format!("{} is not a directory", file.display()));
     }
-    let disk_reserve = fields.optional("disk_reserve", size(0, MAX_BYTES));
-    let memory_limit = fields.optional("memory_limit", size(MIN_MEMORY, MAX_BYTES));
-    fields.finish();
-    Node { name, region, zone, data_dir, disk_reserve, memory_limit }
+    Node {
+        name: table.value("name"),
+        region: table.get("region"),
+        zone: table.get("zone"),
+        data_dir,
+        disk_reserve: table.get("disk_reserve"),
+        memory_limit: table.get("memory_limit"),
+    }
 }
 
 fn first_existing(path: &Path) -> Option<&Path> {
     path.ancestors().find(|path| !path.as_os_str().is_empty() && path.exists())
 }
 
-pub(super) fn listen(fields: Option<Fields<'_>>, place: &dyn Fn(&str, &str) -> PathBuf) -> Listen {
-    let local = |port| SocketAddr::from(([127, 0, 0, 1], port));
-    let mut listen = Listen {
-        http: local(7420),
-        grpc: Grpc::Usual,
-        peer: local(7422),
-        advertise: None,
-        hosts: Vec::new(),
-        tls: None,
+pub(super) fn listen(table: &Table<'_>, place: &dyn Fn(&str, &str) -> PathBuf) -> Listen {
+    let tls = table.table("tls").and_then(|tls| {
+        let cert = pem_file(&tls, "cert_file", PEM_CERTIFICATE, place);
+        Some(ListenTls { key: pem_file(&tls, "key_file", PEM_KEY, place)?, cert: cert? })
+    });
+    let listen = Listen {
+        http: table.get("http").expect("it has a default"),
+        grpc: table.written("grpc").map_or(Grpc::Usual, Grpc::At),
+        peer: table.get("peer").expect("it has a default"),
+        advertise: table.get("advertise"),
+        hosts: table.list("hosts", |_, name| host(name)),
+        tls,
     };
-    let Some(mut fields) = fields else { return listen };
-    listen.http = fields.optional("http", address).unwrap_or(listen.http);
-    listen.grpc = fields.optional("grpc", address).map_or(Grpc::Usual, Grpc::At);
-    listen.peer = fields.optional("peer", address).unwrap_or(listen.peer);
-    listen.advertise = fields.optional("advertise", peers::address);
-    listen.hosts = fields.optional("hosts", hosts).unwrap_or_default();
-    listen.tls = fields.object("tls").and_then(|fields| tls(fields, place));
     let mut all = vec![("http", listen.http), ("peer", listen.peer)];
     if let Grpc::At(grpc) = listen.grpc {
         all.insert(1, ("grpc", grpc));
@@ -211,25 +277,22 @@ pub(super) fn listen(fields: Option<Fields<'_>>, place: &dyn Fn(&str, &str) -> P
     for (n, (key, address)) in all.iter().enumerate() {
         let same = all[..n].iter().find(|(_, other)| other == address && address.port() != 0);
         if let Some((other, _)) = same {
-            fields.problem(key, format!("{address} is also the address of listen.{other}"));
+            table.problem(key, format!("{address} is also the address of listen.{other}"));
         }
     }
-    fields.finish();
     listen
 }
 
-fn tls(mut fields: Fields<'_>, place: &dyn Fn(&str, &str) -> PathBuf) -> Option<ListenTls> {
-    let mut file = |key: &'static str, marker: &str| {
-        let path = place(&format!("/listen/tls/{key}"), &fields.required(key, text(1_000))?);
-        if let Err(detail) = readable(&path, Some(marker)) {
-            fields.problem(key, detail);
-            return None;
-        }
-        Some(path)
-    };
-    let (cert, key) = (file("cert_file", PEM_CERTIFICATE), file("key_file", PEM_KEY));
-    fields.finish();
-    Some(ListenTls { cert: cert?, key: key? })
+/// The path at `key`, if the file is readable and contains `marker`.
+pub(super) fn pem_file(
+    table: &Table<'_>,
+    key: &str,
+    marker: &str,
+    place: &dyn Fn(&str, &str) -> PathBuf,
+) -> Option<PathBuf> {
+    let path = place(&table.at(key), &table.get::<String>(key)?);
+    readable(&path, Some(marker)).map_err(|detail| table.problem(key, detail)).ok()?;
+    Some(path)
 }
 
 /// Sections whose shape is known but whose function is not in this version.
@@ -237,14 +300,9 @@ pub(super) fn later_sections(root: &mut Fields<'_>) {
     root.later(&["retention", "routes", "receivers"]);
 }
 
-fn hosts(value: &Value) -> Result<Vec<HostName>, String> {
-    let names = value.as_array().filter(|names| names.len() <= MAX_HOSTS);
-    let names = names.ok_or_else(|| format!("expected a list of at most {MAX_HOSTS} names"))?;
-    let read = |name: &Value| {
-        let read = name.as_str().unwrap_or_default().parse();
-        read.map_err(|expected: String| format!("{expected}; found {name}"))
-    };
-    names.iter().map(read).collect()
+fn host(name: &Value) -> Result<HostName, String> {
+    let parsed = name.as_str().unwrap_or_default().parse();
+    parsed.map_err(|expected: String| format!("{expected}; found {name}"))
 }
 
 fn address(value: &Value) -> Result<SocketAddr, String> {
@@ -261,7 +319,9 @@ mod tests {
 
     #[test]
     fn strangers_are_spoken_to_only_on_request() {
-        let mut listen = listen(None, &|_, path| path.into());
+        let problems = model::decode::Problems::default();
+        let mut listen =
+            listen(&Table::defaults(LISTEN.takes.keys(), &problems), &|_, path| path.into());
         assert_eq!(listen.check_exposure(false, false), Ok(()));
         listen.http = "0.0.0.0:7420".parse().unwrap();
         let refusal = listen.check_exposure(false, false).unwrap_err().to_string();

@@ -3,11 +3,26 @@
 use std::net::IpAddr;
 
 use ipnet::IpNet;
-use model::decode::{Fields, Problems};
-use serde_json::Value;
+use model::kind::{Form, Key, Table, Takes};
+use serde_json::{Value, json};
 
-/// The most addresses and networks that are opened.
-pub(super) const MAX_ALLOWED: usize = 100;
+const MAX_ALLOWED: usize = 100;
+
+pub(super) const KEY: Key = Key::new(
+    "targets",
+    Takes::Object(&[Key::new(
+        "allow",
+        Takes::List(MAX_ALLOWED, &NETWORK),
+        "Addresses or networks, such as 169.254.20.0/24, to allow although they are blocked by default: loopback, \
+         link-local, multicast, broadcast and the node's own ports. A cloud metadata address must be listed by itself.",
+    )]),
+    "Address policy for checks that are declared over the API.",
+);
+
+const NETWORK: Takes = Takes::Own(&Form {
+    read: |value| network(value).map(|_| value.clone()),
+    schema: || json!({"title": "IP address or network", "type": "string"}),
+});
 
 /// What checks of the API may connect to, beside what they always may.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -16,17 +31,8 @@ pub(crate) struct Targets {
     pub(crate) allow: Vec<IpNet>,
 }
 
-pub(super) fn decode(root: &mut Fields<'_>, problems: &Problems) -> Targets {
-    let Some(mut fields) = root.object("targets") else { return Targets::default() };
-    let mut allow = Vec::new();
-    for (pointer, value) in fields.list("allow", MAX_ALLOWED) {
-        match network(value) {
-            Ok(network) => allow.push(network),
-            Err(detail) => problems.report(pointer, detail),
-        }
-    }
-    fields.finish();
-    Targets { allow }
+pub(super) fn decode(root: &Table<'_>) -> Targets {
+    Targets { allow: root.section("targets").list("allow", |_, value| network(value)) }
 }
 
 fn network(value: &Value) -> Result<IpNet, String> {
@@ -40,14 +46,13 @@ fn network(value: &Value) -> Result<IpNet, String> {
 
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
+    use model::decode::Problems;
 
     use super::*;
 
     fn read(document: &Value) -> (Targets, Vec<String>) {
         let problems = Problems::default();
-        let mut root = Fields::new(document, "", &problems).unwrap();
-        let targets = decode(&mut root, &problems);
+        let targets = decode(&Table::new(&[KEY], document, "", &problems).unwrap());
         let shown = |found: model::decode::Problem| format!("{}: {}", found.pointer, found.detail);
         (targets, problems.into_vec().into_iter().map(shown).collect())
     }

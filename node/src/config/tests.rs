@@ -73,9 +73,9 @@ fn every_problem_is_listed_at_once_with_its_line_and_key() {
         "b.yaml:2: node.naem: unknown key `naem`, did you mean `name`?",
         "b.yaml:3: listen.http: expected an IP address and a port, such as 127.0.0.1:7420 or [::1]:7420",
         "b.yaml:3: listen.peer: 127.0.0.1:7422 is also the address of listen.grpc",
-        "b.yaml:5: tls.ca_file: cannot read ca.pem: No such file or directory (os error 2)",
         "b.yaml:5: tls: `cert_file` is missing",
         "b.yaml:5: tls: `key_file` is missing",
+        "b.yaml:5: tls.ca_file: cannot read ca.pem: No such file or directory (os error 2)",
         "b.yaml:6: auth: is empty; write `auth: {}` to have all callers show a token, or remove the key",
         "b.yaml:8: sinks[0].kafka: `kafka` is not in this version",
         "b.yaml:10: sinks[2]: a sink named `file` exists already; give one a `name`",
@@ -84,7 +84,7 @@ fn every_problem_is_listed_at_once_with_its_line_and_key() {
         "b.yaml:14: resources[0].type: \"HOSTS\" is not a resource type, did you mean `HOST`?",
         "b.yaml:20: resources[1].timeout: timeout 5s is longer than interval 1s",
         "b.yaml:22: colour: unknown key `colour`; allowed are cluster, node, listen, auth, \
-         defaults, peers, tls, secrets, targets, sinks, history, alerts, templates, resources, sources, commands, retention, routes, receivers",
+         peers, tls, targets, history, alerts, defaults, secrets, sinks, templates, resources, sources, commands, retention, routes, receivers",
         "b.yaml:23: retention: `retention` is not in this version",
     ];
     assert_eq!(found, expected.join("\n"));
@@ -216,7 +216,7 @@ fn names_that_clients_ask_by_are_read_as_people_write_them() {
     let problems = hosts("[a.example, \"https://a.example\"]").problems();
     let [problem] = &problems[..] else { panic!("{problems:?}") };
     assert!(
-        problem.starts_with("b.yaml:1: listen.hosts: expected the name of a host"),
+        problem.starts_with("b.yaml:1: listen.hosts[1]: expected the name of a host"),
         "{problem}"
     );
     assert!(problem.ends_with("found \"https://a.example\""), "{problem}");

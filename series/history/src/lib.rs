@@ -39,7 +39,7 @@ pub use endpoint::Endpoint;
 pub use peers::is_peer_request;
 pub use resources::{ITEM, PREFIX, label_name};
 pub use scrape::TargetState;
-pub use settings::{Reading, Settings, schema};
+pub use settings::{KEYS, Reading, Settings};
 use threads::Threads;
 
 /// Why the history cannot do something now. It may a moment later.

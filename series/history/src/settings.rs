@@ -1,33 +1,128 @@
 //! The section `history` of the configuration. What Prometheus has a key for has that key here.
 
 mod access;
-mod schema;
 mod scrape;
 
 use std::{collections::BTreeMap, path::PathBuf};
 
 use model::{
     Millis,
-    decode::{Fields, Problems, duration, integer, size, text, word},
+    decode::word,
+    kind::{Form, Key, Table, Takes},
 };
-use serde_json::Value;
+use serde_json::{Value, json};
 use series::{Labels, Limits, Rollup};
 
 use crate::{
     Endpoint,
     scrape::{Job, relabel::Relabel},
 };
-pub use schema::schema;
 
 pub(crate) const LEAST_MEMORY: u64 = 16 << 20;
 const MAX_SIZE: u64 = 1 << 50;
 const MOST_ENTRIES: usize = 1_000;
-const MOST_RECEIVERS: usize = 8;
 const MINUTE: Millis = Millis::from_secs(60);
 const DAY: Millis = Millis::from_secs(86_400);
 const LONGEST: Millis = DAY.times(100 * 366);
 /// How far ahead the clock of a sender may be.
 const EARLY: i64 = 600_000;
+
+/// The keys of the section.
+pub const KEYS: &[Key] = &[
+    Key::new("retention", Takes::Span(MINUTE, LONGEST), "How long samples are retained.")
+        .defaults_to("30d"),
+    Key::new("disk", Takes::Size(1 << 10, MAX_SIZE), "Maximum disk space for stored samples.")
+        .defaults_to("20GiB"),
+    Key::new(
+        "memory",
+        Takes::Size(LEAST_MEMORY, MAX_SIZE),
+        "Maximum memory for series and queries. Defaults to a quarter of the node's memory.",
+    ),
+    Key::new(
+        "queue",
+        Takes::Size(1 << 20, MAX_SIZE),
+        "Maximum disk space for samples queued for remote write.",
+    )
+    .defaults_to("20GiB"),
+    Key::new(
+        "late",
+        Takes::Span(MINUTE, DAY.times(366)),
+        "Maximum age of a sample when it arrives.",
+    )
+    .defaults_to("3h"),
+    Key::new(
+        "rollups",
+        Takes::List(8, &Takes::Object(ROLLUP)),
+        "Downsampling rules for old samples.",
+    ),
+    Key::new(
+        "limits",
+        Takes::Object(LIMITS),
+        "Cardinality limits: distinct values of a label within one metric.",
+    ),
+    Key::new(
+        "read_url",
+        Takes::Shorthand(access::ENDPOINT),
+        "A server with the Prometheus query API that serves queries instead of this node.",
+    ),
+    Key::new(
+        "remote_write",
+        Takes::List(8, &Takes::Object(REMOTE_WRITE)),
+        "Remote write endpoints that receive all samples.",
+    ),
+    Key::new(
+        "scrape_configs",
+        Takes::List(MOST_ENTRIES, &Takes::Object(scrape::JOB)),
+        "Scrape jobs, as in Prometheus.",
+    ),
+];
+
+const ROLLUP: &[Key] = &[
+    Key::new(
+        "after",
+        Takes::Span(Millis(0), LONGEST),
+        "Age from which samples are downsampled, such as 7d.",
+    )
+    .required(),
+    Key::new("every", Takes::Span(MINUTE, DAY), "Resolution after downsampling, such as 5m.")
+        .required(),
+];
+
+const MAX_COUNT: u64 = u32::MAX as u64;
+const LIMITS: &[Key] = &[
+    Key::new("label_values", Takes::Whole(1, MAX_COUNT), "Limit for any label.")
+        .defaults_to("50000"),
+    Key::new(
+        "labels",
+        Takes::Map(usize::MAX, &Takes::Whole(1, MAX_COUNT)),
+        "Limits for individual labels, by label name.",
+    ),
+];
+
+const REMOTE_WRITE: &[Key] = &[
+    access::URL,
+    Key::new(
+        "name",
+        Takes::Text(200),
+        "Identifies the endpoint's position in the queue, so that the URL can change. Defaults to the URL's host and path.",
+    ),
+    Key::new(
+        "write_relabel_configs",
+        scrape::RELABEL,
+        "Relabeling steps that change or drop samples before they are sent.",
+    ),
+    access::BASIC_AUTH,
+    access::AUTHORIZATION,
+    access::BEARER_TOKEN_FILE,
+    access::TLS_CONFIG,
+    access::HEADERS,
+];
+
+/// Validated by [`labels`].
+const LABELS: Takes = Takes::Own(&Form {
+    read: |value| labels(value).map(|_| value.clone()),
+    schema: || json!({"title": "map of strings", "type": "object"}),
+});
 
 /// What the history goes by.
 #[derive(Debug, Clone)]
@@ -59,8 +154,6 @@ pub(crate) struct Receiver {
 
 /// What reading the section needs of whoever reads the file.
 pub struct Reading<'a> {
-    /// Where problems go.
-    pub problems: &'a Problems,
     /// The path that is meant by what is written at a place of the document.
     pub place: &'a dyn Fn(&str, &str) -> PathBuf,
     /// Reads a file of targets.
@@ -68,37 +161,26 @@ pub struct Reading<'a> {
 }
 
 impl Settings {
-    /// Reads the section, or gives the defaults if there is none.
+    /// Decodes the section, which is declared by [`KEYS`].
     #[must_use]
-    pub fn decode<'v>(section: Option<Fields<'v>>, reading: &'v Reading<'_>) -> Self {
-        static NOTHING: std::sync::LazyLock<Value> =
-            std::sync::LazyLock::new(|| Value::Object(serde_json::Map::new()));
-        let mut fields = section
-            .or_else(|| Fields::new(&NOTHING, "/history", reading.problems))
-            .expect("it is an object");
-        let (label_values, labels) = fields.within("limits", limits).unwrap_or_default();
+    pub fn decode(table: &Table<'_>, reading: &Reading<'_>) -> Self {
+        let limits = table.section("limits");
         let settings = Self {
-            retention: fields
-                .optional("retention", duration(MINUTE, LONGEST))
-                .unwrap_or(DAY.times(30)),
-            disk: fields.optional("disk", size(1 << 10, MAX_SIZE)).unwrap_or(20 << 30),
-            memory: fields.optional("memory", size(LEAST_MEMORY, MAX_SIZE)),
-            queue: fields.optional("queue", size(1 << 20, MAX_SIZE)).unwrap_or(20 << 30),
-            late: fields
-                .optional("late", duration(MINUTE, DAY.times(366)))
-                .unwrap_or(MINUTE.times(180)),
-            rollups: fields.each("rollups", 8, rollup),
-            read_url: access::read_url(&mut fields, reading),
-            remote_write: fields.each("remote_write", MOST_RECEIVERS, |one| receiver(one, reading)),
-            scrape_configs: fields
-                .each("scrape_configs", MOST_ENTRIES, |one| scrape::job(one, reading)),
-            label_values: label_values.unwrap_or(50_000),
-            labels,
+            retention: table.value("retention"),
+            disk: table.value("disk"),
+            memory: table.get("memory"),
+            queue: table.value("queue"),
+            late: table.value("late"),
+            rollups: table.each("rollups", rollup),
+            read_url: table.table("read_url").and_then(|one| access::endpoint(&one, reading)),
+            remote_write: table.each("remote_write", |one| receiver(one, reading)),
+            scrape_configs: table.each("scrape_configs", |one| scrape::job(one, reading)),
+            label_values: limits.value("label_values"),
+            labels: limits.value("labels"),
             parse_yaml: reading.parse_yaml,
         };
-        distinct(&fields, "remote_write", settings.remote_write.iter().map(|one| &one.name));
-        distinct(&fields, "scrape_configs", settings.scrape_configs.iter().map(|one| &one.name));
-        fields.finish();
+        distinct(table, "remote_write", settings.remote_write.iter().map(|one| &one.name));
+        distinct(table, "scrape_configs", settings.scrape_configs.iter().map(|one| &one.name));
         settings
     }
 
@@ -114,36 +196,24 @@ impl Settings {
     }
 }
 
-fn distinct<'a>(fields: &Fields<'_>, key: &str, names: impl Iterator<Item = &'a String>) {
+fn distinct<'a>(table: &Table<'_>, key: &str, names: impl Iterator<Item = &'a String>) {
     let mut seen = std::collections::BTreeSet::new();
     names
         .filter(|name| !seen.insert(*name))
-        .for_each(|name| fields.problem(key, format!("two entries are named {name:?}")));
+        .for_each(|name| table.problem(key, format!("two entries are named {name:?}")));
 }
 
-fn limits(fields: &mut Fields<'_>) -> (Option<usize>, BTreeMap<String, usize>) {
-    let count = |value: &Value| integer(1, u32::MAX.into())(value).map(|count| count as usize);
-    let labels = fields.optional("labels", |all| {
-        let all = all.as_object().ok_or("expected labels, each with a number")?;
-        all.iter().map(|(name, most)| Ok((name.clone(), count(most)?))).collect()
-    });
-    (fields.optional("label_values", count), labels.unwrap_or_default())
+fn rollup(table: &Table<'_>) -> Option<Rollup> {
+    let (after, every): (Millis, Millis) = (table.get("after")?, table.get("every")?);
+    Some(Rollup { after: after.0.cast_signed(), every: every.0.cast_signed() })
 }
 
-fn rollup(fields: &mut Fields<'_>) -> Option<Rollup> {
-    let (after, every) = (
-        fields.required("after", duration(Millis(0), LONGEST)),
-        fields.required("every", duration(MINUTE, DAY)),
-    );
-    Some(Rollup { after: after?.0.cast_signed(), every: every?.0.cast_signed() })
-}
-
-fn receiver<'v>(fields: &mut Fields<'v>, reading: &'v Reading<'_>) -> Option<Receiver> {
-    let (name, endpoint) = (fields.optional("name", text(200)), access::endpoint(fields, reading));
-    let relabel = scrape::relabel(fields, "write_relabel_configs");
+fn receiver(table: &Table<'_>, reading: &Reading<'_>) -> Option<Receiver> {
+    let endpoint = access::endpoint(table, reading);
+    let relabel = scrape::relabel(table, "write_relabel_configs");
     let endpoint = endpoint?;
     let address = || endpoint.url[url::Position::BeforeHost..url::Position::AfterPath].to_owned();
-    Some(Receiver { name: name.unwrap_or_else(address), endpoint, relabel })
+    Some(Receiver { name: table.get("name").unwrap_or_else(address), endpoint, relabel })
 }
 
 pub(crate) fn labels(value: &Value) -> Result<Labels, String> {

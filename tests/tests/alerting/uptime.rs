@@ -10,10 +10,7 @@ use std::{
 
 use anyhow::{Context, Result, ensure};
 use bellwether_tests::{Client, Config, Node, eventually};
-use model::{
-    WallTime,
-    decode::{Fields, Problems},
-};
+use model::{WallTime, decode::Problems, kind::Table};
 use raft::{Clock, Options, Shards, SystemClock};
 use serde_json::{Value, json};
 use tokio_util::sync::CancellationToken;
@@ -52,12 +49,8 @@ impl Monitor {
         let shards = Shards::open(Options { clock: clock.clone(), ..options }).await?;
         let (problems, place) = (Problems::default(), |_: &str, path: &str| path.into());
         let kept = history::Settings::decode(
-            None,
-            &history::Reading {
-                problems: &problems,
-                place: &place,
-                parse_yaml: |_| Ok(Value::Null),
-            },
+            &Table::defaults(history::KEYS, &problems),
+            &history::Reading { place: &place, parse_yaml: |_| Ok(Value::Null) },
         );
         let history =
             history::History::start(shards.clone(), kept, directory.join("history"), 1 << 30)?;
@@ -71,7 +64,10 @@ impl Monitor {
         let pager = pager::Pager::start(
             shards.clone(),
             history.clone(),
-            pager::Settings::decode(Fields::new(&section, "", &problems), &reading),
+            pager::Settings::decode(
+                &Table::new(pager::KEYS, &section, "", &problems).unwrap(),
+                &reading,
+            ),
         )?;
         let (listener, stop) =
             (tokio::net::TcpListener::bind("127.0.0.1:0").await?, CancellationToken::new());

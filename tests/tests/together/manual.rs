@@ -12,8 +12,8 @@ use bellwether_tests::component::root;
 
 /// Of all pages together, so that whoever adds something says something else shorter.
 const MOST_WORDS: usize = 22_100;
-/// Made from the kinds, to look things up in: it grows with them.
-const REFERENCE: &str = "docs/checks.md";
+/// Generated reference pages, which grow with the kinds and keys.
+const GENERATED: [&str; 2] = ["docs/checks.md", "docs/configuration.md"];
 
 /// All pages with their text, as git knows them.
 fn pages() -> Result<Vec<(PathBuf, String)>> {
@@ -78,7 +78,8 @@ fn every_link_of_the_manual_leads_somewhere() -> Result<()> {
 fn the_manual_is_short_enough_to_be_read() -> Result<()> {
     // The lines of tables are no words.
     let words = |text: &str| text.split_whitespace().filter(|word| *word != "|").count();
-    let read = pages()?.into_iter().filter(|(page, _)| !page.ends_with(REFERENCE));
+    let read =
+        pages()?.into_iter().filter(|(page, _)| !GENERATED.iter().any(|name| page.ends_with(name)));
     let all: usize = read.map(|(_, text)| words(&text)).sum();
     ensure!(all <= MOST_WORDS, "it has {all} words; say something shorter, or once");
     Ok(())

@@ -39,8 +39,10 @@ fn settings(mut config: Value) -> Settings {
     let problems = Problems::default();
     let (file, people) = Fields::new(&config, "", &problems).unwrap().whole(|root| {
         let file = Alertmanager::decode(root, Path::new("routes.yml"));
-        let people =
-            People::decode(root, &file.receivers.keys().map(String::as_str).collect::<Vec<_>>());
+        let people = People::decode(
+            &model::kind::Table::of(root, crate::KEYS),
+            &file.receivers.keys().map(String::as_str).collect::<Vec<_>>(),
+        );
         (file, people)
     });
     assert_eq!(problems.into_vec(), []);

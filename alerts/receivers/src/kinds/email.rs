@@ -5,7 +5,7 @@
 mod deferred;
 mod smtp;
 
-use alerts::Outcome;
+use alerts::{BOOLEAN, Outcome};
 use lettre::{
     Message,
     address::Envelope,
@@ -14,40 +14,77 @@ use lettre::{
         header::{HeaderName, HeaderValue, To},
     },
 };
-use model::Millis;
+use model::{
+    Millis,
+    decode::word,
+    kind::{Form, Key, SCALAR, Takes},
+};
+use serde_json::json;
 use tracing::warn;
 
 use super::{Kind, Sent};
 use crate::{
     Post,
     check::expect,
-    keys::{Key, Takes},
+    declared::{CONTENT, NON_BLANK, TEMPLATE, TLS_CONFIG, TREE, file},
     post::cut,
+};
+
+const SMARTHOST: Form = Form {
+    read: |value| {
+        let text = word(value)?;
+        let is_valid = text
+            .rsplit_once(':')
+            .is_some_and(|(host, port)| !host.is_empty() && port.parse::<u16>().is_ok());
+        expect(is_valid, "a host and a port, such as mail.example.net:587").map(|()| text.into())
+    },
+    schema: || json!({"title": "host:port", "type": "string"}),
 };
 
 pub(super) const KIND: Kind = Kind {
     key: "email_configs",
+    about: "Email over SMTP.",
     keys: &[
-        Key::template("to", "").check(check_to),
-        Key::template("from", "").global("smtp_from", None).check(check_from),
-        Key::new("smarthost", Takes::HostAndPort).global("smtp_smarthost", None),
-        Key::new("hello", Takes::Text).or("localhost").global("smtp_hello", None),
-        Key::new("auth_username", Takes::Text)
-            .with("auth_password")
-            .global("smtp_auth_username", None),
-        Key::new("auth_identity", Takes::Text).global("smtp_auth_identity", None),
-        Key::new("auth_password", Takes::Text)
-            .file("auth_password_file")
-            .global("smtp_auth_password", Some("smtp_auth_password_file")),
-        Key::new("require_tls", Takes::Flag).or("true").global("smtp_require_tls", None),
-        Key::new("force_implicit_tls", Takes::Flag).global("smtp_force_implicit_tls", None),
-        Key::new("tls_config", Takes::Tls).global("smtp_tls_config", None),
-        Key::new("headers", Takes::Tree),
-        Key::new("threading", Takes::Tree),
-        Key::template("subject", r#"{{ template "email.default.subject" . }}"#).required(),
-        Key::template("text", r#"{{ template "email.default.text" . }}"#).required(),
-        Key::new("html", Takes::Html).or(r#"{{ template "email.default.html" . }}"#).content(),
+        Key::new("to", TEMPLATE, "Recipients, separated by commas. Required."),
+        Key::new("from", TEMPLATE, "Sender address. Required.").global("smtp_from"),
+        Key::new("smarthost", Takes::Own(&SMARTHOST), "SMTP server. Required.")
+            .global("smtp_smarthost"),
+        Key::new("hello", SCALAR, "Host name sent in EHLO.")
+            .defaults_to("localhost")
+            .global("smtp_hello"),
+        Key::new("auth_username", SCALAR, "User name for SMTP authentication.")
+            .global("smtp_auth_username"),
+        Key::new("auth_identity", SCALAR, "Authorization identity for SMTP PLAIN authentication.")
+            .global("smtp_auth_identity"),
+        Key::new("auth_password", SCALAR, "Password for SMTP authentication.")
+            .global("smtp_auth_password"),
+        file("auth_password_file").global("smtp_auth_password_file"),
+        Key::new("require_tls", BOOLEAN, "Require an encrypted SMTP connection.")
+            .defaults_to("true")
+            .global("smtp_require_tls"),
+        Key::new(
+            "force_implicit_tls",
+            BOOLEAN,
+            "Use TLS from the start instead of STARTTLS. Defaults to true on port 465.",
+        )
+        .global("smtp_force_implicit_tls"),
+        TLS_CONFIG.global("smtp_tls_config"),
+        Key::new("headers", TREE, "Additional message headers, by name."),
+        Key::new(
+            "threading",
+            TREE,
+            "`enabled: false` turns threading off; `thread_by_date: daily` starts a new thread each day.",
+        ),
+        Key::new("subject", NON_BLANK, "Subject line.")
+            .defaults_to(r#"{{ template "email.default.subject" . }}"#),
+        Key::new("text", NON_BLANK, "Plain text body.")
+            .defaults_to(r#"{{ template "email.default.text" . }}"#),
+        Key::new("html", CONTENT, "HTML body. `''` sends plain text only.")
+            .defaults_to(r#"{{ template "email.default.html" . }}"#),
     ],
+    checks: &[("to", check_to), ("from", check_from)],
+    partners: &[("auth_username", "auth_password")],
+    html: |_| Some("html"),
     needs: &[&["to"], &["from"], &["smarthost"]],
     send_resolved: false,
     pace: Millis(20),

@@ -1,6 +1,6 @@
 //! ntfy. Each message of a group replaces the one before.
 
-use model::Millis;
+use model::{Millis, kind::Key};
 use reqwest::Method;
 use serde_json::json;
 
@@ -8,19 +8,24 @@ use super::{Kind, SUBJECT, Sent, TEXT};
 use crate::{
     Post, call,
     check::expect,
+    declared::{CONTENT, NON_BLANK, TEMPLATE, URL, file},
     http::wait,
-    keys::{Key, Takes},
     post::cut,
 };
 
 pub(super) const KIND: Kind = Kind {
     key: "ntfy_configs",
+    about: "Push notifications through ntfy.",
     keys: &[
-        Key::new("url", Takes::Url).or("https://ntfy.sh"),
-        Key::template("topic", "").file("topic_file").check(check_topic),
-        Key::template("title", SUBJECT).content(),
-        Key::template("message", TEXT).required(),
+        Key::new("url", URL, "URL of the ntfy server.").defaults_to("https://ntfy.sh"),
+        Key::new("topic", TEMPLATE, "Topic to publish to. Required."),
+        file("topic_file"),
+        Key::new("title", CONTENT, "Notification title.").defaults_to(SUBJECT),
+        Key::new("message", NON_BLANK, "Notification text.").defaults_to(TEXT),
     ],
+    checks: &[("topic", check_topic)],
+    partners: &[],
+    html: |_| None,
     needs: &[&["topic"]],
     send_resolved: true,
     pace: Millis(100),

@@ -4,8 +4,8 @@
 
 use std::time::Duration;
 
-use alerts::Outcome;
-use model::Millis;
+use alerts::{BOOLEAN, Outcome};
+use model::{Millis, kind::Key};
 use reqwest::{Method, RequestBuilder};
 use serde_json::{Value, json};
 use tracing::warn;
@@ -14,37 +14,47 @@ use super::{Kind, Sent};
 use crate::{
     Post, call,
     check::expect,
-    keys::{Key, Takes},
+    declared::{CONTENT, NON_BLANK, TEMPLATE, TREE, URL, file},
     post::{common, cut},
 };
 
 pub(super) const KIND: Kind = Kind {
     key: "opsgenie_configs",
+    about: "Alerts in Opsgenie or Jira Service Management.",
     keys: &[
-        Key::template("api_key", "")
-            .file("api_key_file")
-            .global("opsgenie_api_key", Some("opsgenie_api_key_file")),
-        Key::new("api_url", Takes::Url)
-            .or("https://api.opsgenie.com/")
-            .global("opsgenie_api_url", None),
-        Key::template("message", r#"{{ template "opsgenie.default.message" . }}"#).required(),
-        Key::template("description", r#"{{ template "opsgenie.default.description" . }}"#)
-            .content(),
-        Key::template("source", r#"{{ template "opsgenie.default.source" . }}"#),
-        Key::template("entity", ""),
-        Key::template("note", ""),
-        Key::template("priority", "").check(|text| {
-            expect(
-                priority(text).is_some(),
-                "P1, P2, P3, P4 or P5; the default priority is sent instead",
-            )
-        }),
-        Key::template("tags", ""),
-        Key::template("actions", ""),
-        Key::new("details", Takes::Tree),
-        Key::new("responders", Takes::Tree),
-        Key::new("update_alerts", Takes::Flag),
+        Key::new("api_key", TEMPLATE, "API key of the Opsgenie integration. Required.")
+            .global("opsgenie_api_key"),
+        file("api_key_file").global("opsgenie_api_key_file"),
+        Key::new("api_url", URL, "Base URL of the Opsgenie API.")
+            .defaults_to("https://api.opsgenie.com/")
+            .global("opsgenie_api_url"),
+        Key::new("message", NON_BLANK, "Alert title, truncated to 130 bytes.")
+            .defaults_to(r#"{{ template "opsgenie.default.message" . }}"#),
+        Key::new("description", CONTENT, "Alert description.")
+            .defaults_to(r#"{{ template "opsgenie.default.description" . }}"#),
+        Key::new("source", TEMPLATE, "Source of the alert.")
+            .defaults_to(r#"{{ template "opsgenie.default.source" . }}"#),
+        Key::new("entity", TEMPLATE, "Entity that the alert is about."),
+        Key::new("note", TEMPLATE, "Note added to the alert."),
+        Key::new("priority", TEMPLATE, "P1 to P5. By default it depends on the alert's severity."),
+        Key::new("tags", TEMPLATE, "Tags, separated by commas."),
+        Key::new("actions", TEMPLATE, "Custom actions, separated by commas."),
+        Key::new("details", TREE, "Additional properties, by name."),
+        Key::new("responders", TREE, "Teams, users, escalations or schedules to notify."),
+        Key::new(
+            "update_alerts",
+            BOOLEAN,
+            "Update the message and description of an open alert. `false` keeps the first text.",
+        ),
     ],
+    checks: &[("priority", |text| {
+        expect(
+            priority(text).is_some(),
+            "P1, P2, P3, P4 or P5; the default priority is sent instead",
+        )
+    })],
+    partners: &[],
+    html: |_| None,
     needs: &[&["api_key"]],
     send_resolved: true,
     pace: Millis(100),

@@ -1,7 +1,7 @@
 //! PagerDuty's Events API: version 2 for a `routing_key`, version 1 for a `service_key`. A group is one incident there.
 
 use alerts::Outcome;
-use model::Millis;
+use model::{Millis, kind::Key};
 use reqwest::Method;
 use serde_json::{Value, json};
 
@@ -9,37 +9,53 @@ use super::{Kind, Sent, TEXT, webhook::alert_json};
 use crate::{
     Post, call,
     check::expect,
-    keys::{Key, Takes},
+    declared::{CONTENT, NON_BLANK, TEMPLATE, TREE, URL, file},
     post::cut,
 };
 
 pub(super) const KIND: Kind = Kind {
     key: "pagerduty_configs",
+    about: "Incidents in PagerDuty.",
     keys: &[
-        Key::template("routing_key", "").file("routing_key_file"),
-        Key::template("service_key", "").file("service_key_file"),
-        Key::new("url", Takes::Url)
-            .or("https://events.pagerduty.com/v2/enqueue")
-            .global("pagerduty_url", None),
-        Key::template("description", r#"{{ template "pagerduty.default.description" . }}"#)
-            .required(),
-        Key::template("client", r#"{{ template "pagerduty.default.client" . }}"#),
-        Key::template("client_url", r#"{{ template "pagerduty.default.clientURL" . }}"#),
-        Key::template("source", "Bellwether").required(),
-        Key::template("text", TEXT).content(),
-        Key::template("severity", "").check(|text| {
-            expect(
-                severity(text).is_some(),
-                "critical, error, warning or info; the alert's severity is sent instead",
-            )
-        }),
-        Key::template("class", ""),
-        Key::template("component", ""),
-        Key::template("group", ""),
-        Key::new("details", Takes::Tree),
-        Key::new("images", Takes::Tree),
-        Key::new("links", Takes::Tree),
+        Key::new(
+            "routing_key",
+            TEMPLATE,
+            "Integration key for Events API v2. This or `service_key` is required.",
+        ),
+        file("routing_key_file"),
+        Key::new("service_key", TEMPLATE, "Integration key for Events API v1."),
+        file("service_key_file"),
+        Key::new("url", URL, "URL of PagerDuty's Events API.")
+            .defaults_to("https://events.pagerduty.com/v2/enqueue")
+            .global("pagerduty_url"),
+        Key::new("description", NON_BLANK, "Incident summary.")
+            .defaults_to(r#"{{ template "pagerduty.default.description" . }}"#),
+        Key::new("client", TEMPLATE, "Name of the monitoring client.")
+            .defaults_to(r#"{{ template "pagerduty.default.client" . }}"#),
+        Key::new("client_url", TEMPLATE, "Link to the monitoring client.")
+            .defaults_to(r#"{{ template "pagerduty.default.clientURL" . }}"#),
+        Key::new("source", NON_BLANK, "Affected system.").defaults_to("Bellwether"),
+        Key::new("text", CONTENT, "List of alerts in the incident's details.").defaults_to(TEXT),
+        Key::new(
+            "severity",
+            TEMPLATE,
+            "critical, error, warning or info. Defaults to the alert's severity.",
+        ),
+        Key::new("class", TEMPLATE, "Class or type of the event."),
+        Key::new("component", TEMPLATE, "Affected component."),
+        Key::new("group", TEMPLATE, "Logical group of components."),
+        Key::new("details", TREE, "Additional details, by name."),
+        Key::new("images", TREE, "Images, each with `src`, `alt` and `href`."),
+        Key::new("links", TREE, "Links, each with `href` and `text`."),
     ],
+    checks: &[("severity", |text| {
+        expect(
+            severity(text).is_some(),
+            "critical, error, warning or info; the alert's severity is sent instead",
+        )
+    })],
+    partners: &[],
+    html: |_| None,
     needs: &[&["routing_key", "service_key"]],
     send_resolved: true,
     pace: Millis(500),

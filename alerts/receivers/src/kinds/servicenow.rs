@@ -4,27 +4,32 @@
 //! access rules often forbid reopening.
 
 use alerts::Outcome;
-use model::Millis;
+use model::{Millis, kind::Key};
 use reqwest::{Method, RequestBuilder};
 use serde_json::{Map, Value, json};
 
 use super::{Kind, SUBJECT, Sent, TEXT};
 use crate::{
     Post, call,
-    keys::{Key, Takes},
+    declared::{NON_BLANK, TREE, URL},
     post::cut,
 };
 
 pub(super) const KIND: Kind = Kind {
     key: "servicenow_configs",
+    about: "Incidents in ServiceNow.",
     keys: &[
-        Key::new("url", Takes::Url),
-        Key::template("short_description", SUBJECT).required(),
-        Key::template("description", TEXT).required(),
-        Key::new("fields", Takes::Tree),
-        Key::template("resolved_state", "6").required(),
-        Key::template("close_code", "Resolved by caller").required(),
+        Key::new("url", URL, "URL of the instance. Required."),
+        Key::new("short_description", NON_BLANK, "Incident title.").defaults_to(SUBJECT),
+        Key::new("description", NON_BLANK, "Incident description.").defaults_to(TEXT),
+        Key::new("fields", TREE, "Additional incident fields, by name."),
+        Key::new("resolved_state", NON_BLANK, "State that resolves an incident.").defaults_to("6"),
+        Key::new("close_code", NON_BLANK, "Close code of a resolved incident.")
+            .defaults_to("Resolved by caller"),
     ],
+    checks: &[],
+    partners: &[],
+    html: |_| None,
     needs: &[&["url"]],
     send_resolved: true,
     pace: Millis(100),

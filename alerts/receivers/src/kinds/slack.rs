@@ -1,51 +1,76 @@
 //! Slack, by an incoming webhook or by `chat.postMessage`.
 
-use alerts::Outcome;
-use model::Millis;
+use alerts::{BOOLEAN, Outcome};
+use model::{
+    Millis,
+    kind::{Key, SCALAR},
+};
 use reqwest::Method;
 use serde_json::{Value, json};
 
 use super::{Kind, Sent};
 use crate::{
     Post, call,
-    keys::{Key, Takes},
+    declared::{CONTENT, TEMPLATE, TREE, URL, file},
     post::cut,
 };
 
 pub(super) const KIND: Kind = Kind {
     key: "slack_configs",
+    about: "Messages in Slack.",
     keys: &[
-        Key::new("api_url", Takes::Url)
-            .file("api_url_file")
-            .global("slack_api_url", Some("slack_api_url_file")),
-        Key::new("app_token", Takes::Text)
-            .with("channel")
-            .file("app_token_file")
-            .global("slack_app_token", Some("slack_app_token_file")),
-        Key::new("app_url", Takes::Url)
-            .or("https://slack.com/api/chat.postMessage")
-            .global("slack_app_url", None),
-        Key::template("channel", ""),
-        Key::template("username", r#"{{ template "slack.default.username" . }}"#),
-        Key::template("color", r#"{{ template "slack.default.color" . }}"#),
-        Key::template("title", r#"{{ template "slack.default.title" . }}"#).content(),
-        Key::template("title_link", r#"{{ template "slack.default.titlelink" . }}"#),
-        Key::template("pretext", r#"{{ template "slack.default.pretext" . }}"#),
-        Key::template("text", r#"{{ template "slack.default.text" . }}"#).content(),
-        Key::template("message_text", ""),
-        Key::template("footer", r#"{{ template "slack.default.footer" . }}"#),
-        Key::template("fallback", r#"{{ template "slack.default.fallback" . }}"#).content(),
-        Key::template("callback_id", r#"{{ template "slack.default.callbackid" . }}"#),
-        Key::template("icon_emoji", r#"{{ template "slack.default.iconemoji" . }}"#),
-        Key::template("icon_url", r#"{{ template "slack.default.iconurl" . }}"#),
-        Key::template("image_url", ""),
-        Key::template("thumb_url", ""),
-        Key::new("fields", Takes::Tree),
-        Key::new("actions", Takes::Tree),
-        Key::new("mrkdwn_in", Takes::Tree),
-        Key::new("short_fields", Takes::Flag),
-        Key::new("link_names", Takes::Flag),
+        Key::new(
+            "api_url",
+            URL,
+            "URL of a Slack incoming webhook. This or `app_token` is required.",
+        )
+        .global("slack_api_url"),
+        file("api_url_file").global("slack_api_url_file"),
+        Key::new("app_token", SCALAR, "Bot token of a Slack app. Requires `channel`.")
+            .global("slack_app_token"),
+        file("app_token_file").global("slack_app_token_file"),
+        Key::new("app_url", URL, "Slack API URL used with `app_token`.")
+            .defaults_to("https://slack.com/api/chat.postMessage")
+            .global("slack_app_url"),
+        Key::new("channel", TEMPLATE, "Channel or user to post to."),
+        Key::new("username", TEMPLATE, "Display name of the sender.")
+            .defaults_to(r#"{{ template "slack.default.username" . }}"#),
+        Key::new("color", TEMPLATE, "Color of the attachment.")
+            .defaults_to(r#"{{ template "slack.default.color" . }}"#),
+        Key::new("title", CONTENT, "Title of the attachment.")
+            .defaults_to(r#"{{ template "slack.default.title" . }}"#),
+        Key::new("title_link", TEMPLATE, "Link of the title.")
+            .defaults_to(r#"{{ template "slack.default.titlelink" . }}"#),
+        Key::new("pretext", TEMPLATE, "Text above the attachment.")
+            .defaults_to(r#"{{ template "slack.default.pretext" . }}"#),
+        Key::new("text", CONTENT, "Text of the attachment.")
+            .defaults_to(r#"{{ template "slack.default.text" . }}"#),
+        Key::new("message_text", TEMPLATE, "Text of the message itself, outside the attachment."),
+        Key::new("footer", TEMPLATE, "Footer of the attachment.")
+            .defaults_to(r#"{{ template "slack.default.footer" . }}"#),
+        Key::new("fallback", CONTENT, "Plain text for clients that show no attachments.")
+            .defaults_to(r#"{{ template "slack.default.fallback" . }}"#),
+        Key::new("callback_id", TEMPLATE, "Callback ID for interactive actions.")
+            .defaults_to(r#"{{ template "slack.default.callbackid" . }}"#),
+        Key::new("icon_emoji", TEMPLATE, "Emoji used as the sender's icon.")
+            .defaults_to(r#"{{ template "slack.default.iconemoji" . }}"#),
+        Key::new("icon_url", TEMPLATE, "Image used as the sender's icon.")
+            .defaults_to(r#"{{ template "slack.default.iconurl" . }}"#),
+        Key::new("image_url", TEMPLATE, "Image shown in the attachment."),
+        Key::new("thumb_url", TEMPLATE, "Thumbnail shown in the attachment."),
+        Key::new("fields", TREE, "Fields, each with `title`, `value` and `short`."),
+        Key::new("actions", TREE, "Buttons of the attachment."),
+        Key::new(
+            "mrkdwn_in",
+            TREE,
+            "Names of the attachment's texts that Slack formats as mrkdwn.",
+        ),
+        Key::new("short_fields", BOOLEAN, "Default for `short` in `fields`."),
+        Key::new("link_names", BOOLEAN, "Turn channel and user names into links."),
     ],
+    checks: &[],
+    partners: &[("app_token", "channel")],
+    html: |_| None,
     needs: &[&["api_url", "app_token"]],
     send_resolved: false,
     pace: Millis(1_000),

@@ -1,23 +1,30 @@
 //! Microsoft Teams, by the address of a workflow. It answers before it posts, so a failure of that is not seen.
 
 use alerts::Outcome;
-use model::Millis;
+use model::{Millis, kind::Key};
 use serde_json::{Value, json};
 
 use super::{Kind, Sent};
 use crate::{
     Post,
-    keys::{Key, Takes},
+    declared::{CONTENT, URL, file},
     post::cut,
 };
 
 pub(super) const KIND: Kind = Kind {
     key: "msteamsv2_configs",
+    about: "Messages in Microsoft Teams.",
     keys: &[
-        Key::new("webhook_url", Takes::Url).file("webhook_url_file"),
-        Key::template("title", r#"{{ template "msteamsv2.default.title" . }}"#).content(),
-        Key::template("text", r#"{{ template "msteamsv2.default.text" . }}"#).content(),
+        Key::new("webhook_url", URL, "URL of the Teams workflow. Required."),
+        file("webhook_url_file"),
+        Key::new("title", CONTENT, "Title of the card.")
+            .defaults_to(r#"{{ template "msteamsv2.default.title" . }}"#),
+        Key::new("text", CONTENT, "Text of the card.")
+            .defaults_to(r#"{{ template "msteamsv2.default.text" . }}"#),
     ],
+    checks: &[],
+    partners: &[],
+    html: |_| None,
     needs: &[&["webhook_url"]],
     send_resolved: true,
     pace: Millis(250),

@@ -1,7 +1,10 @@
 //! Telegram's `sendMessage`.
 
-use alerts::Outcome;
-use model::Millis;
+use alerts::{BOOLEAN, Outcome};
+use model::{
+    Millis,
+    kind::{Key, SCALAR, Takes},
+};
 use reqwest::Method;
 use serde_json::json;
 
@@ -9,30 +12,39 @@ use super::{Kind, Sent};
 use crate::{
     Post, call,
     check::expect,
+    declared::{INTEGER, NON_BLANK, URL, file},
     http::{Answer, wait},
-    keys::{Key, Takes},
     post::cut,
 };
 
 pub(super) const KIND: Kind = Kind {
     key: "telegram_configs",
+    about: "Messages in Telegram.",
     keys: &[
-        Key::new("api_url", Takes::Url)
-            .or("https://api.telegram.org")
-            .global("telegram_api_url", None),
-        Key::new("bot_token", Takes::Text)
-            .file("bot_token_file")
-            .global("telegram_bot_token", Some("telegram_bot_token_file")),
-        Key::new("chat_id", Takes::Number).file("chat_id_file").check(|id| {
-            expect(id.parse::<i64>().is_ok() || id.starts_with('@'), "a chat id, such as -1001234")
-        }),
-        Key::new("message_thread_id", Takes::Number),
-        Key::new("message", Takes::Html)
-            .or(r#"{{ template "telegram.default.message" . }}"#)
-            .required(),
-        Key::new("disable_notifications", Takes::Flag),
-        Key::new("parse_mode", Takes::OneOf(&["HTML", "Markdown", "MarkdownV2", ""])).or("HTML"),
+        Key::new("api_url", URL, "Base URL of the Telegram Bot API.")
+            .defaults_to("https://api.telegram.org")
+            .global("telegram_api_url"),
+        Key::new("bot_token", SCALAR, "Token of the Telegram bot. Required.")
+            .global("telegram_bot_token"),
+        file("bot_token_file").global("telegram_bot_token_file"),
+        Key::new("chat_id", INTEGER, "Chat to post to. Required."),
+        file("chat_id_file"),
+        Key::new("message_thread_id", INTEGER, "Topic within the chat."),
+        Key::new("message", NON_BLANK, "Message text.")
+            .defaults_to(r#"{{ template "telegram.default.message" . }}"#),
+        Key::new("disable_notifications", BOOLEAN, "Deliver the message silently."),
+        Key::new(
+            "parse_mode",
+            Takes::OneOf("parse mode", &["HTML", "Markdown", "MarkdownV2", ""]),
+            "Markup of `message`; `''` means plain text.",
+        )
+        .defaults_to("HTML"),
     ],
+    checks: &[("chat_id", |id| {
+        expect(id.parse::<i64>().is_ok() || id.starts_with('@'), "a chat id, such as -1001234")
+    })],
+    partners: &[],
+    html: |table| (table.value::<String>("parse_mode") == "HTML").then_some("message"),
     needs: &[&["bot_token"], &["chat_id"]],
     send_resolved: true,
     pace: Millis(1_000),

@@ -1,24 +1,29 @@
 //! Version 4 of Alertmanager's webhook, with the id of Standard Webhooks.
 
 use alerts::{Alert, Fingerprint};
-use model::Millis;
+use model::{Millis, kind::Key};
 use reqwest::Method;
 use serde_json::{Value, json};
 
 use super::{Kind, Sent};
 use crate::{
     Post, call,
-    keys::{Key, Takes},
+    declared::{INTEGER, TREE, URL, file},
     post::{common, status},
 };
 
 pub(super) const KIND: Kind = Kind {
     key: "webhook_configs",
+    about: "HTTP POST requests in Alertmanager's webhook format.",
     keys: &[
-        Key::new("url", Takes::Url).file("url_file"),
-        Key::new("max_alerts", Takes::Number),
-        Key::new("payload", Takes::Tree),
+        Key::new("url", URL, "URL to post to. Required."),
+        file("url_file"),
+        Key::new("max_alerts", INTEGER, "Maximum number of alerts in one request. 0 means all."),
+        Key::new("payload", TREE, "Custom JSON body that replaces the standard one."),
     ],
+    checks: &[],
+    partners: &[],
+    html: |_| None,
     needs: &[&["url"]],
     send_resolved: true,
     pace: Millis(0),

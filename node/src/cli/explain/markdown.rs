@@ -69,21 +69,13 @@ fn of_metrics(topic: &Topic) -> Vec<Row> {
     metrics.iter().map(row).collect()
 }
 
-impl Row {
-    /// The same without what the key stands in: `ca_file` of `tls.ca_file`.
-    fn alone(&self) -> Self {
-        let name = self.name.rsplit('.').next().unwrap_or_default().to_owned();
-        Self { name, ..self.clone() }
-    }
-}
-
 /// What several tables have alike. Whatever a declaration needs is told where it is needed.
 fn in_several(tables: &[Vec<Row>]) -> Vec<Row> {
     let mut found = Vec::new();
     for (n, table) in tables.iter().enumerate() {
         let optional = table.iter().filter(|row| row.default.as_deref() != Some(REQUIRED));
-        for row in optional.map(Row::alone) {
-            let is_elsewhere = tables[n + 1..].iter().flatten().any(|other| other.alone() == row);
+        for row in optional.cloned() {
+            let is_elsewhere = tables[n + 1..].iter().flatten().any(|other| *other == row);
             if is_elsewhere && !found.contains(&row) {
                 found.push(row);
             }
@@ -94,7 +86,7 @@ fn in_several(tables: &[Vec<Row>]) -> Vec<Row> {
 
 /// The table of what is a kind's own, and the names of what others have, too.
 fn rows(all: &[Row], shared: &[Row], what: &str) -> String {
-    let is_shared = |row: &Row| shared.contains(&row.alone());
+    let is_shared = |row: &Row| shared.contains(row);
     let own: Vec<Row> = all.iter().filter(|row| !is_shared(row)).cloned().collect();
     let names: Vec<String> =
         all.iter().filter(|row| is_shared(row)).map(|row| format!("`{}`", row.name)).collect();
@@ -120,7 +112,7 @@ fn table(rows: &[Row]) -> String {
 }
 
 /// A text that ends no cell.
-fn cell(text: &str) -> String {
+pub(super) fn cell(text: &str) -> String {
     text.replace('|', "\\|")
 }
 
@@ -161,10 +153,12 @@ mod tests {
             default: Some(default.to_owned()),
             says: "It.".to_owned(),
         };
-        let one = vec![row("url", REQUIRED), row("ca", ""), row("days", "")];
-        let other = vec![row("url", REQUIRED), row("tls.ca", ""), row("days", "14")];
+        let one =
+            vec![row("url", REQUIRED), row("tls.ca", ""), row("a.every", ""), row("days", "")];
+        let other =
+            vec![row("url", REQUIRED), row("tls.ca", ""), row("days", "14"), row("b.every", "")];
         let shared = in_several(&[one, other.clone()]);
-        assert_eq!(shared, [row("ca", "")]);
+        assert_eq!(shared, [row("tls.ca", "")]);
         let text = rows(&other, &shared, "keys");
         assert!(text.contains("| `url` | required | It. |\n| `days` | 14 | It. |\n"), "{text}");
         assert!(text.ends_with("keys: `tls.ca`.\n"), "{text}");

@@ -70,8 +70,12 @@ impl Discovery {
             return Err(format!("unknown key `{other:.60}`; allowed are targets, labels"));
         }
         let labels = crate::settings::labels(&group["labels"])?;
-        let addresses = model::decode::texts(&group["targets"])?;
-        Ok(addresses.iter().map(|address| labels.with(ADDRESS, address.trim())).collect())
+        Ok(Self::labeled(&model::decode::texts(&group["targets"])?, &labels))
+    }
+
+    /// One target for each address, all with the same labels.
+    pub(crate) fn labeled(addresses: &[String], labels: &Labels) -> Vec<Labels> {
+        addresses.iter().map(|address| labels.with(ADDRESS, address.trim())).collect()
     }
 }
 

@@ -2,13 +2,61 @@
 
 use std::path::PathBuf;
 
-use model::decode::{Fields, boolean, text};
+use model::kind::{Form, Key, PATH, Table, Takes};
 use reqwest::header::HeaderMap;
-use serde_json::Value;
+use serde_json::{Value, json};
 use url::Url;
 
-use super::{Reading, labels};
+use super::{LABELS, Reading, labels};
 use crate::{Endpoint, endpoint::Access};
+
+/// Validated by [`url`].
+pub(super) const HTTP_URL: Takes = Takes::Own(&Form {
+    read: |value| url(value).map(|_| value.clone()),
+    schema: || json!({"title": "URL", "type": "string"}),
+});
+
+pub(super) const URL: Key = Key::new("url", HTTP_URL, "URL of the server.").required();
+pub(super) const BASIC_AUTH: Key = Key::new(
+    "basic_auth",
+    Takes::Object(&[
+        Key::new("username", Takes::Text(1_024), "User name.").required(),
+        Key::new("password_file", PATH, "File that contains the password.").required(),
+    ]),
+    "HTTP basic authentication.",
+);
+pub(super) const AUTHORIZATION: Key = Key::new(
+    "authorization",
+    Takes::Object(&[
+        Key::new("type", Takes::OneOf("authorization type", &["Bearer"]), "Authentication scheme."),
+        Key::new(
+            "credentials_file",
+            PATH,
+            "File that contains the token. It is read for each request.",
+        ),
+    ]),
+    "Bearer token authentication.",
+);
+pub(super) const BEARER_TOKEN_FILE: Key =
+    Key::new("bearer_token_file", PATH, "Short for `authorization.credentials_file`.");
+pub(super) const TLS_CONFIG: Key = Key::new(
+    "tls_config",
+    Takes::Object(&[
+        Key::new(
+            "ca_file",
+            PATH,
+            "CA certificates (PEM) used to verify the server instead of the system's.",
+        ),
+        Key::new("insecure_skip_verify", Takes::YesNo, "Accept any server certificate.")
+            .defaults_to("false"),
+    ]),
+    "TLS settings.",
+);
+pub(super) const HEADERS: Key =
+    Key::new("headers", LABELS, "Additional request headers, such as X-Scope-OrgID.");
+
+pub(super) const ENDPOINT: &[Key] =
+    &[URL, BASIC_AUTH, AUTHORIZATION, BEARER_TOKEN_FILE, TLS_CONFIG, HEADERS];
 
 pub(super) fn url(value: &Value) -> Result<Url, String> {
     let url = value
@@ -23,8 +71,8 @@ pub(super) fn url(value: &Value) -> Result<Url, String> {
     }
 }
 
-fn file(fields: &mut Fields<'_>, key: &'static str, reading: &Reading<'_>) -> Option<PathBuf> {
-    fields.optional(key, text(4_096)).map(|written| (reading.place)(&fields.at(key), &written))
+fn file(table: &Table<'_>, key: &str, reading: &Reading<'_>) -> Option<PathBuf> {
+    table.get::<String>(key).map(|written| (reading.place)(&table.at(key), &written))
 }
 
 fn headers(value: &Value) -> Result<HeaderMap, String> {
@@ -41,51 +89,20 @@ fn headers(value: &Value) -> Result<HeaderMap, String> {
         .map(HeaderMap::from_iter)
 }
 
-pub(super) fn access(fields: &mut Fields<'_>, reading: &Reading<'_>) -> Access {
-    let basic_auth = fields.within("basic_auth", |basic| {
-        let (user, password) =
-            (basic.required("username", text(1_024)), file(basic, "password_file", reading));
-        if password.is_none() {
-            basic.problem("password_file", "`password_file` is missing");
-        }
-        user.zip(password)
-    });
-    let tls = fields.within("tls_config", |tls| {
-        (file(tls, "ca_file", reading), tls.optional("insecure_skip_verify", boolean))
-    });
-    let (ca_file, insecure) = tls.unwrap_or_default();
-    let token = fields
-        .within("authorization", |header| {
-            header.optional("type", |kind| {
-                (kind == "Bearer").then_some(()).ok_or_else(|| "expected Bearer".to_owned())
-            });
-            file(header, "credentials_file", reading)
-        })
-        .flatten();
+pub(super) fn access(table: &Table<'_>, reading: &Reading<'_>) -> Access {
+    let (basic, tls) = (table.section("basic_auth"), table.section("tls_config"));
+    let token = file(&table.section("authorization"), "credentials_file", reading);
     Access {
-        bearer_token_file: file(fields, "bearer_token_file", reading).or(token),
-        basic_auth: basic_auth.flatten(),
-        ca_file,
-        insecure_skip_verify: insecure.unwrap_or(false),
-        headers: fields.optional("headers", headers).unwrap_or_default(),
+        bearer_token_file: file(table, "bearer_token_file", reading).or(token),
+        basic_auth: basic.get("username").zip(file(&basic, "password_file", reading)),
+        ca_file: file(&tls, "ca_file", reading),
+        insecure_skip_verify: tls.value("insecure_skip_verify"),
+        headers: table.parse("headers", headers).unwrap_or_default(),
         ..Access::default()
     }
 }
 
-pub(super) fn endpoint(fields: &mut Fields<'_>, reading: &Reading<'_>) -> Option<Endpoint> {
-    let (url, access) = (fields.required("url", url), access(fields, reading));
-    Some(Endpoint { url: url?, access })
-}
-
-/// A URL, or `url` with credentials.
-pub(super) fn read_url(fields: &mut Fields<'_>, reading: &Reading<'_>) -> Option<Endpoint> {
-    let (written, at) = (fields.raw("read_url")?, fields.at("read_url"));
-    if !written.is_object() {
-        let url = url(written).map_err(|why| reading.problems.report(at, why)).ok()?;
-        return Some(Endpoint { url, access: Access::default() });
-    }
-    let mut inner = Fields::new(written, &at, reading.problems)?;
-    let found = endpoint(&mut inner, reading);
-    inner.finish();
-    found
+pub(super) fn endpoint(table: &Table<'_>, reading: &Reading<'_>) -> Option<Endpoint> {
+    let access = access(table, reading);
+    Some(Endpoint { url: table.parse("url", url)?, access })
 }

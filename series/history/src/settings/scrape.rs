@@ -4,12 +4,13 @@ use std::{collections::BTreeMap, path::Path};
 
 use model::{
     Millis,
-    decode::{Fields, boolean, duration, integer, text, texts, word},
+    decode::word,
+    kind::{Form, Key, SCALAR, SCALARS, Table, Takes},
 };
-use serde_json::Value;
+use serde_json::{Value, json};
 use series::Labels;
 
-use super::{DAY, MINUTE, MOST_ENTRIES, Reading, access};
+use super::{DAY, LABELS, MAX_COUNT, MOST_ENTRIES, Reading, access, labels};
 use crate::{
     Endpoint,
     scrape::{
@@ -21,154 +22,254 @@ use crate::{
 /// Where a pod finds its credentials.
 const ACCOUNT: &str = "/var/run/secrets/kubernetes.io/serviceaccount";
 
-fn one_of<T: Copy>(known: &[(&str, T)]) -> impl Fn(&Value) -> Result<T, String> {
-    move |value| {
-        let found = known
-            .iter()
-            .find(|(name, _)| value.as_str().is_some_and(|text| text.eq_ignore_ascii_case(name)));
-        let names = || known.iter().map(|(name, _)| *name).collect::<Vec<_>>().join(", ");
-        found.map(|(_, meant)| *meant).ok_or_else(|| format!("expected one of {}", names()))
-    }
+pub(super) const JOB: &[Key] = &[
+    Key::new("job_name", Takes::Text(200), "Name of the job, and the value of the `job` label.")
+        .required(),
+    Key::new("scrape_interval", Takes::Span(Millis(100), DAY), "Time between scrapes.")
+        .defaults_to("1m"),
+    Key::new(
+        "scrape_timeout",
+        Takes::Span(Millis(1), DAY),
+        "Timeout of one scrape, at most `scrape_interval`.",
+    )
+    .defaults_to("10s"),
+    Key::new("scheme", Takes::OneOf("scheme", &["http", "https"]), "URL scheme of the targets.")
+        .defaults_to("http"),
+    Key::new("metrics_path", Takes::Text(2_048), "URL path of the metrics.")
+        .defaults_to("/metrics"),
+    Key::new(
+        "params",
+        Takes::Map(usize::MAX, &SCALARS),
+        "URL query parameters, each with a list of values.",
+    ),
+    Key::new(
+        "honor_labels",
+        Takes::YesNo,
+        "Prefer scraped labels to the target's labels if they conflict.",
+    )
+    .defaults_to("false"),
+    Key::new("honor_timestamps", Takes::YesNo, "Use the timestamps that the target exposes.")
+        .defaults_to("true"),
+    Key::new(
+        "sample_limit",
+        Takes::Whole(0, MAX_COUNT),
+        "A scrape with more samples fails. 0 means no limit.",
+    )
+    .defaults_to("0"),
+    access::BASIC_AUTH,
+    access::AUTHORIZATION,
+    access::BEARER_TOKEN_FILE,
+    access::TLS_CONFIG,
+    access::HEADERS,
+    Key::new(
+        "static_configs",
+        Takes::List(MOST_ENTRIES, &Takes::Object(STATIC)),
+        "Targets with fixed addresses.",
+    ),
+    Key::new(
+        "file_sd_configs",
+        Takes::List(MOST_ENTRIES, &Takes::Object(FILES)),
+        "Targets discovered from files.",
+    ),
+    Key::new(
+        "dns_sd_configs",
+        Takes::List(MOST_ENTRIES, &Takes::Object(DNS)),
+        "Targets discovered from DNS.",
+    ),
+    Key::new(
+        "kubernetes_sd_configs",
+        Takes::List(MOST_ENTRIES, &Takes::Object(KUBERNETES)),
+        "Targets discovered from Kubernetes.",
+    ),
+    Key::new("relabel_configs", RELABEL, "Relabeling steps that change or drop targets."),
+    Key::new(
+        "metric_relabel_configs",
+        RELABEL,
+        "Relabeling steps that change or drop scraped samples.",
+    ),
+];
+
+const STATIC: &[Key] = &[
+    Key::new("targets", SCALARS, "Addresses as host:port."),
+    Key::new("labels", LABELS, "Labels added to these targets."),
+];
+
+const FILES: &[Key] =
+    &[Key::new("files", SCALARS, "Paths of JSON or YAML files. Wildcards are allowed.").required()];
+
+const DNS: &[Key] = &[
+    Key::new("names", SCALARS, "Fully qualified domain names to query.").required(),
+    Key::new("type", Takes::OneOf("record type", &["SRV", "A", "AAAA"]), "DNS record type.")
+        .defaults_to("SRV"),
+    Key::new(
+        "port",
+        Takes::Whole(1, 65_535),
+        "Port of the targets. Required for A and AAAA records.",
+    ),
+];
+
+const KUBERNETES: &[Key] = &[
+    Key::new("role", Takes::OneOf("role", &["pod"]), "Kind of object to discover.").required(),
+    Key::new(
+        "api_server",
+        access::HTTP_URL,
+        "URL of the API server. Defaults to the cluster that the node runs in.",
+    ),
+    Key::new(
+        "namespaces",
+        Takes::Object(&[Key::new("names", SCALARS, "Namespace names.")]),
+        "Namespaces to search. Defaults to all.",
+    ),
+    Key::new(
+        "annotated",
+        Takes::YesNo,
+        "Select targets by the annotations prometheus.io/scrape, port, path and scheme.",
+    )
+    .defaults_to("false"),
+    access::BASIC_AUTH,
+    access::AUTHORIZATION,
+    access::BEARER_TOKEN_FILE,
+    access::TLS_CONFIG,
+    access::HEADERS,
+];
+
+pub(super) const RELABEL: Takes = Takes::List(MOST_ENTRIES, &Takes::Object(STEP));
+const STEP: &[Key] = &[
+    Key::new("action", Takes::Own(&ACTION), "Relabeling action.").defaults_to("replace"),
+    Key::new(
+        "source_labels",
+        SCALARS,
+        "Labels whose values are joined and matched against `regex`.",
+    ),
+    Key::new("separator", SCALAR, "Separator between the joined values.").defaults_to(";"),
+    Key::new("regex", SCALAR, "Regular expression that must match the whole value.")
+        .defaults_to("(.*)"),
+    Key::new("target_label", Takes::Text(1_024), "Label that the action sets or compares."),
+    Key::new("replacement", SCALAR, "New value, which may refer to capture groups.")
+        .defaults_to("$1"),
+    Key::new("modulus", Takes::Whole(1, MAX_COUNT), "Modulus for the action `hashmod`."),
+];
+
+const ACTION: Form = Form {
+    read: |value| action(value).map(|_| value.clone()),
+    schema: || json!({"enum": Action::ALL.map(|(name, _)| name)}),
+};
+
+fn action(value: &Value) -> Result<Action, String> {
+    let written = value.as_str().unwrap_or_default();
+    let found = Action::ALL.into_iter().find(|(name, _)| written.eq_ignore_ascii_case(name));
+    let names = || Action::ALL.map(|(name, _)| name).join(", ");
+    found.map(|(_, action)| action).ok_or_else(|| format!("expected one of {}", names()))
 }
 
-pub(super) fn job<'v>(fields: &mut Fields<'v>, reading: &'v Reading<'_>) -> Option<Job> {
-    let name = fields.required("job_name", text(200));
-    let interval = fields.optional("scrape_interval", duration(Millis(100), DAY)).unwrap_or(MINUTE);
-    let timeout = fields
-        .optional("scrape_timeout", duration(Millis(1), interval))
-        .unwrap_or(interval.min(Millis::from_secs(10)));
-    let scheme = fields
-        .optional("scheme", one_of(&[("http", "http"), ("https", "https")]))
-        .unwrap_or("http");
-    let path =
-        fields.optional("metrics_path", text(2_048)).unwrap_or_else(|| "/metrics".to_owned());
-    let params: BTreeMap<String, Vec<String>> = fields
-        .optional("params", |all| {
-            all.as_object()
-                .ok_or("expected names, each with a list")?
-                .iter()
-                .map(|(name, values)| Ok((name.clone(), texts(values)?)))
-                .collect()
-        })
-        .unwrap_or_default();
+pub(super) fn job(table: &Table<'_>, reading: &Reading<'_>) -> Option<Job> {
+    let name: Option<String> = table.get("job_name");
+    let interval: Millis = table.value("scrape_interval");
+    if let Some(timeout) =
+        table.written::<Millis>("scrape_timeout").filter(|timeout| *timeout > interval)
+    {
+        table.problem("scrape_timeout", format!("{timeout} is outside 1ms to {interval}"));
+    }
+    let (scheme, path): (String, String) = (table.value("scheme"), table.value("metrics_path"));
+    let params: BTreeMap<String, Vec<String>> = table.value("params");
     let firsts: Vec<_> = params
         .iter()
         .filter_map(|(name, values)| Some((format!("__param_{name}"), values.first()?)))
         .collect();
     let own = [
         ("job", name.as_deref().unwrap_or_default()),
-        ("__scheme__", scheme),
+        ("__scheme__", &scheme),
         ("__metrics_path__", &path),
     ];
     let job = Job {
         defaults: Labels::of(firsts.iter().map(|(name, value)| (&**name, &***value)).chain(own)),
         name: name.clone().unwrap_or_default(),
         interval,
-        timeout,
+        timeout: interval.min(table.value("scrape_timeout")),
         params,
-        honor_labels: fields.optional("honor_labels", boolean).unwrap_or(false),
-        honor_timestamps: fields.optional("honor_timestamps", boolean).unwrap_or(true),
-        sample_limit: fields
-            .optional("sample_limit", integer(0, u32::MAX.into()))
-            .filter(|most| *most > 0)
-            .map_or(usize::MAX, |most| most as usize),
-        access: access::access(fields, reading),
-        discoveries: discoveries(fields, reading),
-        relabel: relabel(fields, "relabel_configs"),
-        metric_relabel: relabel(fields, "metric_relabel_configs"),
+        honor_labels: table.value("honor_labels"),
+        honor_timestamps: table.value("honor_timestamps"),
+        sample_limit: table.get("sample_limit").filter(|limit| *limit > 0).unwrap_or(usize::MAX),
+        access: access::access(table, reading),
+        discoveries: discoveries(table, reading),
+        relabel: relabel(table, "relabel_configs"),
+        metric_relabel: relabel(table, "metric_relabel_configs"),
     };
     name.map(|_| job)
 }
 
-fn discoveries<'v>(fields: &mut Fields<'v>, reading: &'v Reading<'_>) -> Vec<Discovery> {
-    let groups = fields.list("static_configs", MOST_ENTRIES).into_iter();
-    let groups = groups.filter_map(|(at, group)| {
-        Discovery::group(group).map_err(|why| reading.problems.report(at, why)).ok()
+fn discoveries(table: &Table<'_>, reading: &Reading<'_>) -> Vec<Discovery> {
+    let listed = table.each("static_configs", |one| {
+        let labels = labels(&one.value("labels")).ok()?;
+        Some(Discovery::Static(Discovery::labeled(&one.value::<Vec<String>>("targets"), &labels)))
     });
-    let listed: Vec<Discovery> = groups.map(Discovery::Static).collect();
-    let files = fields.each("file_sd_configs", MOST_ENTRIES, |one| {
-        let patterns = one.required("files", texts);
-        Some(
-            patterns?
-                .iter()
-                .map(|written| {
-                    Discovery::Files(
-                        (reading.place)(&one.at("files"), written).to_string_lossy().into_owned(),
-                    )
-                })
-                .collect(),
-        )
+    let files = table.each("file_sd_configs", |one| {
+        let pattern = |written: &String| {
+            Discovery::Files(
+                (reading.place)(&one.at("files"), written).to_string_lossy().into_owned(),
+            )
+        };
+        Some(one.get::<Vec<String>>("files")?.iter().map(pattern).collect())
     });
-    let names = fields.each("dns_sd_configs", MOST_ENTRIES, dns);
-    let pods = fields.each("kubernetes_sd_configs", MOST_ENTRIES, |one| pods(one, reading));
+    let names = table.each("dns_sd_configs", dns);
+    let pods = table.each("kubernetes_sd_configs", |one| pods(one, reading));
     [listed, pods].into_iter().chain(files).chain(names).flatten().collect()
 }
 
-fn dns(fields: &mut Fields<'_>) -> Option<Vec<Discovery>> {
-    let names = fields.required("names", texts);
-    let is_v6 = fields
-        .optional("type", one_of(&[("SRV", None), ("A", Some(false)), ("AAAA", Some(true))]))
-        .flatten();
-    let port = fields.optional("port", integer(1, 65_535));
+fn dns(table: &Table<'_>) -> Option<Vec<Discovery>> {
+    let (record, port): (String, Option<u16>) = (table.value("type"), table.get("port"));
+    let is_v6 = (record != "SRV").then_some(record == "AAAA");
     if is_v6.is_some() && port.is_none() {
-        fields.problem("port", "addresses need a `port`");
+        table.problem("port", "addresses need a `port`");
     }
     let discovery = |name| match port.zip(is_v6) {
-        Some((port, is_v6)) => Discovery::Addresses(name, port as u16, is_v6),
+        Some((port, is_v6)) => Discovery::Addresses(name, port, is_v6),
         None => Discovery::Services(name),
     };
-    Some(names?.into_iter().map(discovery).collect())
+    Some(table.get::<Vec<String>>("names")?.into_iter().map(discovery).collect())
 }
 
-fn pods(fields: &mut Fields<'_>, reading: &Reading<'_>) -> Option<Discovery> {
-    let role = fields.required("role", one_of(&[("pod", ())]));
+fn pods(table: &Table<'_>, reading: &Reading<'_>) -> Option<Discovery> {
     let (url, mut access) =
-        (fields.optional("api_server", access::url), access::access(fields, reading));
-    let namespaces = fields
-        .within("namespaces", |within| within.optional("names", texts))
-        .flatten()
-        .unwrap_or_default();
-    let annotated = fields.optional("annotated", boolean).unwrap_or(false);
+        (table.parse("api_server", access::url), access::access(table, reading));
     if url.is_none() {
         access.bearer_token_file.get_or_insert_with(|| Path::new(ACCOUNT).join("token"));
         access.ca_file.get_or_insert_with(|| Path::new(ACCOUNT).join("ca.crt"));
     }
     let url = url.or_else(|| "https://kubernetes.default.svc".parse().ok())?;
-    role.map(|()| Discovery::Pods {
+    Some(Discovery::Pods {
         server: Box::new(Endpoint { url, access }),
-        namespaces,
-        annotated,
+        namespaces: table.section("namespaces").value("names"),
+        annotated: table.value("annotated"),
     })
 }
 
-pub(super) fn relabel(fields: &mut Fields<'_>, key: &'static str) -> Relabel {
-    Relabel(fields.each(key, MOST_ENTRIES, step))
+pub(super) fn relabel(table: &Table<'_>, key: &str) -> Relabel {
+    Relabel(table.each(key, step))
 }
 
-fn step(fields: &mut Fields<'_>) -> Option<Step> {
-    let action = fields.optional("action", one_of(&Action::ALL)).unwrap_or(Action::Replace);
-    let pattern = fields.optional("regex", |pattern| series::pattern(&word(pattern)?));
-    let (target, modulus) = (
-        fields.optional("target_label", text(1_024)),
-        fields.optional("modulus", integer(1, u32::MAX.into())),
-    );
+fn step(table: &Table<'_>) -> Option<Step> {
+    let action = table.parse("action", action)?;
+    let pattern = table.parse("regex", |pattern| series::pattern(&word(pattern)?));
+    let (target, modulus): (Option<String>, Option<u64>) =
+        (table.get("target_label"), table.get("modulus"));
     if target.is_none()
         && !matches!(
             action,
             Action::Keep | Action::Drop | Action::LabelMap | Action::LabelDrop | Action::LabelKeep
         )
     {
-        fields.problem("target_label", "this action needs a `target_label`");
+        table.problem("target_label", "this action needs a `target_label`");
     }
     if modulus.is_none() && action == Action::HashMod {
-        fields.problem("modulus", "this action needs a `modulus`");
+        table.problem("modulus", "this action needs a `modulus`");
     }
     Some(Step {
         action,
-        sources: fields.optional("source_labels", texts).unwrap_or_default(),
-        separator: fields.optional("separator", word).unwrap_or_else(|| ";".to_owned()),
-        replacement: fields.optional("replacement", word).unwrap_or_else(|| "$1".to_owned()),
-        pattern: pattern.or_else(|| series::pattern("(.*)").ok())?,
+        sources: table.value("source_labels"),
+        separator: table.value("separator"),
+        replacement: table.value("replacement"),
+        pattern: pattern?,
         target: target.unwrap_or_default(),
         modulus: modulus.unwrap_or(1),
     })

@@ -71,6 +71,10 @@ fn field_breaks(old: &Value, now: &Value, key: &str, path: &str) -> Vec<String> 
         // A property of such a name is an object, and is compared.
         "description" | "summary" | "title" | "version" => was.is_string(),
         "example" | "examples" => true,
+        // Durations have gained two units.
+        "pattern" => was.as_str().is_some_and(|was| *is == was.replace("(d|h|", "(y|w|d|h|")),
+        // 0.2.0 showed defaults for these required keys, but never applied them.
+        "default" => path.contains("/rollups/items/"),
         "required" if was.is_array() => old["additionalProperties"] == false,
         "maximum" | "maxLength" | "maxItems" | "maxProperties" => {
             is.is_null() || is.as_f64() >= was.as_f64()

@@ -18,7 +18,7 @@ use tokio::time::timeout;
 use tracing::warn;
 
 use super::Fault;
-use crate::{Post, http::Tls, keys::Setting, post::cut};
+use crate::{Post, http::Tls, post::cut, setting::Setting};
 
 /// A mail and the server settings, owned so that retries can outlive the notification.
 pub(super) struct Delivery {

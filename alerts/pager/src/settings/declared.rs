@@ -1,0 +1,95 @@
+//! The keys of the section `alerts` and of the Alertmanager configuration file.
+
+use std::sync::LazyLock;
+
+use alerts::{DURATION, LABELS, Objective, People, Routing};
+use model::{
+    Millis,
+    kind::{Key, PATH, SCALAR, SCALARS, Takes},
+};
+use receivers::{GLOBAL, HTTP_CONFIG, RECEIVER, URL};
+
+const HOUR: Millis = Millis::from_secs(3_600);
+
+/// The keys of the section `alerts`.
+pub const KEYS: &[Key] = &[
+    Key::new(
+        "alertmanager_config_file",
+        PATH,
+        "File with routes and receivers in Alertmanager's format; see `bellwether explain alertmanager`.",
+    ),
+    Key::new(
+        "rule_files",
+        Takes::List(1_000, &SCALAR),
+        "Prometheus rule files. Wildcards are allowed.",
+    ),
+    Key::new(
+        "evaluation_interval",
+        Takes::Span(Millis(100), HOUR.times(24)),
+        "Evaluation interval of rule groups that set none.",
+    )
+    .defaults_to("1m"),
+    Key::new(
+        "alertmanagers",
+        Takes::List(20, &Takes::Shorthand(&[PEER_URL, PEER_URL_FILE, HTTP_CONFIG])),
+        "External Alertmanagers that receive all alerts.",
+    ),
+    Key::new(
+        "external_url",
+        URL,
+        "Public URL of the cluster, used in links. The API accepts its host and path.",
+    ),
+    Key::new(
+        "external_labels",
+        LABELS,
+        "Labels added to the alerts of rules and to all alerts sent to `alertmanagers`.",
+    ),
+    Key::new("monitoring_labels", LABELS, "Labels of alerts about Bellwether itself.")
+        .defaults_to(r#"{"team": "monitoring"}"#),
+    Key::new("health_for", DURATION, "How long a resource must be unhealthy before it alerts.")
+        .defaults_to("0s"),
+    Key::new(
+        "heartbeat",
+        Takes::Object(HEARTBEAT),
+        "Dead man's switch: an external service that pages when these requests stop.",
+    ),
+    People::FALLBACKS,
+    People::ESCALATIONS,
+    People::SCHEDULES,
+    Key::new(
+        "objectives",
+        Takes::List(1_000, &Takes::Object(Objective::KEYS)),
+        "Service level objectives.",
+    ),
+];
+
+const PEER_URL: Key = Key::new("url", URL, "URL of the server. This or `url_file` is required.");
+const PEER_URL_FILE: Key = Key::new("url_file", PATH, "File that contains the URL.");
+
+const HEARTBEAT: &[Key] = &[
+    PEER_URL,
+    PEER_URL_FILE,
+    Key::new("interval", Takes::Span(Millis(1_000), HOUR), "Time between heartbeats.")
+        .defaults_to("1m"),
+    HTTP_CONFIG,
+];
+
+/// The keys of the file that `alerts.alertmanager_config_file` names.
+pub static ALERTMANAGER_KEYS: LazyLock<Vec<Key>> = LazyLock::new(|| {
+    static ITEM: LazyLock<Takes> = LazyLock::new(|| Takes::Object(&RECEIVER));
+    let own = [
+        Key::new("global", Takes::Object(&GLOBAL), "Defaults for all receivers."),
+        Key::new(
+            "receivers",
+            Takes::List(10_000, &ITEM),
+            "Named sets of notification integrations.",
+        ),
+        Key::new("templates", SCALARS, "Files with notification templates. Wildcards are allowed."),
+        Key::new(
+            "tracing",
+            Takes::Any,
+            "Accepted for compatibility with Alertmanager, and ignored.",
+        ),
+    ];
+    [Routing::KEYS, &own].concat()
+});

@@ -1,0 +1,185 @@
+//! The keys that all kinds of receiver share, and the tables that follow from the kinds' own keys.
+
+use std::sync::LazyLock;
+
+use alerts::{BOOLEAN, DURATION, LABELS};
+use model::{
+    decode::word,
+    kind::{Absent, Blank, Form, Key, PATH, SCALAR, Takes},
+};
+use serde_json::{Value, json};
+
+use crate::{
+    kinds::{KINDS, Kind},
+    url,
+};
+
+/// The type of a key that [`url`] parses.
+pub const URL: Takes = Takes::Own(&Form {
+    read: |value| Ok(url(value)?.as_str().into()),
+    schema: || json!({"title": "URL", "type": "string"}),
+});
+
+pub(crate) const TEMPLATE: Takes = Takes::Template(Blank::Keep);
+/// A text that describes the outage, but that the user may turn off with `''`.
+pub(crate) const CONTENT: Takes = Takes::Template(Blank::DefaultUnlessLiteral);
+/// A text that the service requires: the default replaces a blank one.
+pub(crate) const NON_BLANK: Takes = Takes::Template(Blank::Default);
+
+/// Lists and mappings whose strings are templates.
+pub(crate) const TREE: Takes = Takes::Own(&Form {
+    read: |value| match value {
+        Value::Array(_) | Value::Object(_) => Ok(value.clone()),
+        _ => Err("expected a list, or keys and values".to_owned()),
+    },
+    schema: || json!({"title": "list or map of templates", "type": ["array", "object"]}),
+});
+
+/// It may be negative or quoted.
+pub(crate) const INTEGER: Takes = Takes::Own(&Form {
+    read: |value| Ok(word(value)?.parse::<i64>().map_err(|_| "expected a whole number")?.into()),
+    schema: || json!({"type": ["integer", "string"]}),
+});
+
+/// Declares `NAME_file`, which replaces the key `NAME` of the same table.
+pub(crate) const fn file(name: &'static str) -> Key {
+    Key::new(
+        name,
+        PATH,
+        "File to read the preceding key's value from. It is read for each notification.",
+    )
+}
+
+pub(crate) const TLS_CONFIG: Key = Key::new(
+    "tls_config",
+    Takes::Object(&[
+        Key::new("ca_file", PATH, "CA certificates (PEM) used to verify the server."),
+        Key::new("cert_file", PATH, "Client certificate (PEM). Requires `key_file`."),
+        Key::new("key_file", PATH, "Private key (PEM) of the client certificate."),
+        Key::new("insecure_skip_verify", BOOLEAN, "Accept any server certificate.")
+            .defaults_to("false"),
+    ]),
+    "TLS settings.",
+);
+
+/// The key that [`crate::Http::decode`] reads.
+pub const HTTP_CONFIG: Key =
+    Key::new("http_config", Takes::Object(HTTP), "HTTP client settings, as in Alertmanager.");
+
+const HTTP: &[Key] = &[
+    Key::new(
+        "basic_auth",
+        Takes::Object(&[
+            Key::new("username", SCALAR, "User name.").required(),
+            Key::new("password", SCALAR, "Password."),
+            file("password_file"),
+        ]),
+        "HTTP basic authentication.",
+    ),
+    Key::new(
+        "authorization",
+        Takes::Object(&[
+            Key::new("type", SCALAR, "Authentication scheme.").defaults_to("Bearer"),
+            Key::new("credentials", SCALAR, "Credentials, such as a token."),
+            file("credentials_file"),
+        ]),
+        "The Authorization header.",
+    ),
+    Key::new("bearer_token", SCALAR, "Short for `authorization.credentials`."),
+    file("bearer_token_file"),
+    Key::new(
+        "http_headers",
+        Takes::Map(usize::MAX, &Takes::Any),
+        "Additional headers by name, each with lists of `values`, `secrets` or `files`.",
+    ),
+    TLS_CONFIG,
+    Key::new("proxy_url", URL, "HTTP proxy."),
+    Key::new("no_proxy", SCALAR, "Comma-separated hosts and networks that bypass `proxy_url`."),
+    Key::new(
+        "proxy_from_environment",
+        BOOLEAN,
+        "Use the proxy of HTTP_PROXY, HTTPS_PROXY and NO_PROXY.",
+    )
+    .defaults_to("false"),
+    Key::new("follow_redirects", BOOLEAN, "Follow 307 and 308 redirects within the same origin.")
+        .defaults_to("true"),
+    Key::new("enable_http2", BOOLEAN, "Allow HTTP/2.").defaults_to("true"),
+];
+
+/// Alertmanager's integrations that are not built in.
+const UNSUPPORTED: [&str; 11] = [
+    "msteams_configs",
+    "discord_configs",
+    "incidentio_configs",
+    "jira_configs",
+    "mattermost_configs",
+    "pushover_configs",
+    "rocketchat_configs",
+    "sns_configs",
+    "victorops_configs",
+    "webex_configs",
+    "wechat_configs",
+];
+
+const REJECTED: Takes = Takes::Own(&Form {
+    read: |_| {
+        Err("this kind of receiver is not built in; use webhook_configs, or keep an Alertmanager in alerts.alertmanagers".to_owned())
+    },
+    schema: || json!({"title": "unsupported", "not": {}}),
+});
+
+/// Their settings in `global`, which an existing file may have although no receiver uses them.
+const IGNORED: [&str; 6] = [
+    "jira_api_url",
+    "rocketchat_api_url",
+    "victorops_api_url",
+    "victorops_api_key",
+    "webex_api_url",
+    "wechat_api_url",
+];
+
+/// The keys of a receiver. The tables of its integrations are built once and live as long as the process.
+pub static RECEIVER: LazyLock<Vec<Key>> = LazyLock::new(|| {
+    let integration = |kind: &Kind| {
+        let shared = [
+            Key::new("send_resolved", BOOLEAN, "Also notify when alerts are resolved.")
+                .defaults_to(if kind.send_resolved { "true" } else { "false" }),
+            Key::new("timeout", DURATION, "Timeout of one delivery attempt, at most 2m.")
+                .defaults_to("10s"),
+            HTTP_CONFIG,
+        ];
+        let item = Takes::Object([kind.keys, &shared].concat().leak());
+        Key::new(kind.key, Takes::List(100, Box::leak(Box::new(item))), kind.about)
+    };
+    let own = [
+        Key::new("name", SCALAR, "Name that routes refer to.").required(),
+        Key::new("labels", LABELS, "Accepted for compatibility with Alertmanager, and ignored."),
+    ];
+    let unsupported = UNSUPPORTED.map(|name| {
+        Key::new(name, REJECTED, "Use `webhook_configs` or `alerts.alertmanagers` instead.")
+    });
+    own.into_iter().chain(unsupported).chain(KINDS.map(integration)).collect()
+});
+
+/// The keys of `global`.
+pub static GLOBAL: LazyLock<Vec<Key>> = LazyLock::new(|| {
+    let own = [
+        Key::new(
+            "resolve_timeout",
+            DURATION,
+            "How long an alert that was posted without an end time keeps firing.",
+        )
+        .defaults_to("5m"),
+        HTTP_CONFIG,
+    ];
+    let shared = KINDS.iter().flat_map(|kind| kind.keys).filter_map(in_global);
+    let ignored = IGNORED.map(|name| {
+        Key::new(name, Takes::Any, "Accepted for compatibility with Alertmanager, and ignored.")
+    });
+    own.into_iter().chain(shared).chain(ignored).collect()
+});
+
+/// The counterpart of an integration's key in `global`.
+pub(crate) fn in_global(key: &Key) -> Option<Key> {
+    Some(Key { name: key.global?, global: None, absent: Absent::Nothing, ..*key })
+}

@@ -1,0 +1,214 @@
+//! Turns the values of an integration's keys into settings: compiled templates, files and plain values.
+
+use std::path::PathBuf;
+
+use alerts::template::{self, Surroundings, Template};
+use model::{
+    decode::word,
+    kind::{Blank, Key, Table, Takes, schema::of_value},
+};
+use serde_json::Value;
+
+use crate::{
+    Reading,
+    check::{Check, check_file, check_url, one_line},
+    declared::{URL, in_global},
+    http::Tls,
+    kinds::Kind,
+    path, read,
+};
+
+/// The fault of a template whose output is blank.
+pub(crate) const BLANK: &str = "it printed nothing";
+
+#[derive(Debug, Clone)]
+pub(crate) enum Setting {
+    Plain(Value),
+    File(PathBuf),
+    Template(Template),
+    /// A template of the user's, the one to use if it fails, and the test for output that counts as a failure.
+    OrElse(Box<Self>, Template, fn(&str) -> bool),
+    List(Vec<Self>),
+    Object(Vec<(String, Self)>),
+    Tls(Tls),
+}
+
+/// A key of a kind, together with the `NAME_file` key that may replace it.
+pub(crate) struct Param {
+    pub(crate) key: Key,
+    file: Option<Key>,
+    check: Option<Check>,
+}
+
+impl Kind {
+    pub(crate) fn params(&self) -> impl Iterator<Item = Param> {
+        self.keys.iter().filter(|key| !key.name.ends_with("_file")).map(|key| Param {
+            key: *key,
+            file: self
+                .keys
+                .iter()
+                .find(|file| file.name.strip_suffix("_file") == Some(key.name))
+                .copied(),
+            check: self.checks.iter().find(|(name, _)| *name == key.name).map(|(_, check)| *check),
+        })
+    }
+}
+
+impl Param {
+    /// Its counterpart in `global`.
+    pub(crate) fn in_global(&self) -> Option<Self> {
+        Some(Self {
+            key: in_global(&self.key)?,
+            file: self.file.as_ref().and_then(in_global),
+            check: self.check,
+        })
+    }
+
+    /// The value or the file's name, as it is written.
+    pub(crate) fn raw<'a>(&self, table: &Table<'a>) -> Option<&'a Value> {
+        table.raw(self.key.name).or_else(|| table.raw(self.file?.name))
+    }
+
+    /// The integration's own setting, or else that of `global`, or else the default.
+    pub(crate) fn resolve(
+        &self,
+        table: &Table<'_>,
+        reading: &Reading<'_>,
+        is_html: bool,
+    ) -> Option<Setting> {
+        let blank = if let Takes::Template(blank) = self.key.takes { blank } else { Blank::Keep };
+        let own = self.read(table, reading, is_html);
+        let given = own.or_else(|| reading.globals.get(self.key.global?).cloned());
+        let given = given.filter(|given| !(given.is_empty() && blank == Blank::Default));
+        let default: Option<Value> = table.default(self.key.name);
+        let found = given.or_else(|| self.compile(default.as_ref()?, reading, is_html).ok())?;
+        Some(match &found {
+            Setting::Template(template) if !template.is_built_in() => {
+                let is_blank: fn(&str) -> bool = match blank {
+                    Blank::Keep => |_| false,
+                    _ if is_html => is_blank_html,
+                    _ => |text| text.trim().is_empty(),
+                };
+                let default = default.as_ref().and_then(Value::as_str).unwrap_or_default();
+                let safe = template::Library::default().compile(default, is_html).ok()?;
+                Setting::OrElse(Box::new(found), safe, is_blank)
+            }
+            _ => found,
+        })
+    }
+
+    /// The setting that `table` itself has.
+    pub(crate) fn read(
+        &self,
+        table: &Table<'_>,
+        reading: &Reading<'_>,
+        is_html: bool,
+    ) -> Option<Setting> {
+        let name = self.key.name;
+        if matches!(self.key.takes, Takes::Object(_)) {
+            return table.table(name).map(|tls| Setting::Tls(Tls::decode(&tls, reading.base)));
+        }
+        let compile = |value| {
+            self.compile(&value, reading, is_html).map_err(|why| table.problem(name, why)).ok()
+        };
+        let written = table.written::<Value>(name).and_then(compile);
+        let file = self.file.and_then(|key| Some((key.name, path(table, key.name, reading.base)?)));
+        if written.is_some() && file.is_some() {
+            table.problem(name, format!("write `{name}` or `{name}_file`, not both"));
+        }
+        let literal = table.raw(name).and_then(|value| word(value).ok());
+        if let Some(text) = literal.filter(|text| !text.trim().is_empty() && !text.contains("{{"))
+            && let Some(Err(why)) = self.check.map(|check| check(text.trim()))
+        {
+            table.warn(name, why);
+        }
+        if let Some((key, file)) = &file {
+            let is_url = of_value(&self.key.takes) == of_value(&URL);
+            let usual: Check = if is_url { check_url } else { one_line };
+            check_file(table, key, file, self.check.unwrap_or(usual));
+        }
+        written.or(file.map(|(_, file)| Setting::File(file)))
+    }
+
+    fn compile(
+        &self,
+        value: &Value,
+        reading: &Reading<'_>,
+        is_html: bool,
+    ) -> Result<Setting, String> {
+        match (self.key.takes, value) {
+            (Takes::Template(_), Value::String(text)) if text.trim().is_empty() => {
+                Ok(Setting::Plain("".into()))
+            }
+            (Takes::Template(_), Value::String(text)) => {
+                reading.library.compile(text, is_html).map(Setting::Template)
+            }
+            (_, Value::Array(_) | Value::Object(_)) => tree(value, reading),
+            _ => Ok(Setting::Plain(value.clone())),
+        }
+    }
+}
+
+/// Tags alone show nothing, and Telegram rejects such a message.
+fn is_blank_html(text: &str) -> bool {
+    let mut pieces = text.split('<');
+    let before = pieces.next().unwrap_or_default();
+    let after_tags = pieces.map(|piece| piece.split_once('>').map_or(piece, |(_, rest)| rest));
+    after_tags.chain([before]).all(|piece| piece.trim().is_empty())
+}
+
+fn tree(value: &Value, reading: &Reading<'_>) -> Result<Setting, String> {
+    Ok(match value {
+        Value::String(text) => Setting::Template(reading.library.compile(text, false)?),
+        Value::Array(all) => {
+            Setting::List(all.iter().map(|one| tree(one, reading)).collect::<Result<_, _>>()?)
+        }
+        Value::Object(all) => Setting::Object(
+            all.iter()
+                .map(|(name, one)| Ok((name.clone(), tree(one, reading)?)))
+                .collect::<Result<_, String>>()?,
+        ),
+        other => Setting::Plain(other.clone()),
+    })
+}
+
+impl Setting {
+    /// Whether it is written as a blank text.
+    pub(crate) fn is_empty(&self) -> bool {
+        matches!(self, Self::Plain(Value::String(text)) if text.trim().is_empty())
+    }
+
+    /// Its value for one message. A template that fails is told in `faults`.
+    pub(crate) fn value(
+        &self,
+        data: &template::Value,
+        around: &mut Surroundings,
+        faults: &mut Vec<String>,
+    ) -> Result<Value, String> {
+        Ok(match self {
+            Self::Plain(value) => value.clone(),
+            Self::File(file) => read(file)?.into(),
+            Self::Template(template) => template
+                .render(data, around)
+                .map_err(|why| faults.push(why))
+                .unwrap_or_default()
+                .into(),
+            Self::OrElse(own, usual, is_blank) => {
+                let before = faults.len();
+                let found = own.value(data, around, faults)?;
+                if faults.len() == before && found.as_str().is_some_and(is_blank) {
+                    faults.push(BLANK.to_owned());
+                }
+                if faults.len() == before { found } else { usual.render(data, around)?.into() }
+            }
+            Self::List(all) => {
+                all.iter().map(|one| one.value(data, around, faults)).collect::<Result<_, _>>()?
+            }
+            Self::Object(all) => all
+                .iter()
+                .map(|(name, one)| Ok((name.clone(), one.value(data, around, faults)?)))
+                .collect::<Result<_, String>>()?,
+            Self::Tls(_) => Value::Null,
+        })
+    }
+}

@@ -1,0 +1,29 @@
+//! Value types that several sections of the configuration share.
+
+use serde_json::{Value, json};
+
+use super::{Form, Takes};
+use crate::decode::{text, texts, word};
+
+/// The longest [`PATH`], in bytes.
+const MAX_PATH: usize = 4_096;
+
+/// A string, which may be empty. An unquoted number or boolean counts as its text, as in Prometheus's files.
+pub const SCALAR: Takes =
+    Takes::Own(&Form { read: |value| word(value).map(Value::from), schema: scalar });
+
+/// A list of [`SCALAR`]s.
+pub const SCALARS: Takes = Takes::Own(&Form {
+    read: |value| texts(value).map(Value::from),
+    schema: || json!({"title": "list of strings", "type": ["array", "null"], "items": scalar()}),
+});
+
+/// The path of a file that need not exist when the configuration is loaded.
+pub const PATH: Takes = Takes::Own(&Form {
+    read: |value| text(MAX_PATH)(value).map(Value::from),
+    schema: || json!({"title": "path", "type": "string", "minLength": 1, "maxLength": MAX_PATH}),
+});
+
+pub(super) fn scalar() -> Value {
+    json!({"type": ["string", "number", "boolean"]})
+}

@@ -1,0 +1,308 @@
+//! The keys of the configuration file and of the Alertmanager file, as rows for `explain` and the reference page.
+
+use model::kind::{
+    Key, Takes,
+    schema::{DURATION, of_key, of_value},
+};
+use serde_json::Value;
+
+use super::{REQUIRED, absent, markdown::cell, plain, topics};
+use crate::config;
+
+/// The topic for the whole Alertmanager file.
+pub(super) const ALERTMANAGER: &str = "alertmanager";
+/// The path of a receiver in that file.
+const RECEIVER: &str = "receivers[].";
+
+const HEAD: &str = "# Configuration reference
+
+`bellwether explain SECTION[.KEY]` prints any part of this page, such as `history`, `node.memory_limit` or `slack`.
+`bellwether check config --schema` prints the JSON Schema. In a key's path, `[]` stands for each item of a list and `*`
+for each name in a map. A required key is required only if its parent is present. A relative file path starts at the
+directory of the main configuration file. The keys of checks, sources and sinks are in [checks.md](checks.md).
+`make fix` generates this page.
+";
+
+const ALERTMANAGER_HEAD: &str = "
+## Alertmanager file
+
+`alerts.alertmanager_config_file` names this file. Relative paths start at its directory. Templates use Go's syntax.
+";
+
+/// One key.
+pub(super) struct Row {
+    /// Such as `history.scrape_configs[].job_name`.
+    pub(super) path: String,
+    pub(super) value_type: String,
+    pub(super) default: String,
+    pub(super) help: String,
+    pub(super) schema: Value,
+}
+
+impl Row {
+    /// True for the keys below `parent`, at any depth.
+    fn is_below(&self, parent: &Self) -> bool {
+        self.path.strip_prefix(&parent.path).is_some_and(|rest| rest.starts_with(['.', '[']))
+    }
+
+    /// `slack` for the list `slack_configs` of a receiver.
+    pub(super) fn integration(&self) -> Option<&str> {
+        let name = self.path.strip_prefix(RECEIVER)?.strip_suffix("_configs")?;
+        self.schema.get("items").map(|_| name)
+    }
+
+    pub(super) fn is_section(&self) -> bool {
+        !self.path.contains('.')
+    }
+}
+
+/// The rows of the configuration file, each parent before its children.
+pub(super) fn configuration() -> Vec<Row> {
+    let mut rows = from_keys(config::KEYS, "");
+    rows.extend(from_keys(&[::config::secrets::KEY], ""));
+    let mut schema = config::schema::schema();
+    if let Some(sections) = schema["properties"].as_object_mut() {
+        sections.retain(|name, _| rows.iter().all(|row| row.path != *name));
+    }
+    rows.extend(from_schema(&schema, ""));
+    rows
+}
+
+/// The rows of the Alertmanager file.
+pub(super) fn alertmanager() -> Vec<Row> {
+    from_keys(&pager::ALERTMANAGER_KEYS, "")
+}
+
+pub(super) fn from_keys(keys: &[Key], prefix: &str) -> Vec<Row> {
+    let mut rows = Vec::new();
+    for key in keys {
+        let path = format!("{prefix}{}", key.name);
+        let step = match key.takes {
+            Takes::List(..) => "[].",
+            Takes::Map(..) => ".*.",
+            _ => ".",
+        };
+        let children = from_keys(key.takes.keys(), &format!("{path}{step}"));
+        let global = key.global.map(|name| format!(" If absent, `global.{name}` applies."));
+        let help = format!("{}{}", key.about, global.unwrap_or_default());
+        rows.push(Row {
+            path,
+            value_type: type_name(&key.takes),
+            default: absent(key),
+            help,
+            schema: of_key(key),
+        });
+        rows.extend(children);
+    }
+    rows
+}
+
+/// For the sections that have a schema but no table of keys: those of resources, and the lists of sources and sinks.
+fn from_schema(object: &Value, prefix: &str) -> Vec<Row> {
+    let mut rows = Vec::new();
+    for (name, schema) in object["properties"].as_object().into_iter().flatten() {
+        let path = format!("{prefix}{name}");
+        let is_required =
+            object["required"].as_array().is_some_and(|all| all.iter().any(|one| one == name));
+        let default = if is_required { REQUIRED.to_owned() } else { plain(&schema["default"]) };
+        let mut help = plain(&schema["description"]);
+        let is_kind =
+            topics().any(|topic| topic.name == name && prefix == format!("{}s[].", topic.sort));
+        let mut children = Vec::new();
+        if is_kind {
+            help += &format!(" See `bellwether explain {name}`.");
+        } else if name != "check" && name != "templates" {
+            for (step, inner) in
+                [(".", schema), ("[].", &schema["items"]), (".*.", &schema["additionalProperties"])]
+            {
+                let forms = inner["anyOf"].as_array().into_iter().flatten().chain([inner]);
+                children.extend(forms.flat_map(|form| from_schema(form, &format!("{path}{step}"))));
+            }
+        }
+        rows.push(Row {
+            path,
+            value_type: schema_type(schema),
+            default,
+            help,
+            schema: schema.clone(),
+        });
+        rows.extend(children);
+    }
+    rows
+}
+
+fn type_name(takes: &Takes) -> String {
+    match takes {
+        Takes::Size(min, max) => format!("size, {} to {}", size(*min), size(*max)),
+        Takes::Span(min, max) => format!("duration, {min} to {max}"),
+        Takes::File(_) => "path".to_owned(),
+        Takes::Template(_) => "template".to_owned(),
+        Takes::Shorthand(keys) => format!("{} or object", type_name(&keys[0].takes)),
+        Takes::List(_, item) => format!("list of {}", type_name(item)),
+        Takes::Map(_, item) => format!("map of {}", type_name(item)),
+        _ => schema_type(&of_value(takes)),
+    }
+}
+
+fn schema_type(schema: &Value) -> String {
+    if let Some(values) = schema["enum"].as_array() {
+        let shown =
+            values.iter().map(|value| if value == "" { "''".to_owned() } else { plain(value) });
+        return format!("one of {}", shown.collect::<Vec<_>>().join(", "));
+    }
+    // Of several JSON types, the first is the usual one.
+    let json_type = schema["type"].as_str().or(schema["type"][0].as_str());
+    match (
+        schema["title"].as_str().or(json_type),
+        schema["minimum"].as_f64().zip(schema["maximum"].as_f64()),
+    ) {
+        _ if schema["pattern"] == DURATION => "duration".to_owned(),
+        (Some("array"), _) => format!("list of {}", schema_type(&schema["items"])),
+        (Some(name), Some((min, max))) => format!("{name}, {min} to {max}"),
+        (Some(name), None) => name.to_owned(),
+        (None, _) => schema["anyOf"]
+            .as_array()
+            .and_then(|all| all.last())
+            .map_or("any".to_owned(), schema_type),
+    }
+}
+
+/// In the largest unit that the parser reads and that divides it.
+fn size(bytes: u64) -> String {
+    let power = if bytes == 0 { 0 } else { (bytes.trailing_zeros() as usize / 10).min(4) };
+    format!("{}{}", bytes >> (10 * power), ["", "KiB", "MiB", "GiB", "TiB"][power])
+}
+
+/// The row at `path` and those below it. `[]` and `.*` may be left out.
+pub(super) fn select(rows: Vec<Row>, path: &str) -> Vec<Row> {
+    let bare =
+        |path: &str| format!("{}.", path.replace("[]", "").replace(".*", "").to_ascii_lowercase());
+    let wanted = bare(path);
+    rows.into_iter().filter(|row| bare(&row.path).starts_with(&wanted)).collect()
+}
+
+/// Selects in the Alertmanager file, where `slack.title` is short for `receivers.slack_configs.title`.
+pub(super) fn select_alertmanager(path: &str) -> Vec<Row> {
+    let (first, rest) = path.split_at(path.find('.').unwrap_or(path.len()));
+    if first == ALERTMANAGER {
+        return rest.strip_prefix('.').map_or_else(alertmanager, select_alertmanager);
+    }
+    let mut rows = select(alertmanager(), path);
+    let integration = format!("{RECEIVER}{}_configs{rest}", first.trim_end_matches("_configs"));
+    rows.extend(select(alertmanager(), &integration));
+    rows
+}
+
+/// Replaces the children of an object by a reference if an earlier object has the same ones, such as `http_config`.
+pub(super) fn deduplicate(rows: Vec<Row>) -> Vec<Row> {
+    let children = |row: &Row| {
+        let inner = row.schema.get("items").unwrap_or(&row.schema);
+        inner
+            .get("properties")
+            .filter(|keys| keys.as_object().is_some_and(|keys| keys.len() > 1))
+            .cloned()
+    };
+    let (mut unique, mut collapsed): (Vec<Row>, Option<usize>) = (Vec::new(), None);
+    for mut row in rows {
+        if collapsed.is_some_and(|parent| row.is_below(&unique[parent])) {
+            continue;
+        }
+        let own = children(&row);
+        if let Some(first) =
+            own.and_then(|own| unique.iter().find(|other| children(other).as_ref() == Some(&own)))
+        {
+            row.help += &format!(" Same keys as `{}`.", first.path);
+            collapsed = Some(unique.len());
+        }
+        unique.push(row);
+    }
+    unique
+}
+
+/// docs/configuration.md.
+pub(super) fn page() -> String {
+    let markdown = |rows: Vec<Row>, level: &str| {
+        let mut text = String::new();
+        for row in deduplicate(rows) {
+            if let Some(name) = row.integration().or(row.is_section().then_some(&row.path)) {
+                text += &format!(
+                    "\n{level} {name}\n\n| key | type | default | description |\n|---|---|---|---|\n"
+                );
+            }
+            let default = match row.default.as_str() {
+                "" | REQUIRED => row.default.clone(),
+                value => format!("`{value}`"),
+            };
+            text += &format!(
+                "| `{}` | {} | {} | {} |\n",
+                row.path,
+                row.value_type,
+                cell(&default),
+                cell(&row.help)
+            );
+        }
+        text
+    };
+    [HEAD, &markdown(configuration(), "##"), ALERTMANAGER_HEAD, &markdown(alertmanager(), "###")]
+        .concat()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn paths(rows: &[Row]) -> Vec<&str> {
+        rows.iter().map(|row| row.path.as_str()).collect()
+    }
+
+    #[cfg(feature = "pulsar")]
+    #[test]
+    fn the_reference_page_is_up_to_date() {
+        let written = include_str!("../../../../docs/configuration.md");
+        assert_eq!(page(), written, "`make fix` regenerates docs/configuration.md");
+    }
+
+    #[test]
+    fn every_section_is_explained_and_every_key_has_a_help_text() {
+        for name in config::schema::schema()["properties"].as_object().unwrap().keys() {
+            assert_eq!(select(configuration(), name)[0].path, *name);
+        }
+        for row in configuration().iter().chain(&alertmanager()) {
+            assert!(row.help.ends_with('.'), "{}: {:?}", row.path, row.help);
+        }
+    }
+
+    #[test]
+    fn a_path_selects_whole_names_and_may_omit_list_markers() {
+        let rows = select(configuration(), "history.rollups");
+        assert_eq!(
+            paths(&rows),
+            ["history.rollups", "history.rollups[].after", "history.rollups[].every"]
+        );
+        assert_eq!(paths(&select(configuration(), "secrets.file")), ["secrets.*.file"]);
+        assert!(select(configuration(), "node.memory").is_empty());
+        assert_eq!(
+            select(configuration(), "node.memory_limit")[0].value_type,
+            "size, 64MiB to 1024TiB"
+        );
+        for path in
+            ["slack.title", "slack_configs.title", "alertmanager.receivers.slack_configs.title"]
+        {
+            assert_eq!(paths(&select_alertmanager(path)), ["receivers[].slack_configs[].title"]);
+        }
+    }
+
+    #[test]
+    fn a_repeated_object_refers_to_its_first_occurrence() {
+        const PAIR: Takes =
+            Takes::Object(&[Key::new("x", Takes::YesNo, "X."), Key::new("y", Takes::YesNo, "Y.")]);
+        let keys = [
+            Key::new("a", PAIR, "A."),
+            Key::new("b", PAIR, "B."),
+            Key::new("bb", Takes::YesNo, "C."),
+        ];
+        let rows = deduplicate(from_keys(&keys, ""));
+        assert_eq!(paths(&rows), ["a", "a.x", "a.y", "b", "bb"]);
+        assert_eq!(rows[3].help, "B. Same keys as `a`.");
+    }
+}
