@@ -242,10 +242,12 @@ async fn serve(
     // Beside those of its own shards.
     let lent = (descriptors.probes / 4).max(16);
     let sources = cost::Sources::default();
+    sources.register_calls(shards);
+    history.register_calls();
     let own = elsewhere::Own::of(&config);
     let settings = Settings {
         shards: shards.clone(),
-        build_probe: elsewhere::build_probe(probes, own, lent, (shards, &sources, history)),
+        build_probe: elsewhere::build_probe(probes, own, lent, (shards, &sources)),
         places: descriptors.probes,
         sinks: wiring::sinks(&config, shards).await?,
         metrics: metrics.actors.clone(),

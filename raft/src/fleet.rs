@@ -1,7 +1,7 @@
 //! What the nodes of a cluster are to each other: who belongs to it, what each knows, and where replicas and leads go.
 
 pub(crate) mod ask;
-pub(crate) mod examine;
+pub(crate) mod calls;
 mod nodes;
 pub mod placement;
 mod reconcile;
@@ -26,7 +26,7 @@ use crate::{
     group::{Group, members::MembersError, peer::PeerTransport},
     node::{Groups, Options},
 };
-use examine::Examine;
+use calls::Handlers;
 use reconcile::Moves;
 use survey::SinkSource;
 use turns::Renewals;
@@ -39,8 +39,7 @@ pub(crate) struct Fleet {
     leaving: AtomicBool,
     /// Lent by whoever runs the sinks.
     sinks: OnceLock<SinkSource>,
-    /// Lent by whoever makes checks.
-    examine: OnceLock<Examine>,
+    pub(crate) handlers: Handlers,
     renewals: Renewals,
     pub(crate) groups: Groups,
 }
@@ -54,7 +53,7 @@ impl Fleet {
             moves: Moves::default(),
             leaving: AtomicBool::new(false),
             sinks: OnceLock::new(),
-            examine: OnceLock::new(),
+            handlers: Handlers::default(),
             renewals: Renewals::default(),
             groups: Groups::open(options).await?,
         })

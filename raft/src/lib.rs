@@ -5,7 +5,7 @@
 //! [`apply`](mod@crate) turns it into rows, events and index entries in one atomic batch.
 //!
 //! Each folder is a layer, and uses those before it alone: `base`, `command`, `store`, `state`, `apply`, `group`,
-//! `node`, `fleet`, `shards`. `tests/layers.rs` holds them to it.
+//! `node`, `fleet`, `shards`. The crate `tests/imports` holds them to it.
 //!
 //! Invariants:
 //! - nothing is acknowledged before it is durable on a majority;
@@ -44,7 +44,7 @@ pub use command::{
     Token, TurnChange,
 };
 pub use fleet::{
-    examine::Examine,
+    calls::legacy as legacy_calls,
     placement,
     survey::{
         DiskReport, NodeReport, SinkHealth, SinkSource, SinkState, SinkStatus, SinkSurvey, Survey,

@@ -13,11 +13,11 @@ use model::{
     cost::{Answer, Question},
 };
 use parking_lot::Mutex;
-use raft::Shards;
-use serde_json::{Value, json};
+use raft::{Shards, legacy_calls::COST};
+use serde_json::{Map, Value, json};
 use tokio::{runtime::Handle, sync::Semaphore};
 
-/// The key of a question among what nodes ask each other to examine.
+/// The only key of a request, by which version 0.2.0 recognises the call.
 const KEY: &str = "cost";
 /// Below the deadline of a request.
 const PATIENCE: Duration = Duration::from_secs(8);
@@ -58,7 +58,8 @@ impl Sources {
                     }
                     node => {
                         let what = json!({KEY: (id, question)}).to_string().into_bytes();
-                        let answer = shards.examine_on(node, what, (PATIENCE, PATIENCE)).await?;
+                        let answer =
+                            shards.call_node(node, COST, what, (PATIENCE, PATIENCE)).await?;
                         serde_json::from_slice(&answer).map_err(|error| error.to_string())
                     }
                 }
@@ -66,14 +67,16 @@ impl Sources {
         })
     }
 
-    /// Whether another node asks about money.
-    pub(super) fn is_meant(document: &Value) -> bool {
-        document.get(KEY).is_some()
+    /// Serves the cost queries of other nodes from now on.
+    pub(super) fn register_calls(&self, shards: &Shards) {
+        shards.register_call(COST, self.clone(), |sources, body, _| sources.answer_peer(body));
     }
 
-    pub(super) async fn answer_peer(&self, mut document: Value) -> Result<Vec<u8>, String> {
-        let (id, question) =
-            serde_json::from_value(document[KEY].take()).map_err(|error| error.to_string())?;
+    async fn answer_peer(self, body: Vec<u8>) -> Result<Vec<u8>, String> {
+        let mut document: Map<String, Value> =
+            serde_json::from_slice(&body).map_err(|error| error.to_string())?;
+        let query = document.remove(KEY).unwrap_or_default();
+        let (id, question) = serde_json::from_value(query).map_err(|error| error.to_string())?;
         serde_json::to_vec(&self.answer(&Handle::current(), &id, question).await?)
             .map_err(|error| error.to_string())
     }

@@ -7,13 +7,15 @@ use std::{collections::BTreeSet, sync::Arc, time::Duration};
 use actors::{BuildProbe, Pool};
 use checks::{Probes, host::HostCheck};
 use futures_util::future::{BoxFuture, FutureExt};
-use history::History;
 use kit::{Finding, Probe};
 use model::{
     CheckSpec, Miss, ResourceId, ResourceSpec, ResourceType, check::Runs, kind::Check,
     outcome::clean, spec::Origin,
 };
-use raft::Shards;
+use raft::{
+    Shards,
+    legacy_calls::{HOST_CHECK, REGION_CHECK},
+};
 use serde_json::Value;
 use tokio::time::Instant;
 
@@ -45,33 +47,19 @@ pub(super) fn build_probe(
     probes: Probes,
     own: Own,
     places: usize,
-    (shards, sources, history): (&Shards, &Sources, &History),
+    (shards, sources): (&Shards, &Sources),
 ) -> BuildProbe {
     let probes = Arc::new(probes);
     let lent =
         Arc::new(Lent::new(Arc::clone(&probes), own.clone(), Pool::new(places, shards.stalls())));
-    let (hosts, name) = (Arc::clone(&probes), own.name.clone());
-    let (asked, history) = (sources.clone(), history.clone());
-    shards.lend_checks(Box::new(move |what, within| {
-        let (hosts, name, lent) = (Arc::clone(&hosts), name.clone(), Arc::clone(&lent));
-        let (asked, history, deadline) = (asked.clone(), history.clone(), Instant::now() + within);
-        async move {
-            if history::is_peer_request(&what) {
-                return history.answer_peer(&what).await.map_err(|why| why.to_string());
-            }
-            let document: Value = serde_json::from_slice(&what).map_err(|e| e.to_string())?;
-            if Sources::is_meant(&document) {
-                return asked.answer_peer(document).await;
-            }
-            let finding = if Lent::is_meant(&document) {
-                lent.examine(&document, deadline).await
-            } else {
-                hosts.build(&wanted(&name, &document)?, Origin::Api).run(deadline).await
-            };
-            serde_json::to_vec(&finding).map_err(|error| error.to_string())
-        }
-        .boxed()
-    }));
+    shards.register_call(REGION_CHECK, lent, |lent, body, deadline| async move {
+        encode(&lent.examine(&decode(&body)?, deadline).await)
+    });
+    let host = (Arc::clone(&probes), own.name.clone());
+    shards.register_call(HOST_CHECK, host, |(probes, name), body, deadline| async move {
+        let probe = probes.build(&wanted(&name, &decode(&body)?)?, Origin::Api);
+        encode(&probe.run(deadline).await)
+    });
     let (shards, sources) = (shards.clone(), sources.clone());
     Arc::new(move |spec, origin| {
         if let Some(node) = spec.check.node().filter(|node| **node != *own.name) {
@@ -84,6 +72,14 @@ pub(super) fn build_probe(
             None => sources.noted(&spec.id, probes.build(spec, origin)),
         }
     })
+}
+
+fn decode(body: &[u8]) -> Result<Value, String> {
+    serde_json::from_slice(body).map_err(|error| error.to_string())
+}
+
+fn encode(finding: &Finding) -> Result<Vec<u8>, String> {
+    serde_json::to_vec(finding).map_err(|error| error.to_string())
 }
 
 /// Only its host: a node that was taken over could have anything else done here.
@@ -105,7 +101,10 @@ struct Elsewhere {
 
 impl Elsewhere {
     async fn ask(&self, within: Duration) -> Result<Finding, String> {
-        let found = self.shards.examine_at(&self.node, self.what.clone(), within).await?;
+        let node = self.shards.node_named(&self.node).ok_or("the cluster has no such node")?;
+        // A tenth of the time is left for the response to arrive.
+        let limits = (within * 9 / 10, within);
+        let found = self.shards.call_node(node, HOST_CHECK, self.what.clone(), limits).await?;
         serde_json::from_slice(&found).map_err(|error| error.to_string())
     }
 }

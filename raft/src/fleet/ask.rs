@@ -7,12 +7,13 @@ use serde::{Deserialize, Serialize};
 
 use super::{
     Fleet,
+    calls::legacy,
     placement::Action,
     survey::{NodeReport, SinkHealth},
 };
 use crate::group::{
     beat::at_once,
-    peer::{Call, Haste, LONGEST_CALL, decode, encode},
+    peer::{Call, Haste, decode, encode},
 };
 
 /// Where a group's number stands in other calls.
@@ -29,8 +30,10 @@ pub(crate) enum NodeRequest {
     Change { group: u64, action: Action },
     /// How do its sinks do?
     Sinks,
-    /// How is what only this node can examine? It has so many milliseconds.
-    Examine { what: Vec<u8>, millis: u64 },
+    /// One of the [`legacy`] calls. Version 0.2.0 ignores `name`, and from it `name` is empty.
+    LegacyCall { body: Vec<u8>, millis: u64, name: String },
+    /// Any other call, whose handler has `millis`. Version 0.2.0 cannot decode this variant, so it runs nothing.
+    Call { name: String, body: Vec<u8>, millis: u64 },
 }
 
 /// What is answered.
@@ -39,7 +42,7 @@ pub(crate) enum NodeResponse {
     Report(NodeReport),
     Done,
     Sinks(Vec<SinkHealth>),
-    Examined(Vec<u8>),
+    Called(Vec<u8>),
 }
 
 impl Fleet {
@@ -92,9 +95,13 @@ impl Fleet {
             }
             NodeRequest::Report => NodeResponse::Report(self.node_report()),
             NodeRequest::Sinks => NodeResponse::Sinks(self.node_sinks()),
-            NodeRequest::Examine { what, millis } => {
-                let within = Duration::from_millis(millis).min(LONGEST_CALL);
-                NodeResponse::Examined(self.examine_here(what, within).await?)
+            NodeRequest::LegacyCall { body, millis, name } if name.is_empty() => {
+                let name = legacy::infer_name(&body);
+                NodeResponse::Called(self.handlers.serve(name, body, millis).await?)
+            }
+            NodeRequest::LegacyCall { body, millis, name }
+            | NodeRequest::Call { name, body, millis } => {
+                NodeResponse::Called(self.handlers.serve(&name, body, millis).await?)
             }
             NodeRequest::Finish { group } => {
                 self.finish_change(group).await.map_err(|error| error.to_string())?;

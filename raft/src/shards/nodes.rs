@@ -4,15 +4,13 @@ use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use model::NodeId;
+use tokio::time::Instant;
 
 use super::Shards;
 use crate::{
     base::error::ProposeError,
     command::{KeyDigest, NodeFacts, NodeStanding, Refusal, Shown},
-    fleet::{
-        examine::Examine,
-        survey::{NodeReport, Survey},
-    },
+    fleet::survey::{NodeReport, Survey},
     state::{
         NodeRecord, Turns,
         acquaintance::{Acquaintance, Stranger, acquaintance, barred},
@@ -141,35 +139,45 @@ impl Shards {
         self.fleet.reached(node);
     }
 
-    /// Has this node examine what others ask it to. What is lent later than the first is dropped.
-    pub fn lend_checks(&self, examine: Examine) {
-        self.fleet.lend_checks(examine);
-    }
-
-    /// Has the node of this name examine something that no other can.
+    /// Serves the call `name` for other nodes. `handler` gets a clone of `state`, the request body and a deadline,
+    /// and returns the response body. It must validate the request and limit its own concurrency.
     ///
-    /// # Errors
-    /// Says why it did not.
-    pub fn examine_at<'a>(
-        &'a self,
-        name: &'a str,
-        what: Vec<u8>,
-        within: Duration,
-    ) -> BoxFuture<'a, Result<Vec<u8>, String>> {
-        Box::pin(self.fleet.examine_at(name, what, within))
-    }
-
-    /// The same of a node by its id, which has so long for it, and so long to answer.
-    ///
-    /// # Errors
-    /// Says why it did not.
-    pub fn examine_on(
+    /// # Panics
+    /// The name is already registered.
+    pub fn register_call<S, F>(
         &self,
+        name: &'static str,
+        state: S,
+        handler: impl Fn(S, Vec<u8>, Instant) -> F + Send + Sync + 'static,
+    ) where
+        S: Clone + Send + Sync + 'static,
+        F: Future<Output = Result<Vec<u8>, String>> + Send + 'static,
+    {
+        self.fleet.handlers.register(
+            name,
+            Box::new(move |body, deadline| Box::pin(handler(state.clone(), body, deadline))),
+        );
+    }
+
+    /// Calls the handler that another node has registered as `name`. `time_limit` sets the handler's deadline, and
+    /// `timeout` limits the wait for the response.
+    ///
+    /// # Errors
+    /// The node is unreachable or too slow, has no such handler, or the handler failed.
+    pub fn call_node<'a>(
+        &'a self,
         node: NodeId,
-        what: Vec<u8>,
-        within: (Duration, Duration),
-    ) -> BoxFuture<'_, Result<Vec<u8>, String>> {
-        Box::pin(self.fleet.examine_on(node, what, within))
+        name: &'a str,
+        body: Vec<u8>,
+        (time_limit, timeout): (Duration, Duration),
+    ) -> BoxFuture<'a, Result<Vec<u8>, String>> {
+        Box::pin(self.fleet.call_node(node, name, body, (time_limit, timeout)))
+    }
+
+    /// The member of the cluster with this name.
+    #[must_use]
+    pub fn node_named(&self, name: &str) -> Option<NodeId> {
+        self.fleet.node_named(name)
     }
 
     /// The nodes of a region.

@@ -36,7 +36,6 @@ use tracing::error;
 
 pub use ask::{Asking, QUERY_TIME};
 pub use endpoint::Endpoint;
-pub use peers::is_peer_request;
 pub use resources::{ITEM, PREFIX, label_name};
 pub use scrape::TargetState;
 pub use settings::{KEYS, Reading, Settings};

@@ -4,14 +4,14 @@ use std::{collections::HashMap, sync::Arc, time::Duration};
 
 use model::NodeId;
 use parking_lot::Mutex;
-use raft::{JournalPage, NodeStanding};
+use raft::{JournalPage, NodeStanding, legacy_calls::HISTORY};
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use series::Part;
 use tokio::time::Instant;
 
 use crate::{History, Shared, Unavailable};
 
-/// What a request begins with. Whatever else nodes ask each other to examine is JSON.
+/// Prefix of every request, by which version 0.2.0 recognises the call.
 const MARK: &[u8] = b"\0history";
 /// The bytes of one answer, which heartbeats on the same connection wait for.
 pub(crate) const PIECE: usize = 256 << 10;
@@ -73,22 +73,19 @@ impl Leases {
     }
 }
 
-/// Whether what another node asks is for [`History::answer_peer`].
-#[must_use]
-pub fn is_peer_request(bytes: &[u8]) -> bool {
-    bytes.starts_with(MARK)
-}
-
 fn encode(message: &impl Serialize) -> Vec<u8> {
     postcard::to_stdvec(message).expect("messages are plain data")
 }
 
 impl History {
-    /// Answers the history of another node.
-    ///
-    /// # Errors
-    /// Why it does not.
-    pub async fn answer_peer(&self, bytes: &[u8]) -> Result<Vec<u8>, Unavailable> {
+    /// Serves the requests of other nodes' histories from now on.
+    pub fn register_calls(&self) {
+        self.0.shards.register_call(HISTORY, self.clone(), |history, body, _| async move {
+            history.answer_peer(&body).await.map_err(|error| error.0)
+        });
+    }
+
+    async fn answer_peer(&self, bytes: &[u8]) -> Result<Vec<u8>, Unavailable> {
         let request = bytes.strip_prefix(MARK).and_then(|rest| postcard::from_bytes(rest).ok());
         let shared = &self.0;
         match request.ok_or_else(|| Unavailable("the request cannot be read".to_owned()))? {
@@ -127,10 +124,8 @@ impl Shared {
         node: NodeId,
         request: &Request,
     ) -> Result<T, Unavailable> {
-        let answer = self
-            .shards
-            .examine_on(node, [MARK, &encode(request)].concat(), (PATIENCE, PATIENCE))
-            .await;
+        let body = [MARK, &encode(request)].concat();
+        let answer = self.shards.call_node(node, HISTORY, body, (PATIENCE, PATIENCE)).await;
         postcard::from_bytes(&answer.map_err(Unavailable)?)
             .map_err(|_| Unavailable("its answer cannot be read".to_owned()))
     }

@@ -20,14 +20,14 @@ use model::{
     outcome::clean,
     spec::{Defaults, Origin, SpecDecoder},
 };
-use raft::Shards;
+use raft::{Shards, legacy_calls::REGION_CHECK};
 use serde_json::{Value, json};
 use tokio::time::Instant;
 
 use super::Own;
 use crate::kinds::KINDS;
 
-/// Where the declaration stands in what is asked of a node.
+/// The only key of a request, by which version 0.2.0 recognises the call.
 const DECLARED: &str = "declared";
 /// So long an answer may be on its way; less than the pool gives to a probe beyond its deadline.
 const WAY: Duration = Duration::from_millis(500);
@@ -73,8 +73,9 @@ impl InRegion {
     }
 
     async fn ask_one(&self, node: NodeId, within: Duration) -> Option<Finding> {
-        let found = self.shards.examine_on(node, self.what.clone(), (within, within + WAY)).await;
-        serde_json::from_slice(&found.ok()?).ok()
+        let call =
+            self.shards.call_node(node, REGION_CHECK, self.what.clone(), (within, within + WAY));
+        serde_json::from_slice(&call.await.ok()?).ok()
     }
 }
 
@@ -132,11 +133,6 @@ impl Lent {
         let spec =
             spec.filter(|spec| spec.probe_region.is_some() && spec.probe_region == self.own.region);
         spec.ok_or_else(|| format!("node {} is in another region", self.own.name))
-    }
-
-    /// Whether this is what others ask for here.
-    pub(super) fn is_meant(document: &Value) -> bool {
-        document.get(DECLARED).is_some()
     }
 }
 
