@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use tokio::time::{Instant, sleep};
 use tracing::warn;
 
-use crate::{Settings, Shared, lead::Office, settings::Peer};
+use crate::{Settings, Shared, leader_state::LeaderState, settings::Peer};
 
 const LOOK: Duration = Duration::from_secs(1);
 const AGAIN: Millis = Millis::from_secs(60);
@@ -47,12 +47,12 @@ impl Peer {
     }
 }
 
-pub(crate) async fn run((office, settings): (Arc<Office>, Arc<Settings>), number: usize) {
+pub(crate) async fn run((leader, settings): (Arc<LeaderState>, Arc<Settings>), number: usize) {
     let mut sent: BTreeMap<Fingerprint, (Version, Instant)> = BTreeMap::new();
     loop {
         sleep(LOOK).await;
         let due: Vec<_> = {
-            let (desk, now) = (office.desk.lock(), office.now().wall);
+            let (desk, now) = (leader.desk.lock(), leader.now().wall);
             sent.retain(|id, (_, at)| {
                 desk.alert(*id).is_some() && at.elapsed() < AGAIN.as_duration()
             });
@@ -63,13 +63,13 @@ pub(crate) async fn run((office, settings): (Arc<Office>, Arc<Settings>), number
                 .filter(|(id, alert)| sent.get(id).is_none_or(|(sent, _)| *sent != version(alert)));
             due.map(|(id, alert)| (id, version(alert), posted(alert, &settings, now))).collect()
         };
-        if due.is_empty() || office.shared.shards.meta_barrier().await.is_err() {
+        if due.is_empty() || leader.shared.shards.meta_barrier().await.is_err() {
             continue;
         }
         for batch in due.chunks(BATCH) {
             if !settings.alertmanagers[number]
                 .post(
-                    &office.shared,
+                    &leader.shared,
                     "/api/v2/alerts",
                     batch.iter().map(|one| one.2.clone()).collect(),
                 )

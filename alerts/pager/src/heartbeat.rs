@@ -5,24 +5,24 @@ use std::sync::Arc;
 use serde_json::json;
 use tokio::time::sleep;
 
-use crate::{Settings, lead::Office, settings::Peer};
+use crate::{Settings, leader_state::LeaderState, settings::Peer};
 
-pub(crate) async fn run((office, settings): (Arc<Office>, Arc<Settings>)) {
+pub(crate) async fn run((leader, settings): (Arc<LeaderState>, Arc<Settings>)) {
     let Some((peer, interval)) = &settings.heartbeat else { return };
-    let shards = &office.shared.shards;
+    let shards = &leader.shared.shards;
     loop {
         // An entry, since a majority that answers may still be unable to store an alert.
         let is_well =
-            office.probe().await && !office.shared.is_stalled() && delivers(&office, &settings);
+            leader.probe().await && !leader.shared.is_stalled() && delivers(&leader, &settings);
         let body = json!({"cluster": shards.cluster().name, "status": "alive"});
-        let is_sent = is_well && peer.post(&office.shared, "", body).await;
+        let is_sent = is_well && peer.post(&leader.shared, "", body).await;
         sleep(if is_sent { interval.as_duration() } else { interval.as_duration() / 4 }).await;
     }
 }
 
 /// False while a notification reaches nobody. The alert about that may take the same broken route.
-fn delivers(office: &Office, settings: &Settings) -> bool {
-    let fails = |peer: &Peer| office.shared.counts.failing.lock().contains_key(&peer.name);
+fn delivers(leader: &LeaderState, settings: &Settings) -> bool {
+    let fails = |peer: &Peer| leader.shared.counts.failing.lock().contains_key(&peer.name);
     let is_cut_off = !settings.alertmanagers.is_empty() && settings.alertmanagers.iter().all(fails);
-    !is_cut_off && !office.desk.lock().is_undeliverable(office.now())
+    !is_cut_off && !leader.desk.lock().is_undeliverable(leader.now())
 }

@@ -3,19 +3,21 @@
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use alerts::{Changes, Desk, Letter, Note, Now, Outcome, Receipt, pages};
-use model::{Millis, ShardId, ShardTime, Term};
+use model::Term;
 use parking_lot::Mutex;
 use raft::{BookChange, Role};
 use tokio::{
     task::JoinSet,
     time::{Instant, sleep, sleep_until},
 };
-use tracing::{debug, error};
+use tracing::error;
 
 use crate::{
     Evaluations, Settings, Shared, forward,
     health::{Fleet, HealthAlerts},
-    heartbeat, rules,
+    heartbeat,
+    leader_state::{LeaderState, store},
+    rules,
     send::{Lease, send},
     uptime, watchman,
 };
@@ -24,23 +26,8 @@ use crate::{
 const TICK: Duration = Duration::from_millis(250);
 /// For so long a former leader tries to say what became of its messages. By then they are sent again.
 const HANDING: Duration = Duration::from_secs(12);
-/// The most bytes of one entry of the log, unless one page has more.
-const ENTRY: usize = 512 * 1_024;
 /// The first rules that version 0.2.0 does not know.
 const UPGRADED: u32 = 7;
-
-/// What the tasks of one term share.
-pub(crate) struct Office {
-    pub(crate) shared: Arc<Shared>,
-    pub(crate) desk: Mutex<Desk>,
-    /// The shards of which this node has had all that was committed, at some moment of this term. It may have less of
-    /// others than its predecessor, and would resolve what is still wrong.
-    pub(crate) level: Mutex<BTreeSet<ShardId>>,
-    /// Start of the last write that a majority confirmed in this term.
-    confirmed: Mutex<Instant>,
-    term: Term,
-    began: (ShardTime, Instant),
-}
 
 pub(crate) async fn run(shared: Arc<Shared>) {
     let mut role = shared.shards.meta_role();
@@ -58,19 +45,6 @@ pub(crate) async fn run(shared: Arc<Shared>) {
         (*shared.evaluations.lock(), *shared.stored.lock()) = (None, None);
         shared.counts.follow();
     }
-}
-
-/// Stores a change, for as long as its term lasts.
-async fn store(shared: &Shared, change: BookChange) -> Option<ShardTime> {
-    let leads = || matches!(*shared.shards.meta_role().borrow(), Role::Leader(now) if Some(now.term) == change.term);
-    while leads() {
-        match shared.shards.write_book(change.clone()).await {
-            Ok(time) => return Some(time),
-            Err(why) => debug!(%why, "alerts are stored later"),
-        }
-        shared.stop.run_until_cancelled(sleep(TICK)).await?;
-    }
-    None
 }
 
 async fn lead(shared: Arc<Shared>, term: Term) {
@@ -96,7 +70,7 @@ async fn lead(shared: Arc<Shared>, term: Term) {
         Now { time, wall: shared.shards.now() },
     );
     *shared.evaluations.lock() = Some(Evaluations::stored(&shared));
-    let office = Arc::new(Office {
+    let leader = Arc::new(LeaderState {
         shared,
         desk: Mutex::new(desk),
         level: Mutex::default(),
@@ -107,9 +81,9 @@ async fn lead(shared: Arc<Shared>, term: Term) {
     let (mut sends, mut receipts) = (JoinSet::new(), Vec::new());
     for generation in 0.. {
         let current = Arc::clone(&settings.borrow_and_update());
-        let mut helpers = office.begin(&current, generation > 0);
+        let mut helpers = leader.begin(&current, generation > 0);
         let goes_on =
-            office.work(&current, &settings, &mut helpers, (&mut sends, &mut receipts)).await;
+            leader.work(&current, &settings, &mut helpers, (&mut sends, &mut receipts)).await;
         // None may raise an alert by settings that are no more.
         helpers.shutdown().await;
         if goes_on.is_none() {
@@ -117,7 +91,7 @@ async fn lead(shared: Arc<Shared>, term: Term) {
         }
     }
     // It goes on by itself, since this node may lead again at once.
-    let (shared, is_stopping) = (Arc::clone(&office.shared), office.shared.stop.is_cancelled());
+    let (shared, is_stopping) = (Arc::clone(&leader.shared), leader.shared.stop.is_cancelled());
     let handing = tokio::spawn(hand_over(shared, sends, receipts));
     if is_stopping {
         let _ = handing.await;
@@ -143,14 +117,7 @@ async fn hand_over(shared: Arc<Shared>, mut sends: JoinSet<Receipt>, mut receipt
     }
 }
 
-impl Office {
-    pub(crate) fn now(&self) -> Now {
-        Now {
-            time: self.began.0.plus(Millis::of(self.began.1.elapsed())),
-            wall: self.shared.shards.now(),
-        }
-    }
-
+impl LeaderState {
     /// Starts what works by these settings.
     fn begin(self: &Arc<Self>, settings: &Arc<Settings>, is_reload: bool) -> JoinSet<()> {
         let origins: BTreeSet<&str> = settings
@@ -274,40 +241,5 @@ impl Office {
             *next = Instant::now() + TICK.max(began.elapsed() * 4);
         }
         (desk.letters(&settings.plan, self.now()), desk.changes())
-    }
-
-    /// Whether a majority can store something.
-    pub(crate) async fn probe(&self) -> bool {
-        self.shared.confirm(self.term).await
-    }
-
-    pub(crate) async fn store(
-        &self,
-        Changes { filed, open, forget_before }: Changes,
-    ) -> Option<()> {
-        let empty = || BookChange { term: Some(self.term), ..BookChange::default() };
-        let (mut change, mut bytes) = (BookChange { forget_before, ..empty() }, 0);
-        let all = filed
-            .into_iter()
-            .map(|(key, value)| (key, Some(value), true))
-            .chain(open.into_iter().map(|(key, value)| (key, value, false)));
-        for (key, value, is_filed) in all {
-            bytes += key.len() + value.as_ref().map_or(0, |value| value.len());
-            match value {
-                Some(value) if is_filed => change.filed.push((key, value)),
-                value => change.open.push((key, value)),
-            }
-            if bytes >= ENTRY {
-                store(&self.shared, std::mem::replace(&mut change, empty())).await?;
-                bytes = 0;
-            }
-        }
-        if bytes > 0 {
-            let began = Instant::now();
-            store(&self.shared, change).await?;
-            *self.confirmed.lock() = began;
-        }
-        let leads = matches!(*self.shared.shards.meta_role().borrow(), Role::Leader(now) if now.term == self.term);
-        leads.then_some(())
     }
 }

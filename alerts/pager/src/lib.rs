@@ -10,6 +10,7 @@ mod forward;
 mod health;
 mod heartbeat;
 mod lead;
+mod leader_state;
 mod metrics;
 mod rules;
 mod send;

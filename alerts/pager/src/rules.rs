@@ -18,7 +18,7 @@ use series::Batch;
 use tokio::time::{Instant, sleep};
 use tracing::warn;
 
-use crate::{Settings, Shared, lead::Office};
+use crate::{Settings, Shared, leader_state::LeaderState};
 
 /// The page from which other nodes know how rules fare.
 const PAGE: &str = "rules";
@@ -50,13 +50,13 @@ impl Evaluations {
     }
 }
 
-pub(crate) async fn publish((office, _): (Arc<Office>, Arc<Settings>)) {
+pub(crate) async fn publish((leader, _): (Arc<LeaderState>, Arc<Settings>)) {
     loop {
         sleep(Duration::from_secs(10)).await;
-        let all = office.shared.evaluations.lock().clone().unwrap_or_default();
+        let all = leader.shared.evaluations.lock().clone().unwrap_or_default();
         let page =
-            serde_json::to_vec(&all).ok().filter(|_| all != Evaluations::stored(&office.shared));
-        office
+            serde_json::to_vec(&all).ok().filter(|_| all != Evaluations::stored(&leader.shared));
+        leader
             .store(Changes {
                 open: Vec::from_iter(page.map(|page| (PAGE.to_owned(), Some(page.into())))),
                 ..Changes::default()
@@ -82,23 +82,23 @@ fn stretches(rules: &[Rule]) -> Vec<Range<usize>> {
     all
 }
 
-pub(crate) async fn run((office, settings): (Arc<Office>, Arc<Settings>), number: usize) {
+pub(crate) async fn run((leader, settings): (Arc<LeaderState>, Arc<Settings>), number: usize) {
     let group = &settings.rules[number];
     let (interval, stretches) =
         (group.interval.unwrap_or(settings.evaluation_interval), stretches(&group.rules));
     let mut written: Vec<Written> = group.rules.iter().map(|_| Written::default()).collect();
     let mut refilled = ShardTime(0);
     loop {
-        let now = office.now();
+        let now = leader.now();
         let wait = Millis(interval.0 - now.wall.0.cast_unsigned() % interval.0);
         // The millisecond more keeps a slot from coming twice.
         sleep(wait.as_duration() + Duration::from_millis(1)).await;
         // No samples are stored either, and their absence would resolve alerts.
-        if office.shared.is_stalled() {
+        if leader.shared.is_stalled() {
             continue;
         }
         let (slot, began, mut errors) = (now.at(now.wall.plus(wait)), Instant::now(), Vec::new());
-        let last = office
+        let last = leader
             .shared
             .evaluations
             .lock()
@@ -110,7 +110,7 @@ pub(crate) async fn run((office, settings): (Arc<Office>, Arc<Settings>), number
         for stretch in &stretches {
             errors.extend(
                 evaluate(
-                    (&office, &settings),
+                    (&leader, &settings),
                     (number, stretch.clone()),
                     (slot, interval, refilled.since(slot.time)),
                     &mut written[stretch.clone()],
@@ -118,13 +118,13 @@ pub(crate) async fn run((office, settings): (Arc<Office>, Arc<Settings>), number
                 .await,
             );
         }
-        office.shared.counts.evaluations.fetch_add(errors.len() as u64, Relaxed);
-        office
+        leader.shared.counts.evaluations.fetch_add(errors.len() as u64, Relaxed);
+        leader
             .shared
             .counts
             .failed_evaluations
             .fetch_add(errors.iter().flatten().count() as u64, Relaxed);
-        let mut all = office.shared.evaluations.lock();
+        let mut all = leader.shared.evaluations.lock();
         let Some(all) = all.as_mut() else { return };
         all.groups.insert(number, (slot.wall, began.elapsed().as_secs_f64()));
         for (rule, error) in group.rules.iter().zip(errors) {
@@ -146,13 +146,13 @@ pub(crate) async fn run((office, settings): (Arc<Office>, Arc<Settings>), number
 
 /// Says of each rule why it has failed, if it has.
 async fn evaluate(
-    (office, settings): (&Office, &Arc<Settings>),
+    (leader, settings): (&LeaderState, &Arc<Settings>),
     (number, stretch): (usize, Range<usize>),
     (slot, interval, keep): (Now, Millis, Millis),
     written: &mut [Written],
 ) -> Vec<Option<String>> {
     let (history, patience) =
-        (&office.shared.history, interval.as_duration().max(Duration::from_secs(10)));
+        (&leader.shared.history, interval.as_duration().max(Duration::from_secs(10)));
     let (rules, at) = (
         &settings.rules[number].rules[stretch.clone()],
         slot.wall.minus(settings.rules[number].query_offset),
@@ -193,7 +193,7 @@ async fn evaluate(
                         .chain(std::mem::take(&mut one.labels))
                         .collect();
                 }
-                let mut desk = office.desk.lock();
+                let mut desk = leader.desk.lock();
                 desk.raise(&rule.origin, wanted, rule.keep.max(keep), slot);
                 Written::states(desk.alerts_of(&rule.origin))
             }

@@ -10,7 +10,7 @@ use model::{
 };
 use tokio::time::sleep;
 
-use crate::{Pager, Settings, Shared, Trouble, lead::Office};
+use crate::{Pager, Settings, Shared, Trouble, leader_state::LeaderState};
 
 /// The most outages that a summary names: the longest.
 const OUTAGES: usize = 100;
@@ -165,9 +165,9 @@ impl Pager {
     }
 }
 
-pub(crate) async fn watch_budgets((office, settings): (Arc<Office>, Arc<Settings>)) {
+pub(crate) async fn watch_budgets((leader, settings): (Arc<LeaderState>, Arc<Settings>)) {
     loop {
-        let (all, now) = (settings.objectives.clone(), office.now().wall);
+        let (all, now) = (settings.objectives.clone(), leader.now().wall);
         let measure = move |shared: &Shared| {
             let mut burns = vec![Burn::default(); all.len()];
             shared.timelines(
@@ -181,12 +181,12 @@ pub(crate) async fn watch_budgets((office, settings): (Arc<Office>, Arc<Settings
             Ok(all.iter().zip(&burns).filter_map(|(one, burn)| one.burning(burn)).collect())
         };
         if settings.objectives.is_empty() {
-            return office.desk.lock().raise("objectives", Vec::new(), Millis(0), office.now());
+            return leader.desk.lock().raise("objectives", Vec::new(), Millis(0), leader.now());
         }
-        if office.shared.shards.caught_up().await.is_ok()
-            && let Ok(wanted) = office.shared.reading(measure).await
+        if leader.shared.shards.caught_up().await.is_ok()
+            && let Ok(wanted) = leader.shared.reading(measure).await
         {
-            office.desk.lock().raise("objectives", wanted, Millis(0), office.now());
+            leader.desk.lock().raise("objectives", wanted, Millis(0), leader.now());
         }
         sleep(LOOK).await;
     }

@@ -8,7 +8,7 @@ use model::{Millis, ShardId};
 use raft::{NodeStanding, SinkState};
 use tokio::time::sleep;
 
-use crate::{Settings, lead::Office};
+use crate::{Settings, leader_state::LeaderState};
 
 const LOOK: Duration = Duration::from_secs(10);
 /// Longer than a restart or an election takes.
@@ -16,12 +16,12 @@ const HOLD: Millis = Millis::from_secs(60);
 /// So that what comes and goes is one alert.
 const KEEP: Millis = Millis::from_secs(30);
 
-pub(crate) async fn run((office, settings): (Arc<Office>, Arc<Settings>)) {
-    let (shards, mut turned_away) = (&office.shared.shards, office.desk.lock().turned_away());
+pub(crate) async fn run((leader, settings): (Arc<LeaderState>, Arc<Settings>)) {
+    let (shards, mut turned_away) = (&leader.shared.shards, leader.desk.lock().turned_away());
     loop {
         let is_led = async |shard: ShardId| {
             let is_led = shards.barrier(shard).await.is_ok();
-            office.level.lock().extend(is_led.then_some(shard));
+            leader.level.lock().extend(is_led.then_some(shard));
             is_led
         };
         let silent = join_all(shards.shard_ids().map(is_led))
@@ -35,11 +35,11 @@ pub(crate) async fn run((office, settings): (Arc<Office>, Arc<Settings>)) {
         let mut wanted = Vec::from_iter(
             (silent > 0).then(|| settings.own("BellwetherShardsDown", "critical", &[], summary)),
         );
-        wanted.extend(of_nodes(&office, &settings).await);
-        wanted.extend(of_alerting(&office, &settings));
+        wanted.extend(of_nodes(&leader, &settings).await);
+        wanted.extend(of_alerting(&leader, &settings));
         wanted.iter_mut().for_each(|one| one.hold = HOLD);
         {
-            let mut desk = office.desk.lock();
+            let mut desk = leader.desk.lock();
             if std::mem::replace(&mut turned_away, desk.turned_away()) != turned_away {
                 let summary = format!(
                     "there are more than {} alerts, and new ones are dropped; mend the rule or the sender",
@@ -48,14 +48,14 @@ pub(crate) async fn run((office, settings): (Arc<Office>, Arc<Settings>)) {
                 tracing::error!("{summary}");
                 wanted.push(settings.own("BellwetherTooManyAlerts", "critical", &[], summary));
             }
-            desk.raise(alerts::Desk::OWN, wanted, KEEP, office.now());
+            desk.raise(alerts::Desk::OWN, wanted, KEEP, leader.now());
         }
         sleep(if silent > 0 { LOOK / 10 } else { LOOK }).await;
     }
 }
 
-async fn of_nodes(office: &Office, settings: &Settings) -> Vec<Wanted> {
-    let shards = &office.shared.shards;
+async fn of_nodes(leader: &LeaderState, settings: &Settings) -> Vec<Wanted> {
+    let shards = &leader.shared.shards;
     let ((survey, sinks), mut wanted) =
         (tokio::join!(shards.survey(), shards.survey_sinks()), Vec::new());
     for (id, record) in
@@ -97,9 +97,9 @@ async fn of_nodes(office: &Office, settings: &Settings) -> Vec<Wanted> {
     wanted
 }
 
-fn of_alerting(office: &Office, settings: &Settings) -> Vec<Wanted> {
-    let mut failing = office.desk.lock().failing();
-    failing.extend(office.shared.counts.failing.lock().clone());
+fn of_alerting(leader: &LeaderState, settings: &Settings) -> Vec<Wanted> {
+    let mut failing = leader.desk.lock().failing();
+    failing.extend(leader.shared.counts.failing.lock().clone());
     let channels = failing.iter().map(|(channel, why)| {
         settings.own(
             "BellwetherReceiverFailing",
@@ -109,7 +109,7 @@ fn of_alerting(office: &Office, settings: &Settings) -> Vec<Wanted> {
         )
     });
     let errors =
-        office.shared.evaluations.lock().as_ref().map(|all| all.errors.clone()).unwrap_or_default();
+        leader.shared.evaluations.lock().as_ref().map(|all| all.errors.clone()).unwrap_or_default();
     let groups = settings.rules.iter().filter_map(|group| {
         let (rule, why) =
             group.rules.iter().find_map(|rule| Some((rule, errors.get(&rule.origin)?)))?;
