@@ -16,15 +16,19 @@
 pub mod metrics;
 pub mod publisher;
 
+mod admission;
 mod declared;
 mod feeder;
 mod node;
 mod pool;
+mod probe;
 mod report;
 mod resource;
 mod roots;
 mod scheduler;
 mod shard;
+mod sinks;
 
-pub use node::{Actors, BuildProbe, Settings, StartError};
+pub use node::{Actors, Settings, StartError};
 pub use pool::Pool;
+pub use probe::BuildProbe;

@@ -1,12 +1,10 @@
 //! The node supervisor: starts a shard's supervisor when this node comes to lead it, and stops
 //! it when the term ends.
 
-mod sinks;
-
 use std::{collections::HashMap, sync::Arc, time::Duration};
 
-use kit::{Probe, sink::EventSink};
-use model::{ResourceSpec, ShardId, spec::Origin};
+use kit::sink::EventSink;
+use model::ShardId;
 use ractor::{Actor, ActorProcessingErr, ActorRef, SpawnErr, SupervisionEvent};
 use raft::{Hold, Leadership, Role, Shards};
 use tokio_util::sync::{CancellationToken, DropGuard};
@@ -15,18 +13,15 @@ use tracing::error;
 use crate::{
     metrics::Metrics,
     pool::Pool,
+    probe::BuildProbe,
     publisher::PublishMetrics,
     report,
     scheduler::Pace,
     shard::{Common, ShardArguments, ShardMessage, ShardSupervisor},
+    sinks::Sinks,
 };
-pub(crate) use sinks::{SinkHandle, Sinks};
 
 const STOP: Duration = Duration::from_secs(8);
-
-/// Makes the probe of a resource, whose declaration comes from there. There always is one: what cannot be
-/// prepared says so each time it runs.
-pub type BuildProbe = Arc<dyn Fn(&ResourceSpec, Origin) -> Arc<dyn Probe> + Send + Sync>;
 
 /// How to start the actors of a node.
 pub struct Settings {

@@ -22,13 +22,13 @@ use tokio_util::sync::{CancellationToken, DropGuard};
 use tracing::warn;
 
 use crate::{
+    admission::Permit,
     declared::Declared,
     feeder,
     metrics::CheckLabel,
-    node::BuildProbe,
     pool::Pool,
+    probe::BuildProbe,
     report::{News, Reporter, body_of},
-    scheduler::Permit,
 };
 use calm::{Calm, Kind};
 use crashes::Crashes;

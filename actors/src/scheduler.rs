@@ -4,7 +4,6 @@
 //! evenly. A slot that comes late runs late, until its next one is due. First and late slots are
 //! paced, because a start brings those of all resources at once.
 
-mod admission;
 mod pace;
 #[cfg(test)]
 mod tests;
@@ -17,12 +16,11 @@ use ractor::{Actor, ActorProcessingErr, ActorRef};
 use tokio::{sync::mpsc, task::JoinHandle};
 use tokio_util::sync::{CancellationToken, DropGuard};
 
-use crate::{declared::Declared, report::Reporter, resource::ResourceMessage};
-pub(crate) use admission::Permit;
+use crate::{declared::Declared, report::Reporter};
 pub(crate) use pace::Pace;
 use raft::Leadership;
 pub(crate) use wheel::Entry;
-use wheel::{Order, Wheel};
+use wheel::{Order, Runner, Wheel};
 
 /// What the scheduler is told.
 pub(crate) enum SchedulerMessage {
@@ -100,9 +98,6 @@ impl Actor for Scheduler {
         Ok(())
     }
 }
-
-/// Who runs the slots of a resource.
-pub(crate) type Runner = ActorRef<ResourceMessage>;
 
 /// An entry for a resource and who runs it; `None` where reports are pushed.
 pub(crate) fn entry(resource: Arc<Declared>, runner: Option<Runner>) -> Entry {

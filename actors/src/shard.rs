@@ -4,7 +4,9 @@
 //! restarts what crashes: a resource actor alone, with back-off, and parked if it keeps crashing.
 
 mod children;
+mod common;
 mod feed;
+mod message;
 mod publishing;
 #[cfg(test)]
 pub(crate) mod testing;
@@ -16,51 +18,21 @@ use std::{sync::Arc, time::Duration};
 
 use model::ShardId;
 use ractor::{Actor, ActorProcessingErr, ActorRef, SupervisionEvent};
-use raft::{Change, ChangeKind, Leadership, Role, Shards};
+use raft::{Change, ChangeKind, Leadership, Role};
 use tokio_util::sync::{CancellationToken, DropGuard};
 use tracing::{debug, error};
 
 use crate::{
     declared::Declared,
     feeder::orphans,
-    metrics::Metrics,
-    node::{BuildProbe, Sinks},
-    pool::Pool,
-    report::{Collector, Reporter},
+    report::Reporter,
     resource::Tools,
     roots,
-    scheduler::{Pace, Scheduler, SchedulerArguments, SchedulerMessage},
+    scheduler::{Scheduler, SchedulerArguments, SchedulerMessage},
 };
 use children::Children;
-
-/// What a shard supervisor is told.
-pub(crate) enum ShardMessage {
-    /// Begin with what the shard holds: told once, by itself.
-    Begin,
-    /// Resources were declared, declared anew or removed.
-    Changed(Vec<Change>),
-    /// The changes can no longer be followed: start again from the rows.
-    Reload,
-    /// A crashed resource actor has waited long enough.
-    Restart(model::ResourceId),
-    /// A publisher has waited long enough.
-    RestartPublisher(usize),
-    /// Makes a resource actor crash.
-    #[cfg(test)]
-    Crash(model::ResourceId),
-}
-
-/// What all shards of a node share.
-#[derive(Clone)]
-pub(crate) struct Common {
-    pub(crate) shards: Shards,
-    pub(crate) build_probe: BuildProbe,
-    pub(crate) pool: Pool,
-    pub(crate) pace: Pace,
-    pub(crate) collector: Collector,
-    pub(crate) sinks: Sinks,
-    pub(crate) metrics: Metrics,
-}
+pub(crate) use common::Common;
+pub(crate) use message::ShardMessage;
 
 pub(crate) struct ShardArguments {
     pub(crate) shard: ShardId,

@@ -9,7 +9,7 @@ use std::{sync::Arc, time::Duration};
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
-use super::admission::Admission;
+use crate::admission::Admission;
 
 /// First checks that a processor begins a second: a fraction of what it can do.
 const A_SECOND: u32 = 1_500;

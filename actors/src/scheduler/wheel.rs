@@ -7,6 +7,7 @@ use futures_util::{
     future::{BoxFuture, OptionFuture},
 };
 use model::{Millis, Miss, ResourceId, ShardTime};
+use ractor::ActorRef;
 use raft::{Leadership, ReportBody, bug, failpoint};
 use tokio::{
     sync::mpsc,
@@ -14,8 +15,9 @@ use tokio::{
 };
 use tokio_util::time::{DelayQueue, delay_queue};
 
-use super::{Pace, Permit, Runner};
+use super::pace::Pace;
 use crate::{
+    admission::Permit,
     declared::Declared,
     report::{News, Reporter},
     resource::ResourceMessage,
@@ -28,6 +30,9 @@ const BEAT: u64 = 4;
 const COMPARED: Duration = Duration::from_secs(10);
 /// Who finds so many milliseconds gone was held up, and with it all others were.
 const HELD_UP: Millis = Millis::from_secs(1);
+
+/// The actor that runs the checks of a resource.
+pub(crate) type Runner = ActorRef<ResourceMessage>;
 
 /// A resource whose slots are run.
 pub(crate) struct Entry {

@@ -9,7 +9,7 @@ use std::{
 use model::{Backoff, ResourceId};
 use ractor::{Actor, ActorCell, ActorRef, ActorStatus, SpawnErr};
 
-use super::ShardMessage;
+use super::message::ShardMessage;
 use crate::{
     declared::Declared,
     resource::{ResourceActor, ResourceArguments, ResourceMessage, Tools},

@@ -5,7 +5,7 @@ use ractor::ActorRef;
 use raft::{ChangeKind, Shards};
 use tokio_util::sync::CancellationToken;
 
-use super::ShardMessage;
+use super::message::ShardMessage;
 
 const PAGE: usize = 1_024;
 

@@ -8,8 +8,8 @@ use raft::{Consistency, Shards};
 use tokio::task::JoinHandle;
 use tokio_util::sync::{CancellationToken, DropGuard};
 
-use super::{Common, ShardMessage};
-use crate::{node::SinkHandle, publisher::Publisher};
+use super::{common::Common, message::ShardMessage};
+use crate::{publisher::Publisher, sinks::SinkHandle};
 
 /// How long a publisher may take to commit its cursor when its term ends.
 const STOP: Duration = Duration::from_secs(3);

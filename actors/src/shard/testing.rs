@@ -6,7 +6,7 @@ use checks::{ProbeSettings, Probes};
 use model::{CheckSpec, Millis, Policy, ResourceSpec, ResourceType, check::Runs};
 use serde_json::json;
 
-use crate::node::BuildProbe;
+use crate::probe::BuildProbe;
 
 pub(crate) fn build_probe() -> BuildProbe {
     let probes = Probes::new(ProbeSettings::default(), &[checks::tcp::KIND, checks::http::KIND])

@@ -2,7 +2,7 @@ use std::time::Duration;
 
 use kit::{sink::EventSink, testing::Silent};
 use model::{Millis, Owner};
-use raft::{Command, Consistency, Options, Precondition, Registration, Role};
+use raft::{Command, Consistency, Options, Precondition, Registration, Role, Shards};
 use tokio::{net::TcpListener, time::timeout};
 
 use super::{
@@ -10,8 +10,12 @@ use super::{
     *,
 };
 use crate::{
+    metrics::Metrics,
+    pool::Pool,
     publisher::PublishMetrics,
     report::{News, collect},
+    scheduler::Pace,
+    sinks::Sinks,
 };
 
 const LIMIT: Duration = Duration::from_secs(20);

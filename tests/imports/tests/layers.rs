@@ -1,0 +1,82 @@
+//! The folders of `raft/src` are layers: each uses those below it alone.
+
+use std::fs;
+
+use bellwether_imports::{Source, src_of};
+
+/// From the bottom to the top.
+const LAYERS: [&str; 9] =
+    ["base", "command", "store", "state", "apply", "group", "node", "fleet", "shards"];
+/// Beside them: what puts the crate together, and what only tests and fuzzing have.
+const OTHERS: [&str; 4] = ["lib", "fixture", "fuzzing", "simulation"];
+/// Macros, which stand at the top of the crate wherever they are written.
+const MACROS: [&str; 2] = ["bug", "failpoint"];
+
+#[test]
+fn every_layer_uses_those_below_it_alone() {
+    let src = src_of("raft");
+    let mut faults = Vec::new();
+    for layer in LAYERS {
+        let top = Source::read(src.join(layer).with_extension("rs"), vec![layer.to_owned()]);
+        top.visit(&mut |source| faults.extend(violations(source)));
+    }
+    assert!(faults.is_empty(), "{}\nThe layers, from the bottom: {LAYERS:?}", faults.join("\n"));
+}
+
+#[test]
+fn every_module_belongs_to_a_layer() {
+    let src = src_of("raft");
+    for entry in fs::read_dir(src).unwrap() {
+        let path = entry.unwrap().path();
+        let name = path.file_stem().unwrap().to_str().unwrap();
+        let is_known = LAYERS.contains(&name) || OTHERS.contains(&name);
+        assert!(is_known, "{} is in no layer; put it into one of {LAYERS:?}", path.display());
+    }
+}
+
+#[test]
+fn lists_over_several_lines_and_paths_in_code_are_understood() {
+    let text = "use crate::{\n    bug,\n    group::{\n        Group, peer::{self, Call as Asked},\n    },\n};\n\
+                #[cfg(test)]\nuse crate::simulation::run;\n// crate::fleet::Fleet\n\
+                fn f() -> super::super::node::Groups {\n    $crate::node::g(super::h)\n}\nimpl Group {}\n";
+    let module = vec!["state".to_owned(), "load".to_owned()];
+    let source = Source::new("load.rs".into(), module, text);
+    let expected = [
+        "bug",
+        "group::Group",
+        "group::peer::self",
+        "group::peer::Call",
+        "node::Groups",
+        "state::h",
+    ];
+    assert_eq!(source.paths().iter().map(|path| path.join("::")).collect::<Vec<_>>(), expected);
+    let faults = violations(&source);
+    assert_eq!(faults.len(), 5, "{faults:?}");
+    assert_eq!(faults[0], "load.rs: `state` is below `group`, and imports crate::group::Group");
+    assert_eq!(faults[4], "load.rs: methods of Group belong to `group`, its own layer");
+}
+
+fn violations(source: &Source) -> Vec<String> {
+    let (file, layer) = (source.file.display(), source.module[0].as_str());
+    let height = |name: &str| LAYERS.iter().position(|layer| *layer == name);
+    let paths = source.paths();
+    let upward = paths.iter().filter_map(|path| match height(&path[0]) {
+        Some(other) if Some(other) <= height(layer) => None,
+        None if MACROS.contains(&path[0].as_str()) => None,
+        Some(_) => Some(format!(
+            "{file}: `{layer}` is below `{}`, and imports crate::{}",
+            path[0],
+            path.join("::")
+        )),
+        None => Some(format!("{file}: crate::{} is imported past its layer", path.join("::"))),
+    });
+    // Whoever has a type could call upward by a method that stands higher.
+    let methods = source.text.lines().filter_map(|line| {
+        let name = line.strip_prefix("impl ")?.split([' ', '<']).next()?;
+        let owner = paths.iter().find(|path| path.last().is_some_and(|last| last == name))?;
+        let is_elsewhere = !line.contains(" for ") && owner[0] != layer;
+        is_elsewhere
+            .then(|| format!("{file}: methods of {name} belong to `{}`, its own layer", owner[0]))
+    });
+    upward.chain(methods).collect()
+}
