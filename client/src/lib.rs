@@ -1,4 +1,25 @@
 //! Outbound connections for checks, sources, sinks, receivers, scraping and sign-in.
 
+pub mod dial;
+pub mod dns;
+pub mod error;
+pub mod file_threads;
+pub mod files;
 pub mod http;
 pub mod retry;
+pub mod secrets;
+pub mod timings;
+pub mod tls;
+
+mod address;
+mod address_policy;
+mod budget;
+mod client;
+mod graceful_close;
+
+pub use self::{
+    address_policy::AddressPolicy,
+    budget::Budget,
+    client::Client,
+    error::{Phase, ProbeError},
+};

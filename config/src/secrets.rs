@@ -169,7 +169,7 @@ pub fn readable(path: &Path, marker: Option<&str>) -> Result<(), String> {
 
 /// The same for authorities of a check, which reads them in more forms than others do.
 fn authorities(path: &Path) -> Result<(), String> {
-    let is_fit = checks::has_certificates(&content(path)?);
+    let is_fit = client::tls::has_certificates(&content(path)?);
     is_fit.then_some(()).ok_or_else(|| format!("{} holds no PEM certificate", path.display()))
 }
 

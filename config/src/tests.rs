@@ -7,7 +7,7 @@ mod sources;
 
 use std::{collections::BTreeMap, fs};
 
-use checks::{CheckKind, descriptions};
+use kit::{CheckKind, descriptions};
 use model::{
     Kinds, ResourceSpec,
     decode::{Fields, Problems},

@@ -1,7 +1,6 @@
 //! What this build can watch, and where events can go: a new kind is a folder of its own, and a line here.
 
-use checks::{CheckKind, descriptions};
-use kit::sink::SinkKind;
+use kit::{CheckKind, descriptions, sink::SinkKind};
 use model::{Kinds, kind::Kind};
 
 /// The kinds of check. The first that has a short key, such as `address`, is meant by it.

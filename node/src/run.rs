@@ -20,7 +20,7 @@ mod threads;
 mod unfinished;
 mod wiring;
 
-pub(crate) use wiring::probes;
+pub(crate) use wiring::{client, probes};
 
 use std::{process::ExitCode, sync::Arc};
 
@@ -68,7 +68,7 @@ enum RunError {
     #[error("the configuration could not be stored: {0}")]
     Store(#[from] raft::ProposeError),
     #[error(transparent)]
-    Probes(#[from] checks::ProbesError),
+    Probes(#[from] client::tls::SetupError),
     #[error(transparent)]
     Sink(#[from] kit::sink::SinkError),
     #[error(transparent)]
@@ -238,7 +238,8 @@ async fn serve(
     let declared = config.resources.len();
     config.forget_resources();
     signals.loaded();
-    let probes = wiring::probes(&config, config.auth.is_some())?;
+    let client = wiring::client(&config, config.auth.is_some())?;
+    let probes = wiring::probes(&config, Arc::clone(&client));
     // Beside those of its own shards.
     let lent = (descriptors.probes / 4).max(16);
     let sources = cost::Sources::default();
@@ -249,7 +250,7 @@ async fn serve(
         shards: shards.clone(),
         build_probe: elsewhere::build_probe(probes, own, lent, (shards, &sources)),
         places: descriptors.probes,
-        sinks: wiring::sinks(&config, shards).await?,
+        sinks: wiring::sinks(&config, shards, &client).await?,
         metrics: metrics.actors.clone(),
         publish_metrics: metrics.publishing.clone(),
     };

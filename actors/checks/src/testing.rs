@@ -6,7 +6,8 @@ use std::{
     time::Duration,
 };
 
-use kit::Finding;
+use client::{AddressPolicy, Client, dns::Resolver, secrets::Secrets};
+use kit::{CheckKind, Finding, Probes, Shared, descriptions};
 use model::{
     Kinds, Miss, Outcome, ResourceSpec,
     decode::Problems,
@@ -20,10 +21,7 @@ use tokio::{
     time::Instant,
 };
 
-use crate::{
-    CheckKind, ProbeSettings, Probes, Reach, Shared, descriptions, dns, host, http, icmp, push,
-    shared::resolve::Resolver, tcp, tls,
-};
+use crate::{dns, host, http, icmp, push, tcp, tls};
 
 pub(crate) const KINDS: [CheckKind; 7] =
     [host::KIND, http::KIND, tcp::KIND, icmp::KIND, dns::KIND, tls::KIND, push::KIND];
@@ -36,26 +34,39 @@ const SLACK: Duration = Duration::from_secs(1);
 /// Short enough to wait for.
 pub(crate) const BRIEF: Duration = Duration::from_millis(300);
 
-pub(crate) fn settings() -> ProbeSettings {
-    ProbeSettings { node: "n1".to_owned(), ..ProbeSettings::default() }
+pub(crate) fn shared_with(
+    resolver: Resolver,
+    policy: Option<AddressPolicy>,
+    secrets: Secrets,
+) -> Shared {
+    let client = Client::new(resolver, policy, secrets).expect("TLS can be set up");
+    Shared { node: "n1".to_owned(), ..Shared::new(client) }
 }
 
-pub(crate) fn shared() -> Arc<Shared> {
-    Arc::new(Shared::new(settings(), Resolver::system()).expect("TLS can be set up"))
+pub(crate) fn shared() -> Shared {
+    shared_with(Resolver::system(), None, Secrets::default())
+}
+
+/// Probes that resolve by these servers.
+pub(crate) fn probes_with(servers: &[SocketAddr]) -> Probes {
+    probes_by(Resolver::fixed(servers, "", "search ."))
+}
+
+pub(crate) fn probes_by(resolver: Resolver) -> Probes {
+    Probes::new(shared_with(resolver, None, Secrets::default()), &KINDS)
 }
 
 /// What probes share at a node that closes its surroundings to checks of the API, but for these addresses. It asks these
 /// name servers, and knows `shop` by itself, which leads to loopback in three ways.
-pub(crate) fn guarded(allow: &[&str], servers: &[SocketAddr]) -> Arc<Shared> {
+pub(crate) fn guarded(allow: &[&str], servers: &[SocketAddr]) -> Shared {
     let address = |text: &&str| text.parse::<IpAddr>().expect("an address").into();
-    let reach = Reach::new(allow.iter().map(address).collect(), Vec::new());
-    let settings = ProbeSettings { reach: Some(reach), ..settings() };
+    let policy = AddressPolicy::new(allow.iter().map(address).collect(), Vec::new());
     let resolver = Resolver::fixed(servers, "0.0.0.0 shop\n127.0.0.1 shop\n::1 shop\n", "search .");
-    Arc::new(Shared::new(settings, resolver).expect("TLS can be set up"))
+    shared_with(resolver, Some(policy), Secrets::default())
 }
 
 pub(crate) fn probes() -> Probes {
-    Probes::with(&shared(), &KINDS)
+    Probes::new(shared(), &KINDS)
 }
 
 /// A declaration with this check, at a node that has the secret `shop`.

@@ -1,6 +1,7 @@
 //! What holds of checks whatever their kind.
 
 mod reach;
+mod resolution;
 
 use model::{CheckSpec, Miss, check::Runs, spec::Origin};
 use serde_json::json;

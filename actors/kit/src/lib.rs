@@ -5,14 +5,18 @@
 
 #[cfg(feature = "chaos")]
 pub mod chaos;
+pub mod host_names;
+pub mod keys;
 pub mod sink;
 pub mod source;
 #[cfg(feature = "testing")]
 pub mod testing;
 
 mod failpoint;
-mod file_threads;
 mod probe;
+mod prober;
+mod probes;
 
-pub use file_threads::{FileThreads, OF_CHECKS, OF_SINKS};
-pub use probe::{Finding, Probe};
+pub use probe::{Finding, Probe, conclude};
+pub use prober::{CheckKind, Declared, Prober, Shared, descriptions};
+pub use probes::{Idle, Probes};

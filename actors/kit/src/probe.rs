@@ -2,8 +2,9 @@
 
 use std::sync::Arc;
 
+use client::ProbeError;
 use futures_util::future::BoxFuture;
-use model::{Metrics, Miss, Outcome};
+use model::{Metrics, Miss, Outcome, outcome::clean};
 use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
 
@@ -38,4 +39,16 @@ pub trait Probe: Send + Sync + 'static {
     fn source(&self) -> Option<Arc<dyn Source>> {
         None
     }
+}
+
+/// Converts the result of a probe to a finding, and sanitizes its texts and metrics.
+pub fn conclude(result: Result<Outcome, ProbeError>, metrics: Metrics) -> Finding {
+    let outcome = match result {
+        Ok(outcome) => outcome,
+        Err(ProbeError::Failed { severity, reason }) => Outcome::Failed { severity, reason },
+        Err(ProbeError::Missed { reason, detail }) => {
+            return Finding::Missed { reason, detail: clean(&detail) };
+        }
+    };
+    Finding::Concluded { outcome: outcome.sanitized(), metrics: metrics.sanitized() }
 }

@@ -2,15 +2,15 @@
 
 use std::sync::Arc;
 
-use checks::{ProbeSettings, Probes};
+use kit::Probes;
 use model::{CheckSpec, Millis, Policy, ResourceSpec, ResourceType, check::Runs};
 use serde_json::json;
 
 use crate::probe::BuildProbe;
 
 pub(crate) fn build_probe() -> BuildProbe {
-    let probes = Probes::new(ProbeSettings::default(), &[checks::tcp::KIND, checks::http::KIND])
-        .expect("TLS can be set up");
+    let client = client::Client::unrestricted().expect("TLS can be set up");
+    let probes = Probes::new(kit::Shared::new(client), &[checks::tcp::KIND, checks::http::KIND]);
     Arc::new(move |spec, origin| probes.build(spec, origin))
 }
 

@@ -5,9 +5,9 @@ mod region;
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use actors::{BuildProbe, Pool};
-use checks::{Probes, host::HostCheck};
+use checks::host::HostCheck;
 use futures_util::future::{BoxFuture, FutureExt};
-use kit::{Finding, Probe};
+use kit::{Finding, Probe, Probes};
 use model::{
     CheckSpec, Miss, ResourceId, ResourceSpec, ResourceType, check::Runs, kind::Check,
     outcome::clean, spec::Origin,

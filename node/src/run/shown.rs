@@ -8,11 +8,12 @@ use std::{
 };
 
 use api::Certificates;
+use client::tls::strict_certificates;
 use parking_lot::RwLock;
 use rustls::{
     ServerConfig,
     crypto::aws_lc_rs,
-    pki_types::{CertificateDer, PrivateKeyDer, pem::PemObject},
+    pki_types::{PrivateKeyDer, pem::PemObject},
 };
 use tokio::time::sleep;
 use tracing::{error, info};
@@ -86,9 +87,7 @@ fn read(files: &ListenTls) -> Result<Contents, String> {
 
 fn config(files: &ListenTls, [cert, key]: &Contents) -> Result<ServerConfig, String> {
     let unusable = |path: &Path, what: &str| format!("{} holds no {what} in PEM", path.display());
-    let chain: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(cert).collect();
-    let chain = chain.ok().filter(|chain| !chain.is_empty());
-    let chain = chain.ok_or_else(|| unusable(&files.cert, "certificate"))?;
+    let chain = strict_certificates(cert).map_err(|_| unusable(&files.cert, "certificate"))?;
     let key = PrivateKeyDer::from_pem_slice(key);
     let key = key.map_err(|_| unusable(&files.key, "private key that is not encrypted"))?;
     let provider = Arc::new(aws_lc_rs::default_provider());

@@ -2,32 +2,38 @@
 
 use std::sync::Arc;
 
-use checks::{ProbeSettings, Probes, ProbesError, Reach, Secret};
+use client::{AddressPolicy, Client, dns::Resolver, secrets::Secret, tls::SetupError};
 use history::History;
-use kit::sink::{EventSink, Opening, SinkError};
+use kit::{
+    Probes, Shared,
+    sink::{EventSink, Opening, SinkError},
+};
 use raft::Shards;
 
-use crate::{config::Config, kinds::CHECKS};
+use crate::{
+    config::Config,
+    kinds::{CHECKS, KINDS},
+};
 
 /// `guarded` says whether the node's surroundings are closed to checks of the API.
-pub(crate) fn probes(config: &Config, guarded: bool) -> Result<Probes, ProbesError> {
+pub(crate) fn client(config: &Config, guarded: bool) -> Result<Arc<Client>, SetupError> {
     let secrets = config.secrets.iter().map(|(name, secret)| {
         let (file, origins) = (secret.file.clone(), secret.origins.clone());
         (name.clone(), Secret { file, origins })
     });
-    let settings = ProbeSettings {
-        node: config.node.name.clone(),
-        secrets: secrets.collect(),
-        sections: config.sections.clone(),
-        reach: guarded.then(|| reach(config)),
-    };
-    Probes::new(settings, CHECKS)
+    let policy = guarded.then(|| address_policy(config));
+    Client::new(Resolver::system(), policy, secrets.collect()).map(Arc::new)
 }
 
-fn reach(config: &Config) -> Reach {
+pub(crate) fn probes(config: &Config, client: Arc<Client>) -> Probes {
+    let (node, sections) = (config.node.name.clone(), config.sections.clone());
+    Probes::new(Shared { client, node, sections, kinds: KINDS }, CHECKS)
+}
+
+fn address_policy(config: &Config) -> AddressPolicy {
     let listen = &config.listen;
     let own = [listen.http, listen.grpc(), listen.peer].map(|address| address.port());
-    Reach::new(config.targets.allow.clone(), own.to_vec())
+    AddressPolicy::new(config.targets.allow.clone(), own.to_vec())
 }
 
 /// What a node is taken to have that is told of no limit.
@@ -47,11 +53,13 @@ pub(super) fn history(config: &Config, shards: &Shards) -> std::io::Result<Histo
 pub(super) async fn sinks(
     config: &Config,
     shards: &Shards,
+    client: &Arc<Client>,
 ) -> Result<Vec<Arc<dyn EventSink>>, SinkError> {
     let mut open = Vec::new();
     for sink in &config.sinks {
         let (name, cluster) = (sink.name.clone(), shards.cluster().clone());
-        let opening = Opening { name, cluster, shards: shards.shard_count() };
+        let opening =
+            Opening { name, cluster, shards: shards.shard_count(), client: Arc::clone(client) };
         open.push(sink.kind.open(&sink.document, opening).await?);
     }
     Ok(open)
@@ -83,7 +91,7 @@ mod tests {
             [(false, None, true), (true, None, false), (true, Some("127.0.0.0/8"), true)]
         {
             config.targets.allow = allow.into_iter().map(|net| net.parse().unwrap()).collect();
-            let probe = probes(&config, guarded).unwrap().build(&spec, Api);
+            let probe = probes(&config, client(&config, guarded).unwrap()).build(&spec, Api);
             let finding = probe.run(Instant::now() + Duration::from_secs(10)).await;
             assert_eq!(matches!(finding, Finding::Concluded { .. }), is_open, "{finding:?}");
         }

@@ -2,8 +2,8 @@
 
 #![no_main]
 
-use checks::{CheckKind, descriptions};
 use config::Scope;
+use kit::{CheckKind, descriptions};
 use model::{Kinds, kind::Kind};
 
 const CHECKS: &[CheckKind] = &[

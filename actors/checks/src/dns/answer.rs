@@ -2,12 +2,11 @@
 
 use std::borrow::Cow;
 
+use client::dns::{names, records};
 use hickory_proto::{
     op::Message,
     rr::{Name, RData, RecordType},
 };
-
-use crate::shared::{names, resolve::records};
 
 /// The values of the asked kind that belong to the name or to what it is an alias for.
 pub(super) fn values(answer: &Message, name: &Name, kind: RecordType) -> Vec<String> {

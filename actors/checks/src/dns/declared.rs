@@ -1,9 +1,9 @@
 //! What `dns` checks declare.
 
+use client::timings;
+use kit::host_names;
 use model::kind::{Absent, Check, Findings, Key, Metric, Takes};
 use serde::Deserialize;
-
-use crate::shared::{host_names, timings};
 
 /// The kinds of record (RFC 1035 and its successors).
 const RECORDS: &[&str] = &["A", "AAAA", "CNAME", "MX", "NS", "PTR", "SOA", "SRV", "TXT"];

@@ -4,12 +4,12 @@
 
 use std::{net::IpAddr, sync::Arc};
 
+use client::Client;
 use hickory_proto::rr::RecordType;
-use kit::Finding;
+use kit::{Finding, Shared};
 use model::{Metrics, Outcome, outcome::clean, spec::Origin};
 
-use super::{DnsCheck, DnsProbe, Fault, Question, answer::normal, conclude};
-use crate::{ProbeSettings, Shared, shared::resolve::Resolver};
+use super::{DnsCheck, DnsProbe, ProbeError, Question, answer::normal, conclude};
 
 /// Every kind of question, in the order of the input's first byte.
 const KINDS: [&str; 9] = ["A", "AAAA", "CNAME", "MX", "NS", "PTR", "SOA", "SRV", "TXT"];
@@ -32,8 +32,7 @@ fn probes() -> Vec<DnsProbe> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
     let runtime = runtime.expect("a runtime can be built");
     let _inside = runtime.enter();
-    let shared = Shared::new(ProbeSettings::default(), Resolver::system());
-    let shared = Arc::new(shared.expect("TLS can be set up"));
+    let shared = Arc::new(Shared::new(Client::unrestricted().expect("TLS can be set up")));
     let probe = |record_type: &str| {
         let check = DnsCheck {
             name: "shop.example".to_owned(),
@@ -58,11 +57,12 @@ fn judge(probe: &DnsProbe, sent: &[u8]) {
     }
 }
 
-fn examined(probe: &DnsProbe, sent: &[u8]) -> Result<Outcome, Fault> {
+fn examined(probe: &DnsProbe, sent: &[u8]) -> Result<Outcome, ProbeError> {
     let server = ([127, 0, 0, 1], 53).into();
     let name = probe.absolute();
     let question = Question::new(&name, probe.kind)?;
-    let Some(message) = question.read(&question.datagram(sent), server)? else {
+    let datagram = [&question.id().to_be_bytes()[..], sent].concat();
+    let Some(message) = question.read(&datagram, server)? else {
         return Ok(Outcome::passed());
     };
     let records = message.answers.len();

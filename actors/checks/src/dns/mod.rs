@@ -12,28 +12,22 @@ mod tests;
 
 use std::{net::SocketAddr, sync::Arc};
 
+use client::{
+    Budget, ProbeError,
+    dial::{Endpoint, Host},
+    dns::{Question, REPEAT, code_name, names},
+    timings::{Timings, millis, put},
+};
 use futures_util::future::BoxFuture;
 use hickory_proto::{
     op::{Message, ResponseCode},
     rr::{Name, RecordType},
 };
-use kit::{Finding, Probe};
+use kit::{CheckKind, Declared, Finding, Probe, Prober, Shared, conclude};
 use model::{Metrics, Outcome, spec::Origin};
 use tokio::time::Instant;
 
 use self::answer::values;
-use crate::{
-    CheckKind, Declared, Prober,
-    shared::{
-        Shared,
-        budget::Budget,
-        dial::{Endpoint, Host},
-        fault::{Fault, conclude},
-        names,
-        resolve::{Question, REPEAT, code_name},
-        timings::{Timings, millis, put},
-    },
-};
 
 pub use self::declared::DnsCheck;
 
@@ -92,7 +86,7 @@ impl DnsProbe {
         })
     }
 
-    async fn examine(&self, budget: Budget, metrics: &mut Metrics) -> Result<Outcome, Fault> {
+    async fn examine(&self, budget: Budget, metrics: &mut Metrics) -> Result<Outcome, ProbeError> {
         let known = match &self.server {
             Some(server) => self.ask_given(server, budget).await?,
             None => self.ask_system(budget).await?,
@@ -114,10 +108,10 @@ impl DnsProbe {
     }
 
     /// Asks the server that the check is about.
-    async fn ask_given(&self, server: &Endpoint, budget: Budget) -> Result<Known, Fault> {
+    async fn ask_given(&self, server: &Endpoint, budget: Budget) -> Result<Known, ProbeError> {
         let mut unused = Timings::default();
-        let way = self.shared.way(self.declared);
-        let mut found = way.peers(server, budget, &mut unused).await?;
+        let dialer = self.shared.client.dialer(self.declared);
+        let mut found = dialer.peers(server, budget, &mut unused).await?;
         let name = self.absolute();
         let question = Question::new(&name, self.kind)?;
         let mut fault = None;
@@ -126,15 +120,15 @@ impl DnsProbe {
                 Ok(answer) => {
                     return self.usable(peer, answer).map(|said| self.known(&said, &name));
                 }
-                Err(later) => fault = Some(Fault::last_of(fault, later)),
+                Err(later) => fault = Some(ProbeError::last_of(fault, later)),
             }
         }
         Err(found.exhausted(fault))
     }
 
     /// Asks as this system does: its hosts file comes first, then its name servers.
-    async fn ask_system(&self, budget: Budget) -> Result<Known, Fault> {
-        let resolver = &self.shared.resolver;
+    async fn ask_system(&self, budget: Budget) -> Result<Known, ProbeError> {
+        let resolver = &self.shared.client.resolver;
         if let Some(found) = resolver.without_servers(&self.name, self.kind)? {
             return Ok(Known {
                 exists: true,
@@ -159,25 +153,25 @@ impl DnsProbe {
     }
 
     /// An answer that says something of the name, be it that there is none.
-    fn usable(&self, server: SocketAddr, answer: Message) -> Result<Message, Fault> {
+    fn usable(&self, server: SocketAddr, answer: Message) -> Result<Message, ProbeError> {
         match answer.metadata.response_code {
             ResponseCode::NoError | ResponseCode::NXDomain => Ok(answer),
             code => {
                 let code = code_name(code);
-                Err(Fault::failed(format!("{server} answered {code} for {}", self.shown)))
+                Err(ProbeError::failed(format!("{server} answered {code} for {}", self.shown)))
             }
         }
     }
 
-    fn judge(&self, known: &Known) -> Result<Outcome, Fault> {
+    fn judge(&self, known: &Known) -> Result<Outcome, ProbeError> {
         let name = &self.shown;
         if !known.exists {
             let hint = self.hint();
-            return Err(Fault::failed(format!("NXDOMAIN: {name} does not exist{hint}")));
+            return Err(ProbeError::failed(format!("NXDOMAIN: {name} does not exist{hint}")));
         }
         let found = &known.values;
         if found.is_empty() {
-            return Err(Fault::failed(format!("{name} has no {} record", self.kind)));
+            return Err(ProbeError::failed(format!("{name} has no {} record", self.kind)));
         }
         let missing = self.expect.iter().find(|value| {
             let value = answer::normal(value, self.kind);
@@ -185,7 +179,7 @@ impl DnsProbe {
         });
         match missing {
             None => Ok(Outcome::passed()),
-            Some(value) => Err(Fault::failed(format!(
+            Some(value) => Err(ProbeError::failed(format!(
                 "the answer lacks {value:?}: it is {}",
                 found.join(", ")
             ))),
@@ -195,7 +189,7 @@ impl DnsProbe {
     /// Other programs of this host may reach a name that does not exist: by the search list. A check that is to
     /// notice that a name is gone must not find another one in its place.
     fn hint(&self) -> &'static str {
-        let resolver = &self.shared.resolver;
+        let resolver = &self.shared.client.resolver;
         let is_looked_up_as_it_is = self.server.is_none() && !self.name.is_fqdn();
         if !is_looked_up_as_it_is || !resolver.has_search_list() {
             return "";

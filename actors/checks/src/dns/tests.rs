@@ -9,6 +9,7 @@ use hickory_proto::{
         rdata::{A, CNAME, MX, TXT},
     },
 };
+use kit::Probes;
 use model::{Miss, spec::Origin};
 use serde_json::{Value, json};
 use tokio::{
@@ -16,12 +17,9 @@ use tokio::{
     net::{TcpListener, UdpSocket},
 };
 
-use crate::{
-    Probes,
-    testing::{
-        BRIEF, KINDS, PATIENCE, assert_passed, find, find_declared, find_within, guarded, metric,
-        miss, probes, reason,
-    },
+use crate::testing::{
+    BRIEF, KINDS, PATIENCE, assert_passed, find, find_declared, find_within, guarded, metric, miss,
+    probes, reason,
 };
 
 /// A name server over UDP that answers each datagram with those that `answer` makes of it.
@@ -247,7 +245,7 @@ async fn this_systems_own_servers_are_no_target() {
     let silent = server(|_| Vec::new()).await;
     for (servers, word) in [(&[broken][..], "SERVFAIL"), (&[silent], "timed out"), (&[], "no name")]
     {
-        let probes = crate::shared::resolve::tests::probes_with(servers);
+        let probes = crate::testing::probes_with(servers);
         let asked = json!({"dns": {"name": "shop.example"}});
         let (why, detail) = miss(find_within(&probes, asked, BRIEF).await);
         assert_eq!(why, Miss::Resolver);
@@ -258,7 +256,7 @@ async fn this_systems_own_servers_are_no_target() {
         vec![record("shop.example.", RData::A(A::new(192, 0, 2, 1)))],
     )
     .await;
-    let probes = crate::shared::resolve::tests::probes_with(&[broken, good]);
+    let probes = crate::testing::probes_with(&[broken, good]);
     let asked = json!({"dns": {"name": "shop.example"}});
     assert_passed(&find_within(&probes, asked, PATIENCE).await);
 }
@@ -285,7 +283,7 @@ async fn a_server_of_a_clients_choice_is_asked_only_if_it_is_open_to_checks_of_t
     })
     .await;
     let asked = async |allow: &[&str], check: Value| {
-        let node = Probes::with(&guarded(allow, &[server]), &KINDS);
+        let node = Probes::new(guarded(allow, &[server]), &KINDS);
         find_declared(&node, Origin::Api, check, PATIENCE).await
     };
     let (why, detail) = miss(asked(&[], check(server, "A", &[])).await);

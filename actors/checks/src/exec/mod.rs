@@ -14,8 +14,13 @@ mod verdict;
 
 use std::sync::Arc;
 
+use client::{
+    Budget, ProbeError,
+    file_threads::OF_CHECKS,
+    timings::{millis, put},
+};
 use futures_util::future::BoxFuture;
-use kit::{Finding, OF_CHECKS, Probe};
+use kit::{CheckKind, Declared, Finding, Probe, Prober, Shared, conclude};
 use model::{Metrics, Miss, Outcome};
 use serde::Deserialize;
 use serde_json::Value;
@@ -29,15 +34,6 @@ use self::{
     output::Said,
     process::{Held, Running},
     program::Program,
-};
-use crate::{
-    CheckKind, Declared, Prober,
-    shared::{
-        Shared,
-        budget::Budget,
-        fault::{Fault, conclude},
-        timings::{millis, put},
-    },
 };
 
 /// Plugins.
@@ -61,7 +57,7 @@ impl Prober for Exec {
 
     fn probe(&self, check: ExecCheck, _declared: Declared<'_>) -> Result<Arc<dyn Probe>, String> {
         let ExecCheck { command, args } = check;
-        let entry = self.shared.settings.sections.get("commands").and_then(|map| map.get(&command));
+        let entry = self.shared.sections.get("commands").and_then(|map| map.get(&command));
         let entry = entry.unwrap_or(&Value::Null);
         let program = Program::deserialize(entry)
             .map_err(|_| format!("the `commands:` map of this node has no `{command}`"))?;
@@ -80,7 +76,7 @@ struct ExecProbe {
 }
 
 impl ExecProbe {
-    async fn examine(&self, budget: Budget, metrics: &mut Metrics) -> Result<Outcome, Fault> {
+    async fn examine(&self, budget: Budget, metrics: &mut Metrics) -> Result<Outcome, ProbeError> {
         let turn = async { Ok(Arc::clone(&self.turn).lock_owned().await) };
         let turn = budget.run(turn, || {
             self.crashed("still hangs from the last check; look for a disk that hangs")
@@ -88,7 +84,10 @@ impl ExecProbe {
         let turn = turn.await?;
         let place = async { Ok(Arc::clone(&self.places).acquire_owned().await) };
         let full = || {
-            Fault::missed(Miss::Overload, format!("{MOST_PROGRAMS} programs of checks run already"))
+            ProbeError::missed(
+                Miss::Overload,
+                format!("{MOST_PROGRAMS} programs of checks run already"),
+            )
         };
         let place = budget.run(place, full).await?.expect("nobody closes it");
         let starting = self.start((turn, place));
@@ -102,15 +101,15 @@ impl ExecProbe {
     }
 
     /// Starts it on a thread for files, because a folder of plugins may be on another host and hang.
-    async fn start(&self, held: Held) -> Result<Running, Fault> {
+    async fn start(&self, held: Held) -> Result<Running, ProbeError> {
         let (program, args) = (self.program.clone(), self.args.clone());
         let started = OF_CHECKS
             .run(&self.program.path, move || Running::start(program.command(&args)?, held));
         started.await.unwrap_or_else(|panic| Err(self.crashed(&panic.to_string())))
     }
 
-    fn crashed(&self, what: &str) -> Fault {
-        Fault::missed(Miss::Crashed, format!("{} {what}", self.program.name()))
+    fn crashed(&self, what: &str) -> ProbeError {
+        ProbeError::missed(Miss::Crashed, format!("{} {what}", self.program.name()))
     }
 }
 

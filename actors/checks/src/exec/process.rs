@@ -10,6 +10,7 @@ use std::{
     time::Duration,
 };
 
+use client::{Phase, ProbeError};
 use futures_util::future::try_join;
 use model::Miss;
 use parking_lot::Mutex;
@@ -22,8 +23,6 @@ use tokio::{
     sync::{OwnedMutexGuard, OwnedSemaphorePermit, oneshot},
     time::{sleep, timeout},
 };
-
-use crate::shared::fault::{Fault, Phase};
 
 /// The most that is read of each of its outputs, in bytes. Nagios reads 8 KiB.
 const MOST_OUTPUT: u64 = 256 * 1024;
@@ -102,7 +101,7 @@ fn children(of: Pid) -> Vec<Pid> {
 
 impl Running {
     /// Starts it. `held` is given back when all of its group are gone. Needs a runtime around it.
-    pub(super) fn start(mut command: Command, held: Held) -> Result<Self, Fault> {
+    pub(super) fn start(mut command: Command, held: Held) -> Result<Self, ProbeError> {
         command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped());
         let program = command.get_program().to_string_lossy().into_owned();
         let mut command = tokio::process::Command::from(command);
@@ -122,7 +121,7 @@ impl Running {
     }
 
     /// Waits for its end, and reads what it writes.
-    pub(super) async fn end(self) -> Result<Ended, Fault> {
+    pub(super) async fn end(self) -> Result<Ended, ProbeError> {
         let Self { mut group, output: mut from, errors: mut errors_from, mut status } = self;
         let (mut output, mut errors) = (Vec::new(), Vec::new());
         let status = {
@@ -142,20 +141,21 @@ impl Running {
         };
         group.is_over = true;
         let status = status.unwrap_or_else(|_| Err(io::Error::other("the node stops")));
-        let status = status.map_err(|error| Fault::missed(Miss::Crashed, error.to_string()))?;
+        let status =
+            status.map_err(|error| ProbeError::missed(Miss::Crashed, error.to_string()))?;
         Ok(Ended { status, output, errors })
     }
 }
 
-async fn read(pipe: impl AsyncRead + Unpin, kept: &mut Vec<u8>) -> Result<(), Fault> {
+async fn read(pipe: impl AsyncRead + Unpin, kept: &mut Vec<u8>) -> Result<(), ProbeError> {
     let read = pipe.take(MOST_OUTPUT).read_to_end(kept).await;
-    read.map_err(|error| Fault::missed(Miss::Crashed, error.to_string()))?;
+    read.map_err(|error| ProbeError::missed(Miss::Crashed, error.to_string()))?;
     if kept.len() as u64 == MOST_OUTPUT {
         let detail = format!(
             "the program wrote {} KiB and was ended: that is no plugin's output",
             MOST_OUTPUT / 1024
         );
-        return Err(Fault::missed(Miss::Crashed, detail));
+        return Err(ProbeError::missed(Miss::Crashed, detail));
     }
     Ok(())
 }
@@ -183,11 +183,11 @@ async fn bury(
 }
 
 /// Why it could not be started, which is never the target's doing.
-fn not_ours(error: &io::Error, program: &str) -> Fault {
-    match Fault::io(error, Phase::Connecting, program) {
-        missed @ Fault::Missed { .. } => missed,
-        Fault::Failed { .. } => {
-            Fault::missed(Miss::NoProber, format!("{program} cannot be started: {error}"))
+fn not_ours(error: &io::Error, program: &str) -> ProbeError {
+    match ProbeError::io(error, Phase::Connecting, program) {
+        missed @ ProbeError::Missed { .. } => missed,
+        ProbeError::Failed { .. } => {
+            ProbeError::missed(Miss::NoProber, format!("{program} cannot be started: {error}"))
         }
     }
 }

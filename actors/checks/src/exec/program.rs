@@ -9,11 +9,10 @@ use std::{
     process::Command,
 };
 
+use client::ProbeError;
 use model::Miss;
 use rustix::process::getuid;
 use serde::Deserialize;
-
-use crate::shared::fault::Fault;
 
 /// Where Debian, Red Hat, Arch Linux and builds from source have their plugins.
 const FOLDERS: [&str; 4] = [
@@ -46,7 +45,7 @@ impl Program {
     }
 
     /// Prepares to run it. It gets nothing of the node's environment but PATH, because secrets may be there.
-    pub(super) fn command(&self, args: &[String]) -> Result<Command, Fault> {
+    pub(super) fn command(&self, args: &[String]) -> Result<Command, ProbeError> {
         let path = env::var_os("PATH").unwrap_or_else(|| PATH.into());
         let mut command = Command::new(self.find(&path)?);
         command.args(args).current_dir("/").env_clear().env("PATH", path).env("LC_ALL", "C");
@@ -65,12 +64,12 @@ impl Program {
                 "only a node of root can run {} as {name}: start it so, or leave out `user`",
                 self.name()
             );
-            return Err(Fault::missed(Miss::Permission, detail));
+            return Err(ProbeError::missed(Miss::Permission, detail));
         }
         Ok(command)
     }
 
-    fn find(&self, path: &OsStr) -> Result<PathBuf, Fault> {
+    fn find(&self, path: &OsStr) -> Result<PathBuf, ProbeError> {
         let absolute = Path::new(&self.path);
         if absolute.is_absolute() {
             return if absolute.exists() { Ok(absolute.into()) } else { Err(self.missing("")) };
@@ -82,21 +81,21 @@ impl Program {
             .ok_or_else(|| self.missing(" in the folders of plugins and in PATH"))
     }
 
-    fn missing(&self, place: &str) -> Fault {
+    fn missing(&self, place: &str) -> ProbeError {
         let detail =
             format!("there is no {}{place} on this node; install it, or mend `path`", self.path);
-        Fault::missed(Miss::NoProber, detail)
+        ProbeError::missed(Miss::NoProber, detail)
     }
 }
 
 impl User {
     /// Reads the file itself: the system's way to ask for users needs unsafe code.
-    fn find(name: &str) -> Result<Self, Fault> {
+    fn find(name: &str) -> Result<Self, ProbeError> {
         let users = fs::read_to_string(USERS).unwrap_or_default();
         let mut users = users.lines().filter_map(|line| Self::read(name, line));
-        users
-            .next()
-            .ok_or_else(|| Fault::missed(Miss::NoProber, format!("{USERS} has no user {name}")))
+        users.next().ok_or_else(|| {
+            ProbeError::missed(Miss::NoProber, format!("{USERS} has no user {name}"))
+        })
     }
 
     /// See passwd(5).

@@ -4,6 +4,7 @@ mod plugins;
 
 use std::{path::Path, time::Duration};
 
+use kit::{Probes, Shared};
 use model::{CheckSpec, Severity, check::Runs, spec::Origin};
 use rustix::process::{Pid, getpid, getuid, set_child_subreaper, test_kill_process};
 use serde_json::{Map, json};
@@ -11,23 +12,18 @@ use tempfile::TempDir;
 use tokio::time::{sleep, timeout};
 
 use super::*;
-use crate::{
-    ProbeSettings, Probes,
-    shared::resolve::Resolver,
-    testing::{miss, settings, spec},
-};
+use crate::testing::{miss, shared, spec};
 
 const PATIENCE: Duration = Duration::from_secs(20);
 
 /// A probe on a node whose only command, `program`, is this.
 fn probe_of(command: &str, entry: Value, args: &[&str]) -> Arc<dyn Probe> {
     let commands = Map::from_iter([("program".to_owned(), entry)]);
-    let settings = ProbeSettings { sections: [("commands", commands)].into(), ..settings() };
-    let shared = Arc::new(Shared::new(settings, Resolver::system()).unwrap());
+    let shared = Shared { sections: [("commands", commands)].into(), ..shared() };
     let document = json!({"command": command, "args": args});
     let mut spec = spec(&json!({"push": {"ttl": "1m"}}));
     spec.check = CheckSpec::new("exec", &document, Runs::Anywhere);
-    Probes::with(&shared, &[KIND]).build(&spec, Origin::Api)
+    Probes::new(shared, &[KIND]).build(&spec, Origin::Api)
 }
 
 fn probe(entry: Value, args: &[&str]) -> Arc<dyn Probe> {

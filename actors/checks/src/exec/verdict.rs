@@ -2,13 +2,12 @@
 
 use std::process::ExitStatus;
 
+use client::ProbeError;
 use model::{Miss, Outcome, Severity};
-
-use crate::shared::fault::Fault;
 
 /// Only WARNING and CRITICAL are the target's failures. By the guidelines for plugins 3, UNKNOWN, says that the plugin
 /// itself could not do its work, and Icinga takes every other status and every signal for the same.
-pub(super) fn of(program: &str, status: ExitStatus, text: &str) -> Result<Outcome, Fault> {
+pub(super) fn of(program: &str, status: ExitStatus, text: &str) -> Result<Outcome, ProbeError> {
     let said = if text.is_empty() { "it said nothing" } else { text };
     let (severity, state) = match status.code() {
         Some(0) => return Ok(Outcome::Passed { message: without_state(text, "OK").to_owned() }),
@@ -25,8 +24,8 @@ pub(super) fn of(program: &str, status: ExitStatus, text: &str) -> Result<Outcom
     Ok(Outcome::Failed { severity, reason: without_state(said, state).to_owned() })
 }
 
-fn unknown(detail: String) -> Fault {
-    Fault::missed(Miss::Crashed, detail)
+fn unknown(detail: String) -> ProbeError {
+    ProbeError::missed(Miss::Crashed, detail)
 }
 
 /// The text without a state at its begin, as in `CRITICAL - no answer`, because the state is shown beside it.

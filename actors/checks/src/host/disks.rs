@@ -2,11 +2,11 @@
 
 use std::{collections::BTreeSet, fs, path::Path};
 
+use client::timings::put;
 use model::{Metrics, metrics::MAX_NAME};
 use rustix::fs::{StatVfs, statvfs};
 
 use super::mounts::{Mount, disks};
-use crate::shared::timings::put;
 
 pub(super) const MOUNTS: &str = "/proc/self/mountinfo";
 /// The most figures that are reported by a disk's name, the fullest first.

@@ -12,18 +12,11 @@ mod volumes;
 
 use std::sync::Arc;
 
+use client::{Budget, ProbeError};
 use futures_util::future::BoxFuture;
-use kit::{Finding, Probe};
+use kit::{CheckKind, Declared, Finding, Probe, Prober, Shared, conclude};
 use model::{Metrics, Miss, Outcome};
 use tokio::time::Instant;
-
-use crate::{
-    CheckKind, Declared, Prober, Shared,
-    shared::{
-        budget::Budget,
-        fault::{Fault, conclude},
-    },
-};
 
 use self::sampler::Sample;
 use sampler::Sampler;
@@ -46,7 +39,7 @@ impl Prober for Host {
     type Check = HostCheck;
 
     fn new(shared: Arc<Shared>) -> Self {
-        Self { node: shared.settings.node.clone(), sampler: Sampler::default() }
+        Self { node: shared.node.clone(), sampler: Sampler::default() }
     }
 
     fn probe(&self, check: HostCheck, _: Declared<'_>) -> Result<Arc<dyn Probe>, String> {
@@ -67,14 +60,14 @@ impl HostProbe {
         Self { sampler, elsewhere }
     }
 
-    async fn examine(&self, budget: Budget) -> Result<Sample, Fault> {
+    async fn examine(&self, budget: Budget) -> Result<Sample, ProbeError> {
         if let Some(node) = &self.elsewhere {
             let detail = format!("only the node {node} can examine its host");
-            return Err(Fault::missed(Miss::NoProber, detail));
+            return Err(ProbeError::missed(Miss::NoProber, detail));
         }
         let late = || {
             let detail = "this host's figures did not come in time; a disk may hang";
-            Fault::missed(Miss::Overload, detail)
+            ProbeError::missed(Miss::Overload, detail)
         };
         budget.run(self.sampler.sample(), late).await
     }
@@ -91,12 +84,12 @@ impl Probe for HostProbe {
     }
 }
 
-fn judge(sample: &Sample) -> Result<Outcome, Fault> {
+fn judge(sample: &Sample) -> Result<Outcome, ProbeError> {
     if sample.read_only.is_empty() {
         return Ok(Outcome::passed());
     }
     let mounts = sample.read_only.join(", ");
-    Err(Fault::failed(format!(
+    Err(ProbeError::failed(format!(
         "read-only now: {mounts}; look for errors of the disk in the kernel's log (dmesg)"
     )))
 }

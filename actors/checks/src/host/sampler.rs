@@ -6,6 +6,7 @@
 
 use std::{path::Path, sync::Arc, time::Duration};
 
+use client::{Phase, ProbeError, timings::put};
 use model::{Metrics, Miss};
 use sysinfo::{Networks, System};
 use tokio::{
@@ -16,10 +17,6 @@ use tokio::{
 use super::{
     disks::Disks,
     stalls::{Times, pressures},
-};
-use crate::shared::{
-    fault::{Fault, Phase},
-    timings::put,
 };
 
 /// The window of the first sample, and the least that a later one may cover.
@@ -57,7 +54,7 @@ struct Instruments {
 
 impl Sampler {
     /// The host's figures now; those of another check, if they are this fresh.
-    pub(super) async fn sample(&self) -> Result<Sample, Fault> {
+    pub(super) async fn sample(&self) -> Result<Sample, ProbeError> {
         let mut state = Arc::clone(&self.state).lock_owned().await;
         if let Some((read, sample)) = &state.last
             && read.elapsed() < SHORTEST
@@ -72,14 +69,14 @@ impl Sampler {
         }
         state = blocking(state, State::read).await?;
         let last = state.last.as_ref().map(|(_, sample)| sample.clone());
-        last.ok_or_else(|| Fault::missed(Miss::Crashed, "the host's figures were not read"))
+        last.ok_or_else(|| ProbeError::missed(Miss::Crashed, "the host's figures were not read"))
     }
 }
 
 impl State {
-    fn prepare(&mut self) -> Result<(), Fault> {
+    fn prepare(&mut self) -> Result<(), ProbeError> {
         let unusable = |error: sysinfo::Error| {
-            Fault::missed(Miss::Resources, format!("cannot sample this host: {error:?}"))
+            ProbeError::missed(Miss::Resources, format!("cannot sample this host: {error:?}"))
         };
         let mut system = System::new().map_err(unusable)?;
         system.refresh_cpu_usage();
@@ -90,7 +87,7 @@ impl State {
         Ok(())
     }
 
-    fn read(&mut self) -> Result<(), Fault> {
+    fn read(&mut self) -> Result<(), ProbeError> {
         let Some(instruments) = &mut self.instruments else {
             return self.prepare();
         };
@@ -102,10 +99,12 @@ impl State {
 }
 
 /// The text of `/proc/stat`. Without a descriptor for it the other figures would be those of the last time.
-fn processor_times() -> Result<String, Fault> {
-    std::fs::read_to_string(STAT).or_else(|error| match Fault::io(&error, Phase::Waiting, STAT) {
-        missed @ Fault::Missed { .. } => Err(missed),
-        Fault::Failed { .. } => Ok(String::new()),
+fn processor_times() -> Result<String, ProbeError> {
+    std::fs::read_to_string(STAT).or_else(|error| {
+        match ProbeError::io(&error, Phase::Waiting, STAT) {
+            missed @ ProbeError::Missed { .. } => Err(missed),
+            ProbeError::Failed { .. } => Ok(String::new()),
+        }
     })
 }
 
@@ -164,10 +163,10 @@ impl Instruments {
 /// Runs a step that may block, on a thread for such work.
 async fn blocking(
     mut state: OwnedMutexGuard<State>,
-    step: impl FnOnce(&mut State) -> Result<(), Fault> + Send + 'static,
-) -> Result<OwnedMutexGuard<State>, Fault> {
+    step: impl FnOnce(&mut State) -> Result<(), ProbeError> + Send + 'static,
+) -> Result<OwnedMutexGuard<State>, ProbeError> {
     let done = tokio::task::spawn_blocking(move || step(&mut state).map(|()| state)).await;
-    done.unwrap_or_else(|error| Err(Fault::missed(Miss::Crashed, error.to_string())))
+    done.unwrap_or_else(|error| Err(ProbeError::missed(Miss::Crashed, error.to_string())))
 }
 
 /// Bytes received and sent since the last look. What a container, a bridge or a bond moves passes a device, too, so

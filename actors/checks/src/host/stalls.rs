@@ -3,9 +3,8 @@
 
 use std::fs;
 
+use client::timings::put;
 use model::Metrics;
-
-use crate::shared::timings::put;
 
 /// Which lines of which files count. A whole host never stalls for want of processors, so that `full` says nothing
 /// of `cpu`.

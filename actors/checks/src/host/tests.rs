@@ -141,7 +141,7 @@ fn a_disk_that_went_read_only_is_told_without_a_threshold() {
     assert!(super::judge(&sample(&[])).is_ok());
     let reason =
         "read-only now: /var, /srv; look for errors of the disk in the kernel's log (dmesg)";
-    let expected = crate::shared::fault::Fault::failed(reason);
+    let expected = client::ProbeError::failed(reason);
     assert_eq!(super::judge(&sample(&["/var", "/srv"])), Err(expected));
 }
 

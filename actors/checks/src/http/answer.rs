@@ -4,6 +4,7 @@
 
 use std::{pin::Pin, time::Duration};
 
+use client::{Budget, Phase, ProbeError, tls::Peer};
 use futures_util::future::{Either, select};
 use http_body_util::BodyExt;
 use hyper::{
@@ -14,11 +15,6 @@ use hyper::{
 use tokio::time::timeout_at;
 
 use super::{version1, version2};
-use crate::shared::{
-    budget::Budget,
-    fault::{Fault, Phase},
-    trust::Peer,
-};
 
 /// How long a connection may take to end in peace, once the verdict stands.
 const FAREWELL: Duration = Duration::from_millis(10);
@@ -88,7 +84,7 @@ impl Answer {
     }
 
     /// The next piece of the body; `None` at its end.
-    pub(super) async fn piece(&mut self) -> Result<Option<Bytes>, Fault> {
+    pub(super) async fn piece(&mut self) -> Result<Option<Bytes>, ProbeError> {
         let piece = match &mut self.body {
             Body::One(body) => next(&mut self.link, body, &self.peer).await,
             Body::Two(body) => version2::next(&mut self.link, body, &self.peer).await,
@@ -98,11 +94,11 @@ impl Answer {
                 self.taken += piece.as_ref().map_or(0, Bytes::len);
                 Ok(piece)
             }
-            Err(Fault::Failed { severity, reason }) => {
+            Err(ProbeError::Failed { severity, reason }) => {
                 let unclear = self.peer.is_secured() && !self.is_framed();
                 let hint = if unclear { UNFRAMED } else { "" };
                 let reason = format!("{reason} {}{hint}", self.progress());
-                Err(Fault::Failed { severity, reason })
+                Err(ProbeError::Failed { severity, reason })
             }
             Err(missed) => Err(missed),
         }
@@ -128,7 +124,11 @@ impl Answer {
     }
 }
 
-async fn next(link: &mut Driver, body: &mut Incoming, peer: &Peer) -> Result<Option<Bytes>, Fault> {
+async fn next(
+    link: &mut Driver,
+    body: &mut Incoming,
+    peer: &Peer,
+) -> Result<Option<Bytes>, ProbeError> {
     loop {
         let frame = match link.drive(body.frame()).await {
             None => return Ok(None),

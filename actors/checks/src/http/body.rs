@@ -6,6 +6,7 @@ use std::{
     time::{Duration, Instant as Clock},
 };
 
+use client::{Budget, Phase, ProbeError};
 use hyper::{HeaderMap, body::Bytes, header::CONTENT_TYPE};
 use model::Miss;
 use regex::bytes::{Regex, RegexBuilder};
@@ -25,10 +26,6 @@ use super::{
     json_path::query,
     pattern::{Pattern, TooLong},
     unpack,
-};
-use crate::shared::{
-    budget::Budget,
-    fault::{Fault, Phase},
 };
 
 pub(super) const MAX_BODY: usize = 1024 * 1024;
@@ -93,7 +90,7 @@ impl BodyCheck {
         Ok(Self::Finds { path, text: text.to_owned(), equals })
     }
 
-    fn judge(&self, body: &Text<'_>, until: Clock) -> Result<(), Fault> {
+    fn judge(&self, body: &Text<'_>, until: Clock) -> Result<(), ProbeError> {
         let unfit = match self {
             Self::Contains { text, finder } => {
                 let is_there = body.texts().any(|text| finder.is_match(text));
@@ -110,16 +107,16 @@ impl BodyCheck {
                 // JSON is UTF-8 by its standard, whatever its headers say.
                 let json: Value = serde_json::from_slice(body.raw)
                     .or_else(|_| serde_json::from_slice(&body.read))
-                    .map_err(|error| Fault::failed(format!("body is not JSON: {error}")))?;
+                    .map_err(|error| ProbeError::failed(format!("body is not JSON: {error}")))?;
                 let found = query(path, text, &json, until)?;
                 find(&found, text, equals.as_ref()).err()
             }
         };
-        unfit.map_or(Ok(()), |reason| Err(Fault::failed(reason)))
+        unfit.map_or(Ok(()), |reason| Err(ProbeError::failed(reason)))
     }
 }
 
-impl From<TooLong> for Fault {
+impl From<TooLong> for ProbeError {
     /// The same each time, so that it is told once.
     fn from(_: TooLong) -> Self {
         let detail = "looking into the body takes too long; simplify `json_path` or `body_regex`, or raise `timeout`";
@@ -162,8 +159,8 @@ impl Content {
 }
 
 /// The whole body, up to 1 MiB.
-pub(super) async fn read(answer: &mut Answer, budget: Budget) -> Result<Content, Fault> {
-    let too_large = || Fault::failed("body exceeds 1 MiB");
+pub(super) async fn read(answer: &mut Answer, budget: Budget) -> Result<Content, ProbeError> {
+    let too_large = || ProbeError::failed("body exceeds 1 MiB");
     if answer.announced().is_some_and(|length| length > MAX_BODY as u64) {
         return Err(too_large());
     }
@@ -179,7 +176,10 @@ pub(super) async fn read(answer: &mut Answer, budget: Budget) -> Result<Content,
 
 /// Whether a body that nobody looks into comes to its end, as far as 1 MiB and the time tell. One that still comes
 /// when the time is over is as good as whole; one that has stopped before its announced length is not.
-pub(super) async fn comes_to_its_end(answer: &mut Answer, budget: Budget) -> Result<(), Fault> {
+pub(super) async fn comes_to_its_end(
+    answer: &mut Answer,
+    budget: Budget,
+) -> Result<(), ProbeError> {
     let announced = answer.announced().is_some();
     let until = if announced { budget.end() } else { budget.at_most(LONG_ENOUGH).end() };
     let (mut taken, mut heard) = (0, Instant::now());
@@ -204,39 +204,42 @@ pub(super) async fn judge(
     body: Content,
     readers: &Readers,
     budget: Budget,
-) -> Result<(), Fault> {
+) -> Result<(), ProbeError> {
     // Who still looks into a former body holds them, too.
     if Arc::strong_count(checks) > 1 {
-        return Err(Fault::missed(Miss::Overload, "looking into a former body has not ended yet"));
+        return Err(ProbeError::missed(
+            Miss::Overload,
+            "looking into a former body has not ended yet",
+        ));
     }
     let checks = Arc::clone(checks);
     // It is never closed.
     let thread = timeout_at(budget.end(), Arc::clone(&readers.0).acquire_owned()).await;
     let thread = thread
-        .map_err(|_| Fault::missed(Miss::Overload, "nobody was free to look into the body"))?;
+        .map_err(|_| ProbeError::missed(Miss::Overload, "nobody was free to look into the body"))?;
     let looking = spawn_blocking(move || {
         let _held = thread;
         judge_all(&checks, body, Clock::now() + budget.left())
     });
-    let crashed = |error: JoinError| Err(Fault::missed(Miss::Crashed, error.to_string()));
+    let crashed = |error: JoinError| Err(ProbeError::missed(Miss::Crashed, error.to_string()));
     let judged = async { looking.await.unwrap_or_else(crashed) };
     budget.run(judged, || TooLong.into()).await
 }
 
-async fn next_piece(answer: &mut Answer, budget: Budget) -> Result<Option<Bytes>, Fault> {
+async fn next_piece(answer: &mut Answer, budget: Budget) -> Result<Option<Bytes>, ProbeError> {
     match timeout_at(budget.end(), answer.piece()).await {
         Ok(piece) => piece,
         Err(_) => Err(late(answer)),
     }
 }
 
-fn late(answer: &Answer) -> Fault {
+fn late(answer: &Answer) -> ProbeError {
     let (peer, progress) = (answer.peer().address(), answer.progress());
-    Fault::failed(format!("timed out {} {progress} ({peer})", Phase::Body))
+    ProbeError::failed(format!("timed out {} {progress} ({peer})", Phase::Body))
 }
 
-fn judge_all(checks: &[BodyCheck], body: Content, until: Clock) -> Result<(), Fault> {
-    let bytes = unpack::unpacked(&body.layers, body.bytes).map_err(Fault::failed)?;
+fn judge_all(checks: &[BodyCheck], body: Content, until: Clock) -> Result<(), ProbeError> {
+    let bytes = unpack::unpacked(&body.layers, body.bytes).map_err(ProbeError::failed)?;
     let body = Content { bytes, ..body };
     let read = charset::text(&body.bytes, body.kind.as_deref());
     let text = Text { read, raw: &body.bytes };
@@ -279,13 +282,13 @@ mod tests {
 
     use super::*;
 
-    async fn judged(checks: &Arc<[BodyCheck]>, readers: &Readers) -> Result<(), Fault> {
+    async fn judged(checks: &Arc<[BodyCheck]>, readers: &Readers) -> Result<(), ProbeError> {
         let budget = Budget::until(Instant::now() + Duration::from_secs(1));
         judge(checks, Content::new(b"ok".to_vec(), &HeaderMap::new()), readers, budget).await
     }
 
-    fn is_overload(judged: &Result<(), Fault>) -> bool {
-        matches!(judged, Err(Fault::Missed { reason: Miss::Overload, .. }))
+    fn is_overload(judged: &Result<(), ProbeError>) -> bool {
+        matches!(judged, Err(ProbeError::Missed { reason: Miss::Overload, .. }))
     }
 
     #[tokio::test(start_paused = true)]

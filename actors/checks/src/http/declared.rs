@@ -8,6 +8,12 @@ mod tests;
 
 use std::{collections::BTreeMap, fmt};
 
+use client::{
+    secrets::{BasicAuth, SecretRef},
+    timings,
+    tls::ClientCertificate,
+};
+use kit::keys::{refuse_lone_key, simplify_key};
 use model::{
     kind::{Check, Findings, Key, Metric},
     origins::{Place, Reach},
@@ -15,11 +21,6 @@ use model::{
 use serde::Deserialize;
 use serde_json::{Map, Value};
 use url::Url;
-
-use crate::shared::{
-    keys::{BasicAuth, ClientCertificate, SecretRef, refuse_lone_key, simplify_key},
-    timings,
-};
 
 /// See [`Check::ABOUT`].
 #[derive(Clone, Deserialize)]

@@ -5,7 +5,14 @@ use std::{
     sync::atomic::{AtomicBool, Ordering},
 };
 
+use client::{
+    Budget, Phase, ProbeError,
+    dial::{Dialer, Endpoint, Host},
+    timings::Timings,
+    tls::{ClientFiles, Expiry, Identity, Peer, Trust, no_protocol},
+};
 use hyper::{Request, body::Bytes, header::PROXY_AUTHORIZATION};
+use kit::Shared;
 use model::hidden;
 use tokio::{
     io::{AsyncRead, AsyncWrite},
@@ -20,15 +27,6 @@ use super::{
     plain::Plain,
     proxy::{self, Proxy},
     version1, version2,
-};
-use crate::shared::{
-    Shared,
-    budget::Budget,
-    dial::{Endpoint, Host, dial},
-    fault::{Fault, Phase},
-    timings::Timings,
-    trust::{ClientFiles, Expiry, Identity, Peer, Trust, no_protocol},
-    way::Way,
 };
 
 trait Stream: AsyncRead + AsyncWrite + Send + Unpin {}
@@ -45,7 +43,7 @@ struct Line {
 #[derive(Clone, Copy)]
 pub(super) struct Caller<'a> {
     pub(super) shared: &'a Shared,
-    pub(super) way: Way<'a>,
+    pub(super) dialer: Dialer<'a>,
     pub(super) trust: &'a Trust,
     pub(super) client: Option<&'a ClientFiles>,
     pub(super) proxy: Option<&'a Proxy>,
@@ -65,14 +63,14 @@ pub(super) struct Seen {
 
 /// Why there is no answer.
 enum Unanswered {
-    Fault(Fault),
+    ProbeError(ProbeError),
     /// The server has to be asked in this version.
     Speaks(Version),
 }
 
-impl From<Fault> for Unanswered {
-    fn from(fault: Fault) -> Self {
-        Self::Fault(fault)
+impl From<ProbeError> for Unanswered {
+    fn from(fault: ProbeError) -> Self {
+        Self::ProbeError(fault)
     }
 }
 
@@ -84,12 +82,12 @@ impl Caller<'_> {
         url: &Url,
         request: Request<Bytes>,
         seen: &mut Seen,
-    ) -> Result<Answer, Fault> {
+    ) -> Result<Answer, ProbeError> {
         let known = if self.http2.load(Ordering::Relaxed) { Version::Two } else { Version::One };
         let first = Box::pin(self.ask_in(known, url, request.clone(), seen)).await;
         let version = match first {
             Ok(answer) => return Ok(answer),
-            Err(Unanswered::Fault(fault)) => {
+            Err(Unanswered::ProbeError(fault)) => {
                 self.http2.store(false, Ordering::Relaxed);
                 return Err(fault);
             }
@@ -98,8 +96,10 @@ impl Caller<'_> {
         self.http2.store(version == Version::Two, Ordering::Relaxed);
         let second = Box::pin(self.ask_in(version, url, request, seen)).await;
         second.map_err(|unanswered| match unanswered {
-            Unanswered::Fault(fault) => fault,
-            Unanswered::Speaks(_) => Fault::failed("the server speaks no version of HTTP for long"),
+            Unanswered::ProbeError(fault) => fault,
+            Unanswered::Speaks(_) => {
+                ProbeError::failed("the server speaks no version of HTTP for long")
+            }
         })
     }
 
@@ -120,7 +120,8 @@ impl Caller<'_> {
                 Version::Two => version2::send(stream, url.scheme(), request, peer).await,
             }
         };
-        let answer = self.budget.run(asking, || Fault::timed_out(Phase::Waiting, address)).await;
+        let answer =
+            self.budget.run(asking, || ProbeError::timed_out(Phase::Waiting, address)).await;
         seen.timings.first_byte = Some(asked.elapsed());
         match (answer, beginning.version()) {
             (Ok(answer), _) if answer.status() == 407 && self.proxy.is_some() => {
@@ -137,11 +138,11 @@ impl Caller<'_> {
         self,
         url: &Url,
         mut request: Request<Bytes>,
-    ) -> Result<Request<Bytes>, Fault> {
+    ) -> Result<Request<Bytes>, ProbeError> {
         if let Some(proxy) = self.proxy.filter(|_| url.scheme() == "http") {
             let target = &url[..url::Position::AfterQuery];
             let unusable =
-                |_| Fault::failed(format!("cannot ask for {}", hidden::url(url.as_str())));
+                |_| ProbeError::failed(format!("cannot ask for {}", hidden::url(url.as_str())));
             *request.uri_mut() = target.parse().map_err(unusable)?;
             if let Some(value) = proxy.authorization(self.shared, self.budget).await? {
                 request.headers_mut().insert(PROXY_AUTHORIZATION, value);
@@ -157,23 +158,23 @@ impl Caller<'_> {
             let stream = Box::new(Plain(stream));
             return Ok(Line { stream, peer: Peer::plain(address), version });
         }
-        let (tls, budget) = (&self.shared.tls, self.budget);
-        let identity = Identity::new(self.name).map_err(Fault::failed)?;
+        let (tls, budget) = (&self.shared.client.tls, self.budget);
+        let identity = Identity::new(self.name).map_err(ProbeError::failed)?;
         // Before the connection: what this host cannot read is no reason to disturb the target.
-        let papers = tls.papers(self.trust, self.client, budget).await?;
+        let credentials = tls.credentials(self.trust, self.client, budget).await?;
         let connection = self.dial(url, &mut seen.timings).await?;
         let protocols: &[&[u8]] = match version {
             Version::One => &[b"http/1.1"],
             Version::Two => &[b"h2", b"http/1.1"],
         };
-        let (who, timings) = ((&identity, &papers), &mut seen.timings);
+        let (who, timings) = ((&identity, &credentials), &mut seen.timings);
         let session = match tls.handshake(connection, who, protocols, budget, timings).await {
             Err(fault) if version == Version::One && fault == no_protocol() => {
                 return Err(Unanswered::Speaks(Version::Two));
             }
             other => other?,
         };
-        let (expiry, verdict) = session.judge(&papers, &identity);
+        let (expiry, verdict) = session.verify(&credentials, &identity);
         seen.expiry = expiry;
         if let Err(fault) = verdict {
             session.close(budget).await;
@@ -188,30 +189,30 @@ impl Caller<'_> {
         self,
         url: &Url,
         timings: &mut Timings,
-    ) -> Result<(TcpStream, SocketAddr), Fault> {
+    ) -> Result<(TcpStream, SocketAddr), ProbeError> {
         let endpoint = endpoint(url)?;
         let Some(proxy) = self.proxy else {
-            return dial(self.way, &endpoint, self.budget, timings).await;
+            return self.dialer.dial(&endpoint, self.budget, timings).await;
         };
         // Where a name leads to from there, the proxy alone knows.
         if let Host::Address(ip) = endpoint.host {
-            self.way.permit(SocketAddr::new(ip, endpoint.port))?;
+            self.dialer.permit(SocketAddr::new(ip, endpoint.port))?;
         }
         if url.scheme() == "http" {
-            return proxy.dial(self.way, self.budget, timings).await;
+            return proxy.dial(self.dialer, self.budget, timings).await;
         }
         let target = format!("{}:{}", url.host_str().unwrap_or_default(), endpoint.port);
-        proxy.tunnel((self.shared, self.way), &target, self.budget, timings).await
+        proxy.tunnel((self.shared, self.dialer), &target, self.budget, timings).await
     }
 }
 
 /// Where a URL points.
-pub(super) fn endpoint(url: &Url) -> Result<Endpoint, Fault> {
+pub(super) fn endpoint(url: &Url) -> Result<Endpoint, ProbeError> {
     let host = match url.host() {
         Some(url::Host::Ipv4(address)) => Host::Address(address.into()),
         Some(url::Host::Ipv6(address)) => Host::Address(address.into()),
         Some(url::Host::Domain(name)) => Host::Name(name.to_owned()),
-        None => return Err(Fault::failed(format!("{url} names no host"))),
+        None => return Err(ProbeError::failed(format!("{url} names no host"))),
     };
     Ok(Endpoint { host, port: url.port_or_known_default().unwrap_or(80) })
 }

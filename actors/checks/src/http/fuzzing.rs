@@ -5,7 +5,8 @@
 
 use std::{cell::OnceCell, net::SocketAddr, sync::Arc, time::Duration};
 
-use kit::Finding;
+use client::{Budget, Client, Phase, ProbeError, tls::Peer};
+use kit::{Finding, Shared, conclude};
 use model::{Miss, Outcome, outcome::clean, spec::Origin};
 use serde_json::{Value, json};
 use tokio::{
@@ -15,15 +16,6 @@ use tokio::{
 };
 
 use super::{HttpCheck, HttpProbe, Measured, Readers, cookies::Jar, redirect::Route, version1};
-use crate::{
-    ProbeSettings, Shared,
-    shared::{
-        budget::Budget,
-        fault::{Fault, Phase, conclude},
-        resolve::Resolver,
-        trust::Peer,
-    },
-};
 
 /// The time that a check has; it passes only where the target leaves it unused.
 const TIME: Duration = Duration::from_secs(10);
@@ -58,8 +50,7 @@ impl Bench {
         let built = pause(Builder::new_current_thread().enable_all()).build();
         let runtime = built.expect("a runtime can be built");
         let _inside = runtime.enter();
-        let shared = Shared::new(ProbeSettings::default(), Resolver::system());
-        let shared = Arc::new(shared.expect("TLS can be set up"));
+        let shared = Arc::new(Shared::new(Client::unrestricted().expect("TLS can be set up")));
         let probe = |check| {
             let probe =
                 HttpProbe::new(Arc::clone(&shared), Readers::default(), &check, Origin::Config);
@@ -128,11 +119,11 @@ async fn asked(
     near: DuplexStream,
     budget: Budget,
     measured: &mut Measured,
-) -> Result<Outcome, Fault> {
+) -> Result<Outcome, ProbeError> {
     let (plan, step) = (&probe.plan, probe.plan.first_step());
     let request = plan.request(&step, &plan.headers, None)?;
     let address: SocketAddr = ([127, 0, 0, 1], 80).into();
-    let late = || Fault::timed_out(Phase::Waiting, address);
+    let late = || ProbeError::timed_out(Phase::Waiting, address);
     let answer = version1::send(near, request, Peer::plain(address));
     let answer = budget.run(answer, late).await?;
     measured.status = Some(answer.status());
@@ -153,7 +144,7 @@ async fn asked(
 }
 
 /// The next request can be made, and tells nobody else what was for the declared origin.
-fn leads_somewhere(probe: &HttpProbe, route: &Route) -> Result<Outcome, Fault> {
+fn leads_somewhere(probe: &HttpProbe, route: &Route) -> Result<Outcome, ProbeError> {
     let step = route.step();
     assert!(matches!(step.url.scheme(), "http" | "https") && step.url.has_host());
     assert!(step.url.username().is_empty() && step.url.password().is_none());

@@ -7,6 +7,7 @@ mod answer;
 mod body;
 mod charset;
 mod cookies;
+mod credentials;
 mod declared;
 mod exchange;
 pub(super) mod fuzzing;
@@ -29,29 +30,24 @@ use std::{
     time::Duration,
 };
 
+use client::{
+    Budget, ProbeError,
+    timings::{Timings, millis, put},
+    tls::Expiry,
+};
 use futures_util::future::BoxFuture;
 use hyper::{HeaderMap, Request, body::Bytes};
-use kit::{Finding, Probe};
+use kit::{CheckKind, Declared, Finding, Probe, Prober, Shared, conclude};
 use model::{Metrics, Outcome, spec::Origin};
 use tokio::time::Instant;
 
 use self::{
     answer::Answer,
     cookies::Jar,
+    credentials::{basic, bearer, whole},
     exchange::{Caller, Seen},
     plan::Plan,
     redirect::{Route, Step},
-};
-use crate::{
-    CheckKind, Declared, Prober,
-    shared::{
-        Shared,
-        budget::Budget,
-        fault::{Fault, conclude},
-        files::{basic, bearer, whole},
-        timings::{Timings, millis, put},
-        trust::Expiry,
-    },
 };
 
 use body::Readers;
@@ -109,13 +105,17 @@ impl HttpProbe {
         check: &HttpCheck,
         declared: Origin,
     ) -> Result<Self, String> {
-        let plan = Plan::new(check, declared, &shared.tls)?;
+        let plan = Plan::new(check, declared, &shared.client.tls)?;
         Ok(Self { shared, readers, declared, plan, http2: AtomicBool::new(false) })
     }
 
-    async fn examine(&self, budget: Budget, measured: &mut Measured) -> Result<Outcome, Fault> {
+    async fn examine(
+        &self,
+        budget: Budget,
+        measured: &mut Measured,
+    ) -> Result<Outcome, ProbeError> {
         let first = self.plan.first_step();
-        self.plan.permit.ask(&self.shared.settings, &first)?;
+        self.plan.permit.ask(&self.shared.client.secrets, &first)?;
         let own_headers = self.own_headers(budget).await?;
         let mut jar = Jar::default();
         let cookies = jar.header(&own_headers, &first);
@@ -130,7 +130,7 @@ impl HttpProbe {
                 Ok(false) => return self.judge(answer, budget, measured).await,
                 Ok(true) => {
                     answer.finish(budget).await;
-                    self.plan.permit.ask(&self.shared.settings, route.step())?;
+                    self.plan.permit.ask(&self.shared.client.secrets, route.step())?;
                 }
                 Err(fault) => {
                     answer.finish(budget).await;
@@ -141,18 +141,18 @@ impl HttpProbe {
     }
 
     /// The declared headers and who asks.
-    async fn own_headers(&self, budget: Budget) -> Result<HeaderMap, Fault> {
+    async fn own_headers(&self, budget: Budget) -> Result<HeaderMap, ProbeError> {
         let mut headers = self.plan.headers.clone();
         if let Some(secret) = &self.plan.bearer {
-            let token = bearer(&self.shared, secret, budget).await?;
+            let token = bearer(&self.shared.client.secrets, secret, budget).await?;
             headers.insert(hyper::header::AUTHORIZATION, token);
         }
         if let Some(auth) = &self.plan.basic {
-            let both = basic(&self.shared, auth, budget).await?;
+            let both = basic(&self.shared.client.secrets, auth, budget).await?;
             headers.insert(hyper::header::AUTHORIZATION, both);
         }
         for (name, secret) in &self.plan.secret_headers {
-            headers.insert(name, whole(&self.shared, secret, budget).await?);
+            headers.insert(name, whole(&self.shared.client.secrets, secret, budget).await?);
         }
         Ok(headers)
     }
@@ -163,11 +163,11 @@ impl HttpProbe {
         request: Request<Bytes>,
         budget: Budget,
         measured: &mut Measured,
-    ) -> Result<Answer, Fault> {
+    ) -> Result<Answer, ProbeError> {
         let elsewhere = AtomicBool::new(false);
         let caller = Caller {
             shared: &self.shared,
-            way: self.shared.way(self.declared),
+            dialer: self.shared.client.dialer(self.declared),
             trust: &self.plan.trust,
             client: self.plan.client.as_ref().filter(|_| step.at_home),
             proxy: self.plan.proxy.as_ref(),
@@ -190,7 +190,7 @@ impl HttpProbe {
         mut answer: Answer,
         budget: Budget,
         measured: &mut Measured,
-    ) -> Result<Outcome, Fault> {
+    ) -> Result<Outcome, ProbeError> {
         let verdict = self.verdict(&mut answer, budget, measured).await;
         answer.finish(budget).await;
         verdict?;
@@ -204,7 +204,7 @@ impl HttpProbe {
         answer: &mut Answer,
         budget: Budget,
         measured: &mut Measured,
-    ) -> Result<(), Fault> {
+    ) -> Result<(), ProbeError> {
         let status = answer.status();
         if !self.plan.status.iter().any(|range| (range.from..=range.to).contains(&status)) {
             return Err(refused(status, answer));
@@ -224,10 +224,10 @@ impl HttpProbe {
 }
 
 /// A status that does not pass. Some servers refuse only so who shows no certificate.
-fn refused(status: u16, answer: &Answer) -> Fault {
+fn refused(status: u16, answer: &Answer) -> ProbeError {
     let asked = matches!(status, 400 | 401 | 403 | 495 | 496) && answer.peer().wants_certificate();
     let hint = "; the server asked for a client certificate, which client_cert_file can give";
-    Fault::failed(format!("status {status}{}", if asked { hint } else { "" }))
+    ProbeError::failed(format!("status {status}{}", if asked { hint } else { "" }))
 }
 
 impl Probe for HttpProbe {

@@ -2,20 +2,13 @@
 //!
 //! Invariant: no request is made before all of its secrets may go to everybody who will read them.
 
-use model::{
-    Miss,
-    origins::{Place, Reach},
-    spec::Origin,
+use client::{
+    ProbeError,
+    secrets::{BasicAuth, SecretRef, Secrets},
 };
+use model::{origins::Reach, spec::Origin};
 
 use super::{HttpCheck, redirect::Step};
-use crate::{
-    ProbeSettings,
-    shared::{
-        fault::Fault,
-        keys::{BasicAuth, SecretRef},
-    },
-};
 
 /// See the module.
 pub(super) struct Permit {
@@ -45,22 +38,12 @@ impl Permit {
 
     /// Whether a request may be made with all that belongs to it. Away from home it carries none of the server's
     /// secrets.
-    pub(super) fn ask(&self, settings: &ProbeSettings, step: &Step) -> Result<(), Fault> {
+    pub(super) fn ask(&self, secrets: &Secrets, step: &Step) -> Result<(), ProbeError> {
         let places = if step.at_home { self.reach.places(&step.url) } else { Vec::new() };
         let own = self.secrets.iter().flat_map(|secret| places.iter().map(move |at| (secret, at)));
         let proxy = self.reach.proxy();
         let others = self.of_proxy.iter().zip(&proxy);
-        own.chain(others).try_for_each(|(secret, place)| self.allow(settings, secret, place))
-    }
-
-    fn allow(&self, settings: &ProbeSettings, secret: &SecretRef, to: &Place) -> Result<(), Fault> {
-        match (secret, self.declared) {
-            (SecretRef::File(_), Origin::Config) => Ok(()),
-            (SecretRef::File(_), Origin::Api) => {
-                let detail = "only the configuration file may name files of the node";
-                Err(Fault::missed(Miss::Secret, detail))
-            }
-            (SecretRef::Named(name), declared) => settings.sent(name, declared, to).map(|_| ()),
-        }
+        own.chain(others)
+            .try_for_each(|(secret, place)| secrets.authorize(secret, self.declared, place))
     }
 }

@@ -2,6 +2,11 @@
 
 use std::sync::Arc;
 
+use client::{
+    ProbeError,
+    secrets::{BasicAuth, SecretRef},
+    tls::{ClientFiles, Tls, Trust},
+};
 use hyper::{
     HeaderMap, Method, Request,
     body::Bytes,
@@ -21,11 +26,6 @@ use super::{
     permit::Permit,
     proxy::Proxy,
     redirect::{Site, Step},
-};
-use crate::shared::{
-    fault::Fault,
-    keys::{BasicAuth, SecretRef},
-    trust::{ClientFiles, Tls, Trust},
 };
 
 const AGENT: &str = concat!("Bellwether/", env!("CARGO_PKG_VERSION"));
@@ -126,13 +126,13 @@ impl Plan {
         step: &Step,
         own_headers: &HeaderMap,
         cookies: Option<HeaderValue>,
-    ) -> Result<Request<Bytes>, Fault> {
+    ) -> Result<Request<Bytes>, ProbeError> {
         let body = if step.with_body { self.body.clone() } else { Bytes::new() };
         let target = &step.url[Position::BeforePath..Position::AfterQuery];
         let host = HeaderValue::from_str(&step.url[Position::BeforeHost..Position::AfterPort]);
         let mut request = Request::new(body);
         let unusable =
-            || Fault::failed(format!("cannot ask for {}", hidden::url(step.url.as_str())));
+            || ProbeError::failed(format!("cannot ask for {}", hidden::url(step.url.as_str())));
         *request.method_mut() = step.method.clone();
         *request.uri_mut() = target.parse().map_err(|_| unusable())?;
         let headers = request.headers_mut();

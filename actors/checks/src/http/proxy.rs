@@ -4,7 +4,14 @@
 
 use std::net::SocketAddr;
 
+use client::{
+    Budget, Phase, ProbeError,
+    dial::{Dialer, Endpoint},
+    secrets::BasicAuth,
+    timings::Timings,
+};
 use hyper::header::HeaderValue;
+use kit::Shared;
 use model::Miss;
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
@@ -12,17 +19,8 @@ use tokio::{
 };
 use url::Url;
 
+use super::credentials::basic;
 use super::{HttpCheck, exchange::endpoint};
-use crate::shared::{
-    Shared,
-    budget::Budget,
-    dial::{Endpoint, dial},
-    fault::{Fault, Phase},
-    files::basic,
-    keys::BasicAuth,
-    timings::Timings,
-    way::Way,
-};
 
 const MAX_HEAD: usize = 16 * 1024;
 
@@ -46,9 +44,9 @@ impl Proxy {
         &self,
         shared: &Shared,
         budget: Budget,
-    ) -> Result<Option<HeaderValue>, Fault> {
+    ) -> Result<Option<HeaderValue>, ProbeError> {
         match &self.auth {
-            Some(auth) => basic(shared, auth, budget).await.map(Some),
+            Some(auth) => basic(&shared.client.secrets, auth, budget).await.map(Some),
             None => Ok(None),
         }
     }
@@ -56,50 +54,51 @@ impl Proxy {
     /// A connection to the proxy.
     pub(super) async fn dial(
         &self,
-        way: Way<'_>,
+        dialer: Dialer<'_>,
         budget: Budget,
         timings: &mut Timings,
-    ) -> Result<(TcpStream, SocketAddr), Fault> {
-        let dialled = dial(way, &self.endpoint, budget, timings).await;
+    ) -> Result<(TcpStream, SocketAddr), ProbeError> {
+        let dialled = dialer.dial(&self.endpoint, budget, timings).await;
         dialled.map_err(|fault| match fault {
-            Fault::Failed { reason, .. } => {
-                Fault::missed(Miss::NoRoute, format!("the proxy cannot be reached: {reason}"))
+            ProbeError::Failed { reason, .. } => {
+                ProbeError::missed(Miss::NoRoute, format!("the proxy cannot be reached: {reason}"))
             }
-            missed @ Fault::Missed { .. } => missed,
+            missed @ ProbeError::Missed { .. } => missed,
         })
     }
 
     /// A connection through the proxy to `host:port`.
     pub(super) async fn tunnel(
         &self,
-        (shared, way): (&Shared, Way<'_>),
+        (shared, dialer): (&Shared, Dialer<'_>),
         target: &str,
         budget: Budget,
         timings: &mut Timings,
-    ) -> Result<(TcpStream, SocketAddr), Fault> {
+    ) -> Result<(TcpStream, SocketAddr), ProbeError> {
         let authorization = self.authorization(shared, budget).await?;
-        let (mut stream, address) = self.dial(way, budget, timings).await?;
-        let late = || Fault::failed(format!("timed out on the way to {target} through the proxy"));
+        let (mut stream, address) = self.dial(dialer, budget, timings).await?;
+        let late =
+            || ProbeError::failed(format!("timed out on the way to {target} through the proxy"));
         let asking = ask(&mut stream, target, authorization.as_ref(), address);
         let status = budget.run(asking, late).await?;
         judge(status, target).map(|()| (stream, address))
     }
 }
 
-pub(super) fn wants_password() -> Fault {
+pub(super) fn wants_password() -> ProbeError {
     let detail = "the proxy wants a name and a password (status 407); set proxy_auth";
-    Fault::missed(Miss::Permission, detail)
+    ProbeError::missed(Miss::Permission, detail)
 }
 
 /// What the proxy's answer means for the way to a target.
-fn judge(status: u16, target: &str) -> Result<(), Fault> {
+fn judge(status: u16, target: &str) -> Result<(), ProbeError> {
     match status {
         200..=299 => Ok(()),
         502..=504 => {
-            Err(Fault::failed(format!("the proxy does not reach {target}: status {status}")))
+            Err(ProbeError::failed(format!("the proxy does not reach {target}: status {status}")))
         }
         407 => Err(wants_password()),
-        _ => Err(Fault::missed(
+        _ => Err(ProbeError::missed(
             Miss::Permission,
             format!("the proxy refuses the way to {target}: status {status}"),
         )),
@@ -111,16 +110,17 @@ async fn ask(
     target: &str,
     authorization: Option<&HeaderValue>,
     address: SocketAddr,
-) -> Result<u16, Fault> {
+) -> Result<u16, ProbeError> {
     let mut request = format!("CONNECT {target} HTTP/1.1\r\nHost: {target}\r\n").into_bytes();
     if let Some(value) = authorization {
         request.extend([b"Proxy-Authorization: ", value.as_bytes(), b"\r\n"].concat());
     }
     request.extend(b"\r\n");
-    let own = |reason: String| Fault::missed(Miss::NoRoute, format!("the proxy fails: {reason}"));
-    let broken = |error: std::io::Error| match Fault::io(&error, Phase::Waiting, address) {
-        Fault::Failed { reason, .. } => own(reason),
-        missed @ Fault::Missed { .. } => missed,
+    let own =
+        |reason: String| ProbeError::missed(Miss::NoRoute, format!("the proxy fails: {reason}"));
+    let broken = |error: std::io::Error| match ProbeError::io(&error, Phase::Waiting, address) {
+        ProbeError::Failed { reason, .. } => own(reason),
+        missed @ ProbeError::Missed { .. } => missed,
     };
     stream.write_all(&request).await.map_err(broken)?;
     let mut head = Vec::new();

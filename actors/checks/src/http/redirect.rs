@@ -5,6 +5,7 @@
 
 use std::sync::Arc;
 
+use client::ProbeError;
 use hyper::{
     Method,
     header::{HeaderValue, LOCATION},
@@ -13,7 +14,6 @@ use model::{Miss, hidden};
 use url::Url;
 
 use super::answer::Answer;
-use crate::shared::fault::Fault;
 
 /// One request of a route.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -59,7 +59,7 @@ impl Route {
         &mut self,
         answer: &Answer,
         cookies: impl Fn(&Step) -> Option<HeaderValue>,
-    ) -> Result<bool, Fault> {
+    ) -> Result<bool, ProbeError> {
         if self.limit == 0 {
             return Ok(false);
         }
@@ -76,17 +76,17 @@ impl Route {
         &mut self,
         next: Step,
         cookies: impl Fn(&Step) -> Option<HeaderValue>,
-    ) -> Result<(), Fault> {
+    ) -> Result<(), ProbeError> {
         if next.with_body && !next.at_home {
             return Err(next.keeps_body());
         }
         let target = (next.method.clone(), without_fragment(&next.url), cookies(&next));
         if self.asked.contains(&target) {
-            return Err(Fault::failed(format!("redirect loop at {}", shown(&target.1))));
+            return Err(ProbeError::failed(format!("redirect loop at {}", shown(&target.1))));
         }
         if self.asked.len() > usize::from(self.limit) {
             let limit = self.limit;
-            return Err(Fault::failed(format!(
+            return Err(ProbeError::failed(format!(
                 "more than {limit} redirects, at {}",
                 shown(&self.step.url)
             )));
@@ -117,7 +117,7 @@ impl Step {
     }
 
     /// The step that a redirect asks for; `None` where the status is not one of a redirect.
-    fn next(&self, status: u16, location: &[u8]) -> Option<Result<Self, Fault>> {
+    fn next(&self, status: u16, location: &[u8]) -> Option<Result<Self, ProbeError>> {
         let keeps_method = match status {
             301 | 302 => self.method != Method::POST,
             303 => matches!(self.method, Method::GET | Method::HEAD),
@@ -147,13 +147,13 @@ impl Step {
     }
 
     /// Whoever declares a body means it for one server; without it another thing would be asked.
-    fn keeps_body(&self) -> Fault {
+    fn keeps_body(&self) -> ProbeError {
         let (method, server) = (&self.method, self.url.origin().ascii_serialization());
         let detail = format!(
             "the answer redirects the {method} to {server}, and a body goes to the declared server only; \
              if it is meant for that one, set `url` to it"
         );
-        Fault::missed(Miss::Permission, detail)
+        ProbeError::missed(Miss::Permission, detail)
     }
 
     /// The same server, or the same host behind TLS.
@@ -162,15 +162,15 @@ impl Step {
         url.origin() == self.url.origin() || (secured && url.host() == self.url.host())
     }
 
-    fn target(&self, location: &[u8]) -> Result<Url, Fault> {
+    fn target(&self, location: &[u8]) -> Result<Url, ProbeError> {
         let text = String::from_utf8_lossy(location);
         let Ok(mut url) = self.url.join(&text) else {
             let text = hidden::url(&text);
-            return Err(Fault::failed(format!("redirect to an unusable address: {text}")));
+            return Err(ProbeError::failed(format!("redirect to an unusable address: {text}")));
         };
         if !matches!(url.scheme(), "http" | "https") {
             let scheme = url.scheme();
-            return Err(Fault::failed(format!("redirect to {scheme}:, which is not http")));
+            return Err(ProbeError::failed(format!("redirect to {scheme}:, which is not http")));
         }
         // A password that a target chose is none of ours to send; http URLs can drop both.
         url.set_username("").ok();
@@ -274,7 +274,7 @@ mod tests {
     fn redirects_lead_to_http_only_and_carry_no_password() {
         let step = post("http://shop.example/");
         let refused = step.next(301, b"ftp://shop.example/").expect("a redirect");
-        assert_eq!(refused, Err(Fault::failed("redirect to ftp:, which is not http")));
+        assert_eq!(refused, Err(ProbeError::failed("redirect to ftp:, which is not http")));
         assert_eq!(
             next(301, "http://me:secret@shop.example/").url.as_str(),
             "http://shop.example/"

@@ -1,15 +1,12 @@
 //! A request in HTTP/1.1.
 
+use client::{Phase, ProbeError, error::cause, tls::Peer};
 use http_body_util::Full;
 use hyper::{Request, body::Bytes, client::conn::http1::Builder};
 use hyper_util::rt::TokioIo;
 use tokio::io::{AsyncRead, AsyncWrite};
 
 use super::answer::{Answer, Body, Driver};
-use crate::shared::{
-    fault::{Fault, Phase, cause},
-    trust::Peer,
-};
 
 pub(super) const MAX_HEAD: usize = 64 * 1024;
 const MAX_HEADERS: usize = 100;
@@ -19,7 +16,7 @@ pub(super) async fn send(
     stream: impl AsyncRead + AsyncWrite + Send + Unpin + 'static,
     request: Request<Bytes>,
     peer: Peer,
-) -> Result<Answer, Fault> {
+) -> Result<Answer, ProbeError> {
     let broken = |error| fault(&error, Phase::Waiting, &peer);
     let mut builder = Builder::new();
     builder.max_header_size(MAX_HEAD).max_headers(MAX_HEADERS);
@@ -35,21 +32,21 @@ pub(super) async fn send(
 }
 
 /// What an error of a connection means.
-pub(super) fn fault(error: &hyper::Error, phase: Phase, peer: &Peer) -> Fault {
+pub(super) fn fault(error: &hyper::Error, phase: Phase, peer: &Peer) -> ProbeError {
     if error.is_parse() && error.to_string().contains("too large") {
         let kib = MAX_HEAD / 1024;
-        return Fault::failed(format!(
+        return ProbeError::failed(format!(
             "the answer's head exceeds {kib} KiB or {MAX_HEADERS} headers"
         ));
     }
     if error.is_parse() {
-        return Fault::failed(format!("malformed HTTP answer: {error}"));
+        return ProbeError::failed(format!("malformed HTTP answer: {error}"));
     }
     match cause::<std::io::Error>(error) {
-        Some(io) if is_malformed(io) => Fault::failed(format!("malformed HTTP answer: {io}")),
+        Some(io) if is_malformed(io) => ProbeError::failed(format!("malformed HTTP answer: {io}")),
         Some(io) => peer.fault(io, phase),
-        None if error.is_user() => Fault::failed(format!("cannot send the request: {error}")),
-        None => peer.explained(Fault::closed(phase, peer.address())),
+        None if error.is_user() => ProbeError::failed(format!("cannot send the request: {error}")),
+        None => peer.explained(ProbeError::closed(phase, peer.address())),
     }
 }
 

@@ -1,5 +1,6 @@
 //! A request in HTTP/2, for servers that speak nothing else.
 
+use client::{Phase, ProbeError, tls::Peer};
 use hyper::{
     Request, Uri,
     body::Bytes,
@@ -11,10 +12,6 @@ use super::{
     answer::{Answer, Body, Driver},
     version1::MAX_HEAD,
 };
-use crate::shared::{
-    fault::{Fault, Phase},
-    trust::Peer,
-};
 
 /// Holds the largest body that is read.
 const WINDOW: u32 = 2 * 1024 * 1024;
@@ -25,7 +22,7 @@ pub(super) async fn send(
     scheme: &str,
     request: Request<Bytes>,
     peer: Peer,
-) -> Result<Answer, Fault> {
+) -> Result<Answer, ProbeError> {
     let broken = |error: h2::Error| fault(&error, Phase::Waiting, &peer);
     let (request, body) = absolute(scheme, request)?;
     let mut builder = h2::client::Builder::new();
@@ -54,7 +51,7 @@ pub(super) async fn next(
     link: &mut Driver,
     body: &mut h2::RecvStream,
     peer: &Peer,
-) -> Result<Option<Bytes>, Fault> {
+) -> Result<Option<Bytes>, ProbeError> {
     let Some(piece) = link.drive(body.data()).await else {
         return Ok(None);
     };
@@ -65,21 +62,22 @@ pub(super) async fn next(
 }
 
 /// In HTTP/2 the request's URI holds what is the `Host` header before (RFC 9113, section 8.3.1).
-fn absolute(scheme: &str, request: Request<Bytes>) -> Result<(Request<()>, Bytes), Fault> {
+fn absolute(scheme: &str, request: Request<Bytes>) -> Result<(Request<()>, Bytes), ProbeError> {
     let (mut head, body) = request.into_parts();
     let host = head.headers.remove(HOST);
     head.headers.remove(CONNECTION);
     let host = host.as_ref().map_or(&b""[..], |host| host.as_bytes());
     let path = head.uri.path_and_query().map_or("/", |path| path.as_str());
     let built = Uri::builder().scheme(scheme).authority(host).path_and_query(path).build();
-    head.uri = built.map_err(|error| Fault::failed(format!("cannot send the request: {error}")))?;
+    head.uri =
+        built.map_err(|error| ProbeError::failed(format!("cannot send the request: {error}")))?;
     head.version = hyper::Version::HTTP_2;
     Ok((Request::from_parts(head, ()), body))
 }
 
-fn fault(error: &h2::Error, phase: Phase, peer: &Peer) -> Fault {
+fn fault(error: &h2::Error, phase: Phase, peer: &Peer) -> ProbeError {
     match error.get_io() {
         Some(io) => peer.fault(io, phase),
-        None => Fault::failed(format!("HTTP/2: {error} {phase}")),
+        None => ProbeError::failed(format!("HTTP/2: {error} {phase}")),
     }
 }

@@ -1,9 +1,9 @@
 //! What `icmp` checks declare.
 
+use client::timings;
+use kit::host_names;
 use model::kind::{Absent, Check, Findings, Key, Metric, Takes};
 use serde::Deserialize;
-
-use crate::shared::{host_names, timings};
 
 /// See [`Check::ABOUT`].
 #[derive(Deserialize)]

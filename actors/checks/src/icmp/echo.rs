@@ -8,16 +8,13 @@ use std::{
     time::Duration,
 };
 
+use client::{Budget, Phase, ProbeError};
 use model::Miss;
 use parking_lot::Mutex;
 use surge_ping::{Client, Config, ICMP, IcmpPacket, PingIdentifier, PingSequence, SurgeError};
 use tokio::time::{Instant, sleep_until};
 
 use super::series::{Reply, Series};
-use crate::shared::{
-    budget::Budget,
-    fault::{Fault, Phase},
-};
 
 /// Requests leave no closer together than this, over all checks: their answers must not
 /// overrun the socket's buffer (some 270 of them), because what is lost there looks lost by
@@ -75,7 +72,7 @@ impl Echoes {
         address: SocketAddr,
         count: u16,
         budget: Budget,
-    ) -> Result<Series, Fault> {
+    ) -> Result<Series, ProbeError> {
         // One that leaves later would look lost: it has no time for a usual round trip.
         let latest = Instant::now() + budget.left() / 4 * 3;
         let requests = (0..count).map(|_| self.one(client, address, budget, latest)).collect();
@@ -88,9 +85,9 @@ impl Echoes {
         peer: SocketAddr,
         budget: Budget,
         latest: Instant,
-    ) -> Result<Reply, Fault> {
+    ) -> Result<Reply, ProbeError> {
         let address = peer.ip();
-        let too_many = || Fault::missed(Miss::Overload, "too many echo requests are waiting");
+        let too_many = || ProbeError::missed(Miss::Overload, "too many echo requests are waiting");
         sleep_until(self.departure(latest).ok_or_else(too_many)?).await;
         let mut pinger = client.pinger(address, self.identifier).await;
         pinger.timeout(budget.left());
@@ -109,7 +106,7 @@ impl Echoes {
                 Err(error) => return broken(&error, address),
             }
         }
-        Err(Fault::missed(
+        Err(ProbeError::missed(
             Miss::Overload,
             "no echo request could be told from others, or each was redirected",
         ))
@@ -148,12 +145,12 @@ fn reply(packet: &IcmpPacket, time: Duration, address: IpAddr) -> Reply {
     }
 }
 
-fn broken(error: &SurgeError, address: IpAddr) -> Result<Reply, Fault> {
+fn broken(error: &SurgeError, address: IpAddr) -> Result<Reply, ProbeError> {
     let SurgeError::IOError(error) = error else {
-        return Err(Fault::missed(Miss::Resources, format!("{error} ({address})")));
+        return Err(ProbeError::missed(Miss::Resources, format!("{error} ({address})")));
     };
-    match Fault::io(error, Phase::Connecting, address) {
-        Fault::Failed { reason, .. } => Ok(Reply::Refused(reason)),
-        missed @ Fault::Missed { .. } => Err(missed),
+    match ProbeError::io(error, Phase::Connecting, address) {
+        ProbeError::Failed { reason, .. } => Ok(Reply::Refused(reason)),
+        missed @ ProbeError::Missed { .. } => Err(missed),
     }
 }

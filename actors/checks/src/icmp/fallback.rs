@@ -3,6 +3,7 @@
 
 use std::{io, net::SocketAddr};
 
+use client::{Budget, Phase, ProbeError, dial::Dialer};
 use futures_util::{StreamExt, stream::FuturesUnordered};
 use model::Miss;
 use tokio::{
@@ -11,11 +12,6 @@ use tokio::{
 };
 
 use super::series::{Reply, Series};
-use crate::shared::{
-    budget::Budget,
-    fault::{Fault, Phase},
-    way::Way,
-};
 
 /// Ports that hosts answer on, one way or the other, where no firewall drops it.
 const PORTS: [u16; 3] = [443, 80, 7];
@@ -23,14 +19,14 @@ const PORTS: [u16; 3] = [443, 80, 7];
 /// Makes so many attempts. Silence of all ports says nothing of a host behind a firewall,
 /// so that a host that never answers is a miss.
 pub(super) async fn ask(
-    way: Way<'_>,
+    dialer: Dialer<'_>,
     address: SocketAddr,
     count: u16,
     budget: Budget,
-) -> Result<Series, Fault> {
+) -> Result<Series, ProbeError> {
     let mut ports = PORTS.to_vec();
     // The node itself may listen on one.
-    ports.retain(|port| way.permit(at(address, *port)).is_ok());
+    ports.retain(|port| dialer.permit(at(address, *port)).is_ok());
     ask_ports(address, count, budget, &ports).await
 }
 
@@ -39,11 +35,11 @@ pub(super) async fn ask_ports(
     count: u16,
     budget: Budget,
     ports: &[u16],
-) -> Result<Series, Fault> {
+) -> Result<Series, ProbeError> {
     let requests = (0..count).map(|_| one(address, ports, budget)).collect();
     let series = Series::run(requests, budget).await?;
     if series.answered() == 0 && series.refusal.is_none() {
-        return Err(Fault::missed(
+        return Err(ProbeError::missed(
             Miss::Permission,
             format!(
                 "icmp is not permitted and {} answers on none of the tcp ports {ports:?}; \
@@ -55,7 +51,7 @@ pub(super) async fn ask_ports(
     Ok(series)
 }
 
-async fn one(address: SocketAddr, ports: &[u16], budget: Budget) -> Result<Reply, Fault> {
+async fn one(address: SocketAddr, ports: &[u16], budget: Budget) -> Result<Reply, ProbeError> {
     let started = Instant::now();
     let mut attempts: FuturesUnordered<_> =
         ports.iter().map(|port| TcpStream::connect(at(address, *port))).collect();
@@ -83,9 +79,9 @@ fn is_silence(error: &io::Error) -> bool {
     matches!(error.kind(), io::ErrorKind::TimedOut | io::ErrorKind::HostUnreachable)
 }
 
-fn refused(error: &io::Error, address: SocketAddr) -> Result<Reply, Fault> {
-    match Fault::io(error, Phase::Connecting, address.ip()) {
-        Fault::Failed { reason, .. } => Ok(Reply::Refused(reason)),
-        missed @ Fault::Missed { .. } => Err(missed),
+fn refused(error: &io::Error, address: SocketAddr) -> Result<Reply, ProbeError> {
+    match ProbeError::io(error, Phase::Connecting, address.ip()) {
+        ProbeError::Failed { reason, .. } => Ok(Reply::Refused(reason)),
+        missed @ ProbeError::Missed { .. } => Err(missed),
     }
 }

@@ -12,22 +12,17 @@ mod tests;
 
 use std::{net::SocketAddr, sync::Arc};
 
+use client::{
+    Budget, Phase, ProbeError,
+    dial::{Endpoint, Host},
+    timings::{Timings, millis, put},
+};
 use futures_util::future::BoxFuture;
-use kit::{Finding, Probe};
+use kit::{CheckKind, Declared, Finding, Probe, Prober, Shared, conclude};
 use model::{Metrics, Outcome, Severity, spec::Origin};
 use tokio::time::Instant;
 
 use self::series::Series;
-use crate::{
-    CheckKind, Declared, Prober,
-    shared::{
-        Shared,
-        budget::Budget,
-        dial::{Endpoint, Host},
-        fault::{Fault, Phase, conclude},
-        timings::{Timings, millis, put},
-    },
-};
 
 use echo::Echoes;
 
@@ -98,17 +93,17 @@ impl IcmpProbe {
         Self { shared, echoes, declared, endpoint, count: check.count.max(1), tolerance }
     }
 
-    async fn examine(&self, budget: Budget, metrics: &mut Metrics) -> Result<Outcome, Fault> {
+    async fn examine(&self, budget: Budget, metrics: &mut Metrics) -> Result<Outcome, ProbeError> {
         let mut timings = Timings::default();
-        let way = self.shared.way(self.declared);
-        let found = way.peers(&self.endpoint, budget, &mut timings).await;
+        let dialer = self.shared.client.dialer(self.declared);
+        let found = dialer.peers(&self.endpoint, budget, &mut timings).await;
         timings.record(metrics);
         let mut found = found?;
         let mut fault = None;
         while let Some(address) = found.next().await {
             match self.try_address(address, budget.share(found.left() + 1), metrics).await {
                 Ok(verdict) => return verdict,
-                Err(later) => fault = Some(Fault::last_of(fault, later)),
+                Err(later) => fault = Some(ProbeError::last_of(fault, later)),
             }
         }
         Err(found.exhausted(fault))
@@ -120,19 +115,23 @@ impl IcmpProbe {
         address: SocketAddr,
         budget: Budget,
         metrics: &mut Metrics,
-    ) -> Result<Result<Outcome, Fault>, Fault> {
+    ) -> Result<Result<Outcome, ProbeError>, ProbeError> {
         let client = match self.echoes.client(address.ip()) {
             Ok(client) => client,
             Err(error) if error.kind() == std::io::ErrorKind::PermissionDenied => {
-                let series =
-                    fallback::ask(self.shared.way(self.declared), address, self.count, budget)
-                        .await?;
+                let series = fallback::ask(
+                    self.shared.client.dialer(self.declared),
+                    address,
+                    self.count,
+                    budget,
+                )
+                .await?;
                 record(&series, metrics);
                 let message = "answered over tcp, icmp is not permitted".to_owned();
                 return self.verdict(&series, address, Outcome::Passed { message });
             }
             Err(error) => {
-                return Err(Fault::io(&error, Phase::Connecting, address.ip()));
+                return Err(ProbeError::io(&error, Phase::Connecting, address.ip()));
             }
         };
         let series = self.echoes.ask(&client, address, self.count, budget).await?;
@@ -146,12 +145,12 @@ impl IcmpProbe {
         series: &Series,
         address: SocketAddr,
         passed: Outcome,
-    ) -> Result<Result<Outcome, Fault>, Fault> {
+    ) -> Result<Result<Outcome, ProbeError>, ProbeError> {
         let verdict = self.judge(series, address).map(|()| passed);
         if series.answered() > 0 { Ok(verdict) } else { verdict.map(Ok) }
     }
 
-    fn judge(&self, series: &Series, address: SocketAddr) -> Result<(), Fault> {
+    fn judge(&self, series: &Series, address: SocketAddr) -> Result<(), ProbeError> {
         let Some(severity) = self.tolerance.exceeded_by(series.loss_percent()) else {
             return Ok(());
         };
@@ -170,7 +169,7 @@ impl IcmpProbe {
                 format!("{lost} of {count} echo requests were lost ({address})")
             }
         };
-        Err(Fault::Failed { severity, reason })
+        Err(ProbeError::Failed { severity, reason })
     }
 }
 

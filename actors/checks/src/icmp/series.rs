@@ -2,10 +2,9 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
+use client::{Budget, ProbeError};
 use futures_util::{StreamExt, stream::FuturesUnordered};
 use tokio::time::{Instant, sleep_until};
-
-use crate::shared::{budget::Budget, fault::Fault};
 
 /// How far apart requests are sent, where the time allows.
 const SPACING: Duration = Duration::from_millis(200);
@@ -27,15 +26,15 @@ pub(super) struct Series {
     pub(super) times: Vec<Duration>,
     pub(super) refusal: Option<String>,
     /// Why a request was not sent, or may not have been: this host's own fault.
-    pub(super) own_fault: Option<Fault>,
+    pub(super) own_fault: Option<ProbeError>,
 }
 
 impl Series {
     /// Makes the requests, evenly spaced over at most half of the budget; each of them ends
     /// with the budget. Those that this host's own fault kept back are not counted.
-    pub(super) async fn run<R>(requests: Vec<R>, budget: Budget) -> Result<Self, Fault>
+    pub(super) async fn run<R>(requests: Vec<R>, budget: Budget) -> Result<Self, ProbeError>
     where
-        R: Future<Output = Result<Reply, Fault>>,
+        R: Future<Output = Result<Reply, ProbeError>>,
     {
         let sent = u16::try_from(requests.len()).unwrap_or(u16::MAX);
         let spacing = SPACING.min(budget.left() / (2 * u32::from(sent.max(1))));

@@ -2,6 +2,7 @@
 
 use std::{net::SocketAddr, sync::Arc, time::Duration};
 
+use client::{Budget, ProbeError};
 use futures_util::future::join_all;
 use model::{Miss, Outcome, Severity, kind::open, spec::Origin};
 use serde_json::json;
@@ -12,11 +13,8 @@ use super::{
     fallback::ask_ports,
     series::{Reply, Series},
 };
-use crate::{
-    shared::{budget::Budget, fault::Fault},
-    testing::{
-        PATIENCE, assert_passed, find_within, metric, probes, refusing, serve, shared, spec,
-    },
+use crate::testing::{
+    PATIENCE, assert_passed, find_within, metric, probes, refusing, serve, shared, spec,
 };
 
 /// Time for replies that are there already.
@@ -60,7 +58,7 @@ async fn a_refused_connection_is_a_sign_of_life() {
 #[tokio::test]
 async fn semantics_4_silence_without_permission_is_no_verdict() {
     let nobody = ask_ports(HERE, 2, budget(Duration::from_millis(50)), &[]).await;
-    let Err(Fault::Missed { reason: Miss::Permission, detail }) = nobody.map(|_| ()) else {
+    let Err(ProbeError::Missed { reason: Miss::Permission, detail }) = nobody.map(|_| ()) else {
         panic!("no port was asked, so nothing is known");
     };
     assert!(detail.contains("CAP_NET_RAW"), "{detail}");
@@ -78,7 +76,7 @@ async fn loss_is_what_was_not_answered() {
 
 #[tokio::test]
 async fn semantics_4_what_this_host_kept_back_is_not_counted() {
-    let fault = || Err(Fault::missed(Miss::NoRoute, "no route"));
+    let fault = || Err(ProbeError::missed(Miss::NoRoute, "no route"));
     let none = vec![std::future::ready(fault()), std::future::ready(Ok(Reply::Lost))];
     assert_eq!(Series::run(none, budget(BRIEF)).await.err(), fault().map(|_: Reply| ()).err());
     let answered = Ok(Reply::After(Duration::from_millis(1)));
@@ -97,13 +95,13 @@ fn what_was_lost_is_said_and_nothing_is_added_to_what_a_router_said() {
         (series(0, Some("host unreachable: 127.0.0.1")), "host unreachable: 127.0.0.1"),
         (series(1, Some("host unreachable")), "2 of 3 echo requests were lost (127.0.0.1)"),
     ] {
-        assert_eq!(probe.judge(&series, HERE), Err(Fault::failed(expected)));
+        assert_eq!(probe.judge(&series, HERE), Err(ProbeError::failed(expected)));
     }
     assert_eq!(probe.judge(&series(3, None), HERE), Ok(()));
     let tolerant = self::probe(3, 40.0);
     assert_eq!(tolerant.judge(&series(2, None), HERE), Ok(()));
     // Where some could not be sent, what was lost may have been lost here.
-    let own = Fault::missed(Miss::Overload, "too many echo requests are waiting");
+    let own = ProbeError::missed(Miss::Overload, "too many echo requests are waiting");
     let series = Series { own_fault: Some(own.clone()), ..series(2, None) };
     assert_eq!(probe.judge(&series, HERE), Err(own));
     assert_eq!(tolerant.judge(&series, HERE), Ok(()));
@@ -125,12 +123,12 @@ fn one_lost_packet_is_no_outage_unless_the_check_says_so() {
             icmp["max_loss_percent"] = json!(loss);
         }
         let check = open(&spec(&json!({"icmp": icmp})).check).expect("it is one");
-        let both = (shared(), Arc::new(Echoes::new()));
+        let both = (Arc::new(shared()), Arc::new(Echoes::new()));
         let probe = IcmpProbe::new(both, &check, Origin::Config, has_limits);
         for (answers, expected) in by_answers.into_iter().enumerate() {
             let severity = match probe.judge(&series(answers, None), HERE) {
                 Ok(()) => None,
-                Err(Fault::Failed { severity, .. }) => Some(severity),
+                Err(ProbeError::Failed { severity, .. }) => Some(severity),
                 Err(missed) => panic!("{missed:?}"),
             };
             assert_eq!(severity, expected, "{declared:?} {has_limits} {answers}");
@@ -168,5 +166,5 @@ fn series(answered: usize, refusal: Option<&str>) -> Series {
 fn probe(count: u16, max_loss_percent: f64) -> IcmpProbe {
     let host = "127.0.0.1".to_owned();
     let check = IcmpCheck { host, count, max_loss_percent: Some(max_loss_percent) };
-    IcmpProbe::new((shared(), Arc::new(Echoes::new())), &check, Origin::Config, false)
+    IcmpProbe::new((Arc::new(shared()), Arc::new(Echoes::new())), &check, Origin::Config, false)
 }

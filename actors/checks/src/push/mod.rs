@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use kit::Probe;
+use kit::{CheckKind, Declared, Idle, Probe, Prober, Shared};
 use model::{
     Millis, Miss,
     check::Runs,
@@ -10,8 +10,6 @@ use model::{
     spec::MAX_TTL,
 };
 use serde::Deserialize;
-
-use crate::{CheckKind, Declared, Idle, Prober, shared::Shared};
 
 /// See [`Check::ABOUT`].
 #[derive(Deserialize)]

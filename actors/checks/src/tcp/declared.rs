@@ -1,9 +1,9 @@
 //! What `tcp` checks declare.
 
+use client::timings;
+use kit::{host_names, keys};
 use model::kind::{Check, Findings, Key, Metric, Takes};
 use serde::Deserialize;
-
-use crate::shared::{host_names, keys, timings};
 
 /// The longest text to send, in bytes.
 const MOST_SENT: usize = 64 * 1024;

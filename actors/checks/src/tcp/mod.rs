@@ -6,25 +6,19 @@ mod tests;
 
 use std::{net::SocketAddr, sync::Arc};
 
+use client::{
+    Budget, Phase, ProbeError,
+    dial::Endpoint,
+    timings::{Timings, millis, put},
+};
 use futures_util::future::BoxFuture;
-use kit::{Finding, Probe};
+use kit::{CheckKind, Declared, Finding, Probe, Prober, Shared, conclude};
 use model::{Metrics, Outcome, spec::Origin};
 use regex::bytes::Regex;
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
     net::TcpStream,
     time::Instant,
-};
-
-use crate::{
-    CheckKind, Declared, Prober,
-    shared::{
-        Shared,
-        budget::Budget,
-        dial::{Endpoint, dial},
-        fault::{Fault, Phase, conclude},
-        timings::{Timings, millis, put},
-    },
 };
 
 pub use self::declared::TcpCheck;
@@ -76,13 +70,13 @@ impl TcpProbe {
         Ok(Self { shared, declared, endpoint, send: check.send, expect })
     }
 
-    async fn examine(&self, budget: Budget, timings: &mut Timings) -> Result<Outcome, Fault> {
-        let way = self.shared.way(self.declared);
-        let (mut stream, peer) = dial(way, &self.endpoint, budget, timings).await?;
+    async fn examine(&self, budget: Budget, timings: &mut Timings) -> Result<Outcome, ProbeError> {
+        let dialer = self.shared.client.dialer(self.declared);
+        let (mut stream, peer) = dialer.dial(&self.endpoint, budget, timings).await?;
         let mut answer = Vec::new();
         let talk = self.talk(&mut stream, peer, &mut answer, timings);
-        let result = budget.run(talk, || Fault::timed_out(Phase::Waiting, peer)).await;
-        self.shared.farewells.close(stream);
+        let result = budget.run(talk, || ProbeError::timed_out(Phase::Waiting, peer)).await;
+        self.shared.client.close_gracefully(stream);
         match (result, &self.expect) {
             (Err(fault), Some(expected)) if fault.is_failure() && !answer.is_empty() => {
                 Err(expected.lacking(&answer))
@@ -98,8 +92,8 @@ impl TcpProbe {
         peer: SocketAddr,
         answer: &mut Vec<u8>,
         timings: &mut Timings,
-    ) -> Result<(), Fault> {
-        let broken = |error| Fault::io(&error, Phase::Waiting, peer);
+    ) -> Result<(), ProbeError> {
+        let broken = |error| ProbeError::io(&error, Phase::Waiting, peer);
         if let Some(text) = &self.send {
             stream.write_all(text.as_bytes()).await.map_err(broken)?;
         }
@@ -138,12 +132,12 @@ impl Expected {
         Ok(Self { text: text.to_owned(), finder })
     }
 
-    fn lacking(&self, answer: &[u8]) -> Fault {
+    fn lacking(&self, answer: &[u8]) -> ProbeError {
         if answer.is_empty() {
-            return Fault::failed(format!("the answer lacks {:?}: it is empty", self.text));
+            return ProbeError::failed(format!("the answer lacks {:?}: it is empty", self.text));
         }
         let shown = shown(&answer[..answer.len().min(SHOWN)]);
-        Fault::failed(format!("the answer lacks {:?}: it begins with {shown}", self.text))
+        ProbeError::failed(format!("the answer lacks {:?}: it begins with {shown}", self.text))
     }
 }
 

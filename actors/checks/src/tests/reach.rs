@@ -5,17 +5,15 @@ use std::{
     net::{SocketAddr, TcpListener},
 };
 
+use kit::Probes;
 use model::{Miss, spec::Origin};
 use serde_json::{Value, json};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
-use crate::{
-    Probes,
-    testing::{
-        KINDS, PATIENCE, answering, assert_passed,
-        certificates::{Authority, serve_tls},
-        find_declared, guarded, miss, probes, serve,
-    },
+use crate::testing::{
+    KINDS, PATIENCE, answering, assert_passed,
+    certificates::{Authority, serve_tls},
+    find_declared, guarded, miss, probes, serve,
 };
 
 /// Takes no connection: those that are made wait for it.
@@ -40,7 +38,7 @@ impl Quiet {
 
 /// A node with these exceptions.
 fn node(allow: &[&str]) -> Probes {
-    Probes::with(&guarded(allow, &[]), &KINDS)
+    Probes::new(guarded(allow, &[]), &KINDS)
 }
 
 /// Why a check of the API is not permitted there.

@@ -1,15 +1,12 @@
 //! What `tls` checks declare.
 
+use client::{timings, tls::ClientCertificate};
+use kit::{host_names, keys};
 use model::kind::{Absent, Check, Findings, Key, Metric, Takes};
 use serde::Deserialize;
 use serde_json::{Map, Value};
 
 use super::starttls::StartTls;
-use crate::shared::{
-    host_names,
-    keys::{self, ClientCertificate},
-    timings,
-};
 
 const PROTOCOLS: &[&str] = &["smtp", "imap", "pop3", "ldap", "postgresql", "mysql"];
 

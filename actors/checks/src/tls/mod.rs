@@ -7,24 +7,18 @@ mod tests;
 
 use std::sync::Arc;
 
+use client::{
+    Budget, ProbeError,
+    dial::Endpoint,
+    timings::{Timings, millis, put},
+    tls::{ClientFiles, Identity, NOT_TLS, Trust},
+};
 use futures_util::future::BoxFuture;
-use kit::{Finding, Probe};
+use kit::{CheckKind, Declared, Finding, Probe, Prober, Shared, conclude};
 use model::{Metrics, Outcome, spec::Origin};
 use tokio::time::Instant;
 
 use self::starttls::StartTls;
-
-use crate::{
-    CheckKind, Declared, Prober,
-    shared::{
-        Shared,
-        budget::Budget,
-        dial::{Endpoint, dial},
-        fault::{Fault, conclude},
-        timings::{Timings, millis, put},
-        trust::{ClientFiles, Identity, NOT_TLS, Trust},
-    },
-};
 
 pub use self::declared::TlsCheck;
 
@@ -65,7 +59,7 @@ impl TlsProbe {
             .ok_or_else(|| format!("{:?} is not host:port", check.address))?;
         let name = check.server_name.clone().unwrap_or_else(|| endpoint.host.to_string());
         let identity = Identity::new(&name)?;
-        let trust = shared.tls.trust(check.verify, check.ca_file.as_deref());
+        let trust = shared.client.tls.trust(check.verify, check.ca_file.as_deref());
         let client = check.client_certificate().as_ref().map(ClientFiles::new);
         let (starttls, min_days) = (check.starttls, check.min_days);
         Ok(Self { shared, declared, endpoint, identity, trust, client, starttls, min_days })
@@ -76,20 +70,20 @@ impl TlsProbe {
         budget: Budget,
         timings: &mut Timings,
         metrics: &mut Metrics,
-    ) -> Result<Outcome, Fault> {
-        let tls = &self.shared.tls;
+    ) -> Result<Outcome, ProbeError> {
+        let tls = &self.shared.client.tls;
         // Before the connection: what this host cannot read is no reason to disturb the target.
-        let papers = tls.papers(&self.trust, self.client.as_ref(), budget).await?;
-        let way = self.shared.way(self.declared);
-        let (mut stream, peer) = dial(way, &self.endpoint, budget, timings).await?;
+        let credentials = tls.credentials(&self.trust, self.client.as_ref(), budget).await?;
+        let dialer = self.shared.client.dialer(self.declared);
+        let (mut stream, peer) = dialer.dial(&self.endpoint, budget, timings).await?;
         if let Some(protocol) = self.starttls {
             starttls::ask(protocol, &mut stream, peer, budget).await?;
         }
-        let who = (&self.identity, &papers);
+        let who = (&self.identity, &credentials);
         let handshake = tls.handshake((stream, peer), who, &[], budget, timings).await;
         let session = handshake.map_err(|fault| self.hinted(fault))?;
         put(metrics, "duration_ms", millis(budget.used()));
-        let (expiry, verdict) = session.judge(&papers, &self.identity);
+        let (expiry, verdict) = session.verify(&credentials, &self.identity);
         if let Some(expiry) = &expiry {
             put(metrics, "certificate_expiry_days", expiry.days_left());
         }
@@ -99,11 +93,13 @@ impl TlsProbe {
     }
 
     /// A server that begins in clear text answers a handshake with its greeting.
-    fn hinted(&self, fault: Fault) -> Fault {
+    fn hinted(&self, fault: ProbeError) -> ProbeError {
         match fault {
-            Fault::Failed { severity, reason } if self.starttls.is_none() && reason == NOT_TLS => {
+            ProbeError::Failed { severity, reason }
+                if self.starttls.is_none() && reason == NOT_TLS =>
+            {
                 let reason = format!("{reason}; if the server begins in clear text, set starttls");
-                Fault::Failed { severity, reason }
+                ProbeError::Failed { severity, reason }
             }
             other => other,
         }

@@ -10,13 +10,9 @@ mod tests;
 
 use std::{io, net::SocketAddr};
 
+use client::{Budget, Phase, ProbeError};
 use serde::Deserialize;
 use tokio::net::TcpStream;
-
-use crate::shared::{
-    budget::Budget,
-    fault::{Fault, Phase},
-};
 
 /// Protocols that begin in clear text and go on in TLS when they are asked to.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
@@ -56,7 +52,7 @@ pub(super) async fn ask(
     stream: &mut TcpStream,
     peer: SocketAddr,
     budget: Budget,
-) -> Result<(), Fault> {
+) -> Result<(), ProbeError> {
     let name = name(protocol);
     let asking = async {
         let asked = match protocol {
@@ -68,12 +64,12 @@ pub(super) async fn ask(
             StartTls::Mysql => binary::mysql(stream).await,
         };
         asked.map_err(|refusal| match refusal {
-            Refusal::Broken(error) => Fault::io(&error, Phase::Waiting, peer),
-            Refusal::Said(why) => Fault::failed(format!("STARTTLS: {why}")),
+            Refusal::Broken(error) => ProbeError::io(&error, Phase::Waiting, peer),
+            Refusal::Said(why) => ProbeError::failed(format!("STARTTLS: {why}")),
         })
     };
     let late = || {
-        Fault::failed(format!(
+        ProbeError::failed(format!(
             "timed out before TLS: no answer in {name}; if TLS speaks from the start, leave out starttls ({peer})"
         ))
     };

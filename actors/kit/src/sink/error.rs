@@ -49,6 +49,12 @@ pub enum SinkError {
     Closed(String),
 }
 
+impl From<client::tls::TlsFilesError> for SinkError {
+    fn from(error: client::tls::TlsFilesError) -> Self {
+        Self::Unfit { place: error.place, problem: error.problem, remedy: error.remedy }
+    }
+}
+
 impl SinkError {
     /// A failed call on a file, with the remedy that its kind suggests.
     #[must_use]

@@ -2,6 +2,7 @@
 
 use std::{fmt, sync::Arc};
 
+use client::Client;
 use futures_util::future::{BoxFuture, FutureExt, ready};
 use model::{
     decode::Problems,
@@ -35,7 +36,7 @@ pub trait DeclaredSink: DeserializeOwned + Send + 'static {
 }
 
 /// What a sink is opened for.
-#[derive(Debug, Clone)]
+#[derive(Clone)]
 pub struct Opening {
     /// Its name.
     pub name: String,
@@ -43,6 +44,8 @@ pub struct Opening {
     pub cluster: ClusterIdentity,
     /// How many shards there are.
     pub shards: u32,
+    /// Resolver, dialer, TLS and secrets, shared with the checks.
+    pub client: Arc<Client>,
 }
 
 type Opened = BoxFuture<'static, Result<Arc<dyn EventSink>, SinkError>>;

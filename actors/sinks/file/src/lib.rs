@@ -23,11 +23,9 @@ mod tests;
 
 use std::{io, path::PathBuf, sync::Arc};
 
+use client::file_threads::OF_SINKS;
 use futures_util::future::{BoxFuture, FutureExt, ready};
-use kit::{
-    OF_SINKS,
-    sink::{Batch, Connection, EventSink, SinkError, SinkKind, Tail},
-};
+use kit::sink::{Batch, Connection, EventSink, SinkError, SinkKind, Tail};
 use model::{Offset, ShardId, event::ClusterIdentity};
 use parking_lot::Mutex;
 use tokio::{

@@ -9,12 +9,14 @@ use std::{
     sync::Arc,
 };
 
-use kit::{OF_SINKS, sink::SinkError};
+use client::file_threads::OF_SINKS;
+use kit::sink::SinkError;
+
 use rustls::ClientConfig;
 
 use super::{
+    PulsarTls,
     oauth2::{PulsarOAuth2, TokenSource},
-    tls::PulsarTls,
 };
 
 /// The most bytes of a token.
@@ -75,7 +77,7 @@ impl Access {
     }
 
     pub(super) async fn tls(&self) -> Result<Arc<ClientConfig>, SinkError> {
-        self.tls.load().await
+        Ok(self.tls.load().await?)
     }
 
     /// What is to be shown now: a token may be replaced while the node runs.

@@ -156,7 +156,7 @@ impl DeclaredSink for PulsarTarget {
     }
 
     fn open(self, opening: Opening) -> BoxFuture<'static, Result<Arc<dyn EventSink>, SinkError>> {
-        let Opening { name, cluster, shards } = opening;
+        let Opening { name, cluster, shards, .. } = opening;
         let sink = PulsarSink::new(PulsarSettings { name, target: self, shards }, cluster);
         ready(sink.map(|sink| Arc::new(sink) as Arc<dyn EventSink>)).boxed()
     }

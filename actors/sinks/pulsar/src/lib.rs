@@ -20,7 +20,6 @@ mod place;
 mod reader;
 mod subscriptions;
 mod tail;
-mod tls;
 mod wire;
 
 use futures_util::future::{BoxFuture, FutureExt};
@@ -34,10 +33,10 @@ use self::{
 };
 
 pub use access::PulsarAuth;
+pub use client::tls::TlsFiles as PulsarTls;
 pub use message::PulsarCompression;
 pub use oauth2::PulsarOAuth2;
 pub use reader::{ReadPlace, Take, TopicReader};
-pub use tls::PulsarTls;
 
 /// Topics of Apache Pulsar.
 pub const KIND: SinkKind = SinkKind::of::<PulsarTarget>();

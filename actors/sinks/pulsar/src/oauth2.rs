@@ -9,15 +9,15 @@ use std::{
     time::{Duration, Instant},
 };
 
-use client::http::root_cause;
+use client::{file_threads::OF_SINKS, http::root_cause};
 use futures_util::future::{BoxFuture, FutureExt, Shared};
-use kit::{OF_SINKS, sink::SinkError};
+use kit::sink::SinkError;
 use parking_lot::Mutex;
 use serde::Deserialize;
 use serde_json::Value;
 use url::{Url, form_urlencoded};
 
-use super::{address::shown, http, tls::PulsarTls};
+use super::{PulsarTls, address::shown, http};
 
 /// The most bytes of a key.
 const MOST_KEY: u64 = 64 << 10;

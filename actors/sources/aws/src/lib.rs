@@ -17,9 +17,9 @@ mod zones;
 
 use std::sync::Arc;
 
-use checks::{CheckKind, Declared, Prober, Shared};
+use kit::{CheckKind, Declared, Probe, Prober, Shared};
+
 use cloud::Http;
-use kit::Probe;
 
 use self::{declared::Declaration, provider::Aws};
 

@@ -2,11 +2,11 @@
 
 use std::path::PathBuf;
 
-use checks::{Declared, Shared};
 use cloud::{
     declared::{self, Common, MOST_ACCOUNTS, any_text, plain},
     json::text,
 };
+use kit::{Declared, Shared};
 use model::{
     kind::{Check, Findings, Form, Holds, Key, Metric, Takes},
     origins::{Place, Reach},
@@ -41,7 +41,7 @@ impl Declaration {
         let entry = self
             .client_secret
             .as_deref()
-            .map(|name| shared.secret(name, declared.origin, &places()));
+            .map(|name| shared.client.secrets.file(name, declared.origin, &places()));
         let secret_file =
             entry.transpose()?.map(PathBuf::from).or_else(|| self.client_secret_file.clone());
         Ok(Identity {

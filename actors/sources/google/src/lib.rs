@@ -17,9 +17,9 @@ mod testing;
 
 use std::sync::Arc;
 
-use checks::{CheckKind, Declared, Prober, Shared};
+use kit::{CheckKind, Declared, Probe, Prober, Shared};
+
 use cloud::{Http, json::endpoint};
-use kit::Probe;
 
 use self::{declared::Declaration, provider::Google, session::Session};
 

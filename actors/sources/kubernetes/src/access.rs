@@ -8,7 +8,6 @@ use kube::{
     config::{AuthInfo, ExecConfig, ExecInteractiveMode, Kubeconfig, KubeconfigError},
 };
 use model::WallTime;
-use rustls::pki_types::{CertificateDer, pem::PemObject};
 use tokio::{
     task::{JoinHandle, spawn_blocking},
     time::timeout,
@@ -152,10 +151,9 @@ fn read_token(info: &mut AuthInfo) -> Result<(), String> {
 }
 
 fn certificates(pem: &str) -> Result<Vec<Vec<u8>>, String> {
-    let read = CertificateDer::pem_slice_iter(pem.as_bytes());
-    let read: Result<Vec<_>, _> = read.map(|one| one.map(|der| der.to_vec())).collect();
-    let read = read.ok().filter(|all| !all.is_empty());
-    read.ok_or_else(|| "`certificate_authority` holds no certificate as PEM".to_owned())
+    let read = client::tls::strict_certificates(pem.as_bytes());
+    let read = read.map_err(|_| "`certificate_authority` holds no certificate as PEM")?;
+    Ok(read.iter().map(|der| der.to_vec()).collect())
 }
 
 fn address(config: &Config) -> Option<String> {

@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use checks::{Declared, Shared};
+use kit::{Declared, Shared};
 use model::{
     decode::text,
     kind::{Check, Findings, Form, Holds, Key, Metric, Takes},
@@ -54,7 +54,8 @@ impl Declaration {
     pub(crate) fn access(&self, shared: &Shared, declared: Declared<'_>) -> Result<Access, String> {
         if let Some(url) = self.server.clone() {
             let token = self.token_secret.as_deref();
-            let file = token.map(|name| shared.secret(name, declared.origin, &self.places()));
+            let file =
+                token.map(|name| shared.client.secrets.file(name, declared.origin, &self.places()));
             let token = file.transpose()?.map(PathBuf::from);
             return Ok(Access::Server {
                 url,

@@ -45,8 +45,7 @@ mod workloads;
 
 use std::sync::Arc;
 
-use checks::{CheckKind, Prober, Shared};
-use kit::Probe;
+use kit::{CheckKind, Probe, Prober, Shared};
 
 use self::{declared::Declaration, probe::Overview, source::Cluster};
 pub(crate) use self::{
@@ -72,10 +71,11 @@ impl Prober for Kubernetes {
     fn probe(
         &self,
         check: Declaration,
-        declared: checks::Declared<'_>,
+        declared: kit::Declared<'_>,
     ) -> Result<Arc<dyn Probe>, String> {
         let access = check.access(&self.0, declared)?;
         let cluster = Cluster::new(&declared.spec.name, access, check.settings(declared)?);
+        cluster.world.write().check_kinds = self.0.kinds;
         Ok(Arc::new(Overview(Arc::new(cluster))))
     }
 }

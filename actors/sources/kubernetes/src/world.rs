@@ -35,6 +35,8 @@ pub(crate) struct World {
     pub(crate) limits: Limits,
     /// Whether this node runs in the cluster, and so reaches its Services.
     pub(crate) is_inside: bool,
+    /// The kinds of check that annotations may ask for.
+    pub(crate) check_kinds: model::Kinds,
     tables: Tables,
     /// Who refers to an object, by its name.
     referring: BTreeMap<Name, BTreeSet<Name>>,

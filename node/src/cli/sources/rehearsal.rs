@@ -58,8 +58,9 @@ pub(crate) async fn rehearse(args: &SourcesArgs, output: &Output) -> Result<Verd
     };
     let config = Config::load(&origins)
         .map_err(|invalid| CliError::Failed(invalid.to_string().trim_end().to_owned()))?;
-    let probes =
-        run::probes(&config, false).map_err(|error| CliError::Failed(error.to_string()))?;
+    let client =
+        run::client(&config, false).map_err(|error| CliError::Failed(error.to_string()))?;
+    let probes = run::probes(&config, client);
     let sources = config
         .resources
         .iter()

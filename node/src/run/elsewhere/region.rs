@@ -11,9 +11,8 @@ use std::{
 };
 
 use actors::Pool;
-use checks::Probes;
 use futures_util::future::{BoxFuture, FutureExt};
-use kit::{Finding, Probe};
+use kit::{Finding, Probe, Probes};
 use model::{
     Miss, NodeId, ResourceSpec,
     decode::Problems,
@@ -138,13 +137,14 @@ impl Lent {
 
 #[cfg(test)]
 mod tests {
-    use checks::{ProbeSettings, Probes};
+    use client::Client;
+    use kit::{Probes, Shared};
 
     use super::*;
     use crate::kinds::CHECKS;
 
     fn lent() -> Lent {
-        let probes = Probes::new(ProbeSettings::default(), CHECKS).unwrap();
+        let probes = Probes::new(Shared::new(Client::unrestricted().unwrap()), CHECKS);
         let own = Own {
             name: "n1".to_owned(),
             region: Some("us-1".to_owned()),

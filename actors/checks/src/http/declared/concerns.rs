@@ -1,10 +1,10 @@
 //! What of an `http` check never works, or is never looked at, although the check is taken.
 
+use kit::keys::{idle_authorities, server_name};
 use model::kind::Findings;
 use url::Url;
 
 use super::{HttpCheck, StatusRange};
-use crate::shared::keys::{idle_authorities, server_name};
 
 /// Headers that say how the message itself is framed: the probe's own business.
 const FRAMING: [&str; 6] =

@@ -1,5 +1,6 @@
 //! The keys of `http` checks.
 
+use kit::keys;
 use model::{
     decode::{nearest, text, whole},
     kind::{Absent, Findings, Form, Key, Takes},
@@ -8,7 +9,6 @@ use serde_json::{Map, Value, json};
 use url::Url;
 
 use super::{StatusRange, path};
-use crate::shared::keys;
 
 const METHODS: [&str; 5] = ["GET", "HEAD", "POST", "PUT", "OPTIONS"];
 /// The longest body to send, in bytes.

@@ -2,7 +2,8 @@
 
 use std::net::SocketAddr;
 
-use kit::Finding;
+use client::{dns::Resolver, secrets::Secret};
+use kit::{Finding, Probes};
 use model::{Miss, spec::Origin};
 use serde_json::{Value, json};
 use tokio::{
@@ -11,21 +12,17 @@ use tokio::{
 };
 
 use super::check;
-use crate::{
-    Probes, Secret,
-    testing::{
-        KINDS, PATIENCE, answering, assert_passed, find_declared, miss, read_head, serve, settings,
-    },
+use crate::testing::{
+    KINDS, PATIENCE, answering, assert_passed, find_declared, miss, read_head, serve, shared_with,
 };
 
 /// A node with the secret `shop`, which may go to these origins.
 fn node(file: &tempfile::NamedTempFile, origins: &[String]) -> Probes {
     std::fs::write(file.path(), "s3cret\n").expect("it can be written");
     let origins = origins.iter().map(|origin| origin.parse().expect("an origin")).collect();
-    let mut settings = settings();
     let secret = Secret { file: file.path().to_owned(), origins };
-    settings.secrets.insert("shop".to_owned(), secret);
-    Probes::new(settings, &KINDS).expect("TLS can be set up")
+    let secrets = [("shop".to_owned(), secret)].into_iter().collect();
+    Probes::new(shared_with(Resolver::system(), None, secrets), &KINDS)
 }
 
 /// A server, and the heads of the requests that it got.

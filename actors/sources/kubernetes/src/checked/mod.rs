@@ -27,10 +27,6 @@ const SHORTEST: Millis = Millis::from_secs(1);
 const FORM: &str =
     "write http, https, tcp or tls, with a port and a path if needed: http:8080/healthz";
 
-const DESCRIPTIONS: [model::kind::Kind; 3] =
-    checks::descriptions(&[checks::http::KIND, checks::tcp::KIND, checks::tls::KIND]);
-const KINDS: Kinds = Kinds::new(&DESCRIPTIONS);
-
 /// Where an object is reached.
 pub(crate) struct Address {
     pub(crate) host: String,
@@ -94,7 +90,7 @@ pub(crate) fn read<K: Kind>(
     if let Some(interval) = object.annotations.get(INTERVAL) {
         declared["interval"] = json!(interval.trim());
     }
-    let spec = decode(&declared)?;
+    let spec = decode(&declared, world.check_kinds)?;
     if spec.interval < SHORTEST {
         return Err(format!("annotation {INTERVAL}: must be at least {SHORTEST}"));
     }
@@ -121,16 +117,10 @@ fn check(written: &str, address: &Address) -> Result<Value, &'static str> {
 }
 
 /// By the built-in defaults, so that it is the same whichever node watches.
-fn decode(declared: &Value) -> Result<ResourceSpec, String> {
+fn decode(declared: &Value, kinds: Kinds) -> Result<ResourceSpec, String> {
     let (defaults, secrets) = (&Defaults::default(), &BTreeSet::new());
-    let decoder = SpecDecoder {
-        kinds: KINDS,
-        defaults,
-        origin: Origin::Api,
-        node: "",
-        region: None,
-        secrets,
-    };
+    let decoder =
+        SpecDecoder { kinds, defaults, origin: Origin::Api, node: "", region: None, secrets };
     let problems = Problems::default();
     decoder.decode(declared, "", None, &problems).ok_or_else(|| {
         let told = problems.into_vec().into_iter().map(|problem| {

@@ -15,6 +15,14 @@ fn seeing(mut world: World) -> World {
     world
 }
 
+fn empty() -> World {
+    const DESCRIPTIONS: [model::kind::Kind; 3] =
+        kit::descriptions(&[checks::http::KIND, checks::tcp::KIND, checks::tls::KIND]);
+    let mut world = World::new("prod");
+    world.check_kinds = Kinds::new(&DESCRIPTIONS);
+    world
+}
+
 fn service(annotations: &Value) -> Value {
     json!({
         "metadata": {"name": "shop", "namespace": "web", "annotations": annotations},
@@ -23,7 +31,7 @@ fn service(annotations: &Value) -> Value {
 }
 
 fn with(service: &Value) -> World {
-    seeing(World::new("prod").with::<Service>(service))
+    seeing(empty().with::<Service>(service))
 }
 
 fn look(world: &World, id: &str) -> Look {
@@ -70,7 +78,7 @@ fn from_outside_only_a_load_balancer_is_checked() {
 #[test]
 fn an_ingress_is_a_resource_only_if_it_asks_for_a_check() {
     let world = |annotations: Value| {
-        seeing(World::new("prod").with::<Ingress>(&json!({
+        seeing(empty().with::<Ingress>(&json!({
             "metadata": {"name": "shop", "namespace": "web", "annotations": annotations},
             "spec": {"rules": [{}, {"host": "*.example.org"}, {"host": "shop.example.org"}]},
         })))

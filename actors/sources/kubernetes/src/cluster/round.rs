@@ -2,13 +2,16 @@
 
 use std::time::Duration;
 
-use checks::{ProbeSettings, Probes};
-use hyper::Request;
-use kit::{Finding, source::Listener};
-use model::{
-    CheckSpec, Millis, ResourceId, ResourceSpec, ResourceType, WallTime, check::Runs, spec::Origin,
+use client::{
+    Budget, Client,
+    dial::Endpoint,
+    timings::Timings,
+    tls::{Identity, Trust},
 };
-use serde_json::{Value, json};
+use hyper::Request;
+use kit::source::Listener;
+use model::{Millis, WallTime, spec::Origin};
+use serde_json::Value;
 use tokio::time::{Instant, sleep};
 
 use super::Control;
@@ -93,16 +96,18 @@ fn renewed(lease: &Value) -> Option<WallTime> {
 
 /// When the first certificate of the API server's chain ends, as a `tls` check finds it.
 async fn certificate_end(session: &Session) -> Option<WallTime> {
-    let document = json!({"address": session.address.as_ref()?, "verify": false, "min_days": 0});
-    let id = ResourceId::from_natural("certificate");
-    let mut spec = ResourceSpec::fed(id, ResourceType::KubernetesCluster, "", "");
-    spec.check = CheckSpec::new("tls", &document, Runs::Anywhere);
-    let probes = Probes::new(ProbeSettings::default(), &[checks::tls::KIND]).ok()?;
-    let probe = probes.build(&spec, Origin::Config);
-    let Finding::Concluded { metrics, .. } = probe.run(Instant::now() + ANSWER).await else {
-        return None;
-    };
-    let days = metrics.get("certificate_expiry_days")?;
+    let endpoint = Endpoint::parse(session.address.as_ref()?)?;
+    let identity = Identity::new(&endpoint.host.to_string()).ok()?;
+    let client = Client::unrestricted().ok()?;
+    let (budget, timings) = (Budget::until(Instant::now() + ANSWER), &mut Timings::default());
+    let credentials = client.tls.credentials(&Trust::Anybody, None, budget).await.ok()?;
+    let connection = client.dialer(Origin::Config).dial(&endpoint, budget, timings).await.ok()?;
+    let handshake =
+        client.tls.handshake(connection, (&identity, &credentials), &[], budget, timings);
+    let tls = handshake.await.ok()?;
+    let (expiry, _) = tls.verify(&credentials, &identity);
+    tls.close(budget).await;
+    let days = expiry?.days_left();
     #[expect(clippy::cast_possible_truncation, reason = "seconds of a date fit")]
     let seconds = (days * 86_400.0).round() as i64;
     Some(WallTime(clock::now().0 / 1_000 * 1_000 + seconds.saturating_mul(1_000)))
@@ -116,6 +121,7 @@ mod tests {
     };
 
     use kit::source::{Look, Source};
+    use serde_json::json;
 
     use super::*;
     use crate::testing::server::{Answer, Watched};

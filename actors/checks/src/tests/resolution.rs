@@ -1,0 +1,83 @@
+//! Name resolution as checks report it.
+
+#[path = "../../../../client/src/dns/tests/servers.rs"]
+#[expect(dead_code, reason = "the resolver's own tests use the rest")]
+mod servers;
+
+use std::time::Duration;
+
+use client::dns::Resolver;
+use hickory_proto::rr::RecordType::A;
+use model::Miss;
+use serde_json::json;
+
+use self::servers::{NO_NAME, Says, server};
+use crate::testing::{
+    BRIEF, PATIENCE, assert_passed, find_within, miss, probes_by, probes_with, reason, serve,
+};
+
+#[tokio::test]
+async fn a_host_is_reached_by_the_family_that_works_although_its_answer_comes_later() {
+    let target = serve(|stream| async { drop(stream) }).await;
+    let server = server(|_, kind| match kind {
+        A => Says::Later(Duration::from_millis(200), Box::new(Says::V4(1))),
+        _ => Says::V6(1),
+    })
+    .await;
+    let check = json!({"tcp": {"address": format!("shop.example:{}", target.port())}});
+    for _ in 0..2 {
+        assert_passed(&find_within(&probes_with(&[server]), check.clone(), PATIENCE).await);
+    }
+}
+
+#[tokio::test]
+async fn a_dns_check_looks_a_short_name_up_as_other_checks_do_or_says_that_it_does_not() {
+    let server = server(|name, kind| match (name, kind) {
+        ("db.corp.example." | "db.sub.corp.example.", A) => Says::V4(9),
+        _ => NO_NAME,
+    })
+    .await;
+    let probes = probes_by(Resolver::fixed(&[server], "", "search corp.example"));
+    let check = |name: &str| json!({"dns": {"name": name, "expect": ["127.0.0.9"]}});
+    assert_passed(&find_within(&probes, check("db"), PATIENCE).await);
+    for (name, hint) in [
+        ("gone", ", nor by the search list"),
+        // A name in a domain with a wildcard would otherwise exist for ever.
+        ("db.sub", "; the search list is for names with fewer dots"),
+        ("db.", ""),
+    ] {
+        let reason = reason(find_within(&probes, check(name), PATIENCE).await);
+        assert_eq!(reason, format!("NXDOMAIN: {name} does not exist{hint}"));
+    }
+}
+
+#[tokio::test]
+async fn a_resolver_that_is_silent_or_absent_is_a_miss_of_every_check() {
+    let silent = server(|_, _| Says::Nothing).await;
+    for servers in [&[silent][..], &[]] {
+        let probes = probes_with(servers);
+        for check in [
+            json!({"tcp": {"address": "shop.example:80"}}),
+            json!({"http": {"url": "http://shop.example/"}}),
+            json!({"icmp": {"host": "shop.example"}}),
+        ] {
+            let (why, detail) = miss(find_within(&probes, check, BRIEF).await);
+            assert_eq!(why, Miss::Resolver);
+            assert!(detail.contains("shop.example"), "{detail}");
+        }
+    }
+}
+
+#[tokio::test]
+async fn a_name_that_does_not_exist_fails_every_check() {
+    let server = server(|_, _| NO_NAME).await;
+    let probes = probes_with(&[server]);
+    for check in [
+        json!({"tcp": {"address": "gone.example:80"}}),
+        json!({"http": {"url": "http://gone.example/"}}),
+        json!({"icmp": {"host": "gone.example"}}),
+    ] {
+        let reason = reason(find_within(&probes, check, PATIENCE).await);
+        assert_eq!(reason, "NXDOMAIN: gone.example does not exist");
+    }
+}

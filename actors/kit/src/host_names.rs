@@ -1,0 +1,77 @@
+//! Hosts that a check names although no host can have such a name.
+
+use model::kind::Findings;
+
+/// Tells of an impossible host of a key such as `address`, which may name a port, too.
+pub fn address(address: &str, found: &mut Findings) {
+    host("address", without_port(address), found);
+}
+
+/// Tells of an impossible host that a key names.
+pub fn host(key: &str, host: &str, found: &mut Findings) {
+    if let Some(why) = why_no_name(host) {
+        found.add(key, format!("{host:?} {why}"));
+    }
+}
+
+fn without_port(address: &str) -> &str {
+    address.rsplit_once(':').map_or(address, |(host, _)| host)
+}
+
+/// The rules of RFC 1035, section 2.3.4, of what can be in no address either. Names with umlauts become longer when
+/// they are sent, which is left to the check.
+fn why_no_name(host: &str) -> Option<&'static str> {
+    let name = host.strip_suffix('.').unwrap_or(host);
+    if host == "." || host.contains('\\') {
+        return None;
+    }
+    if host.contains(|c: char| c.is_whitespace() || c.is_control()) {
+        return Some("is no name of a host: it holds a space");
+    }
+    if host.contains("://") {
+        return Some("is a URL; write the host alone");
+    }
+    if name.split('.').any(str::is_empty) {
+        return Some("is no name of a host: there is nothing between two dots");
+    }
+    let is_too_long = name.len() > 253 || name.split('.').any(|label| label.len() > 63);
+    (is_too_long && host.is_ascii() && !host.contains(':')).then_some(
+        "is no name of a host: it has more than 63 characters between dots, or 253 in all",
+    )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn names_that_no_host_can_have_are_told_and_all_others_are_not() {
+        let long = format!("{}.example", "x".repeat(64));
+        for (host, word) in [
+            ("a b", "space"),
+            ("a\tb", "space"),
+            ("a..b", "between two dots"),
+            (".example", "between two dots"),
+            ("https://shop.example", "URL"),
+            (&long, "63"),
+        ] {
+            let why = why_no_name(host).unwrap_or_else(|| panic!("{host} is taken"));
+            assert!(why.contains(word), "{host}: {why}");
+        }
+        for host in [
+            "shop",
+            "shop.example.",
+            ".",
+            "müller.example",
+            "_sip._tcp.example",
+            "dis_allowed_",
+            "*.example",
+            "0/25.2.0.192.in-addr.arpa",
+            "192.0.2.1",
+            "[2001:db8::1]",
+            "fe80::1%eth0",
+        ] {
+            assert_eq!(why_no_name(host), None, "{host}");
+        }
+    }
+}

@@ -1,0 +1,65 @@
+//! Builds the probes of a node from the kinds of check that it has.
+
+use std::{collections::BTreeMap, sync::Arc};
+
+use futures_util::future::BoxFuture;
+use model::{Miss, ResourceSpec, outcome::clean, spec::Origin};
+use tokio::time::Instant;
+
+use crate::{
+    probe::{Finding, Probe},
+    prober::{CheckKind, Declared, Make, Shared},
+};
+
+/// Builds probes and holds what they share.
+pub struct Probes {
+    kinds: BTreeMap<&'static str, (CheckKind, Make)>,
+}
+
+impl Probes {
+    /// Creates a prober for each kind. Opens no socket and reads no file.
+    #[must_use]
+    pub fn new(shared: Shared, kinds: &[CheckKind]) -> Self {
+        let shared = Arc::new(shared);
+        let begun = kinds
+            .iter()
+            .map(|kind| (kind.description.name, (*kind, (kind.begin)(Arc::clone(&shared)))));
+        Self { kinds: begun.collect() }
+    }
+
+    /// The probe of a resource, whose declaration comes from there. What cannot be prepared becomes a probe that says
+    /// so each time it runs; files are read when it runs, because they may appear later.
+    #[must_use]
+    pub fn build(&self, spec: &ResourceSpec, origin: Origin) -> Arc<dyn Probe> {
+        self.make(Declared { spec, origin }).unwrap_or_else(|detail| {
+            Arc::new(Idle { reason: Miss::NoProber, detail: clean(&detail) })
+        })
+    }
+
+    fn make(&self, declared: Declared<'_>) -> Result<Arc<dyn Probe>, String> {
+        let check = &declared.spec.check;
+        let Some((kind, make)) = self.kinds.get(check.kind()) else {
+            return Err(format!("this node's version does not know `{}` checks", check.kind()));
+        };
+        // The API refuses it, too; this one may come from a member that does not.
+        if declared.origin == Origin::Api && kind.description.names_file(check) {
+            return Err("only the configuration file may name files of the node".to_owned());
+        }
+        make(declared)
+    }
+}
+
+/// A probe that examines nothing and always reports the same miss.
+pub struct Idle {
+    /// The cause, for the coverage ledger.
+    pub reason: Miss,
+    /// The message for the user.
+    pub detail: String,
+}
+
+impl Probe for Idle {
+    fn run(&self, _deadline: Instant) -> BoxFuture<'_, Finding> {
+        let finding = Finding::Missed { reason: self.reason, detail: self.detail.clone() };
+        Box::pin(std::future::ready(finding))
+    }
+}

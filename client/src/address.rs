@@ -1,0 +1,94 @@
+//! Addresses as people write them. A link-local one holds for one network card alone, which may stand behind it:
+//! `fe80::1%eth0` (RFC 4007, section 11).
+
+use std::{
+    fmt,
+    net::{IpAddr, Ipv6Addr, SocketAddr, ToSocketAddrs},
+};
+
+use model::Miss;
+
+use crate::error::ProbeError;
+
+/// An address and, where it was written, the interface that it is behind.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Address {
+    ip: IpAddr,
+    interface: Option<Box<str>>,
+}
+
+impl Address {
+    /// Reads an address; one of IPv6 may stand in brackets.
+    pub fn parse(text: &str) -> Option<Self> {
+        let bare = text.strip_prefix('[').and_then(|rest| rest.strip_suffix(']')).unwrap_or(text);
+        if let Ok(ip) = bare.parse() {
+            return Some(Self { ip, interface: None });
+        }
+        let (ip, interface) = bare.split_once('%')?;
+        let ip = IpAddr::V6(ip.parse::<Ipv6Addr>().ok()?);
+        // Names of interfaces have neither (dev_valid_name of Linux).
+        let usable = !interface.is_empty() && !interface.contains(['/', ' ']);
+        usable.then(|| Self { ip, interface: Some(interface.into()) })
+    }
+
+    /// The address without its interface.
+    pub fn ip(&self) -> IpAddr {
+        self.ip
+    }
+
+    /// Where to send to. The system knows an interface by a number, which may change while it runs.
+    pub fn at(&self, port: u16) -> Result<SocketAddr, ProbeError> {
+        let Some(interface) = &self.interface else {
+            return Ok(SocketAddr::new(self.ip, port));
+        };
+        // Of an address getaddrinfo(3) asks nobody but the system itself.
+        let found = (self.to_string().as_str(), port).to_socket_addrs().ok();
+        found.and_then(|mut found| found.next()).ok_or_else(|| {
+            ProbeError::missed(Miss::NoRoute, format!("this host has no interface {interface:?}"))
+        })
+    }
+}
+
+impl From<IpAddr> for Address {
+    fn from(ip: IpAddr) -> Self {
+        Self { ip, interface: None }
+    }
+}
+
+impl fmt::Display for Address {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match &self.interface {
+            Some(interface) => write!(f, "{}%{interface}", self.ip),
+            None => self.ip.fmt(f),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_address_may_name_its_interface() {
+        for (text, shown) in [
+            ("192.0.2.1", "192.0.2.1"),
+            ("[2001:db8::1]", "2001:db8::1"),
+            ("fe80::1%eth0", "fe80::1%eth0"),
+            ("[fe80::1%br-lan.7]", "fe80::1%br-lan.7"),
+        ] {
+            assert_eq!(Address::parse(text).expect(text).to_string(), shown);
+        }
+        for text in ["shop.example", "192.0.2.1%eth0", "fe80::1%", "fe80::1%a/b", ""] {
+            assert_eq!(Address::parse(text), None, "{text}");
+        }
+    }
+
+    #[test]
+    fn an_interface_is_found_by_its_name_and_one_that_is_not_there_is_this_hosts_trouble() {
+        let here = Address::parse("fe80::1%lo").expect("an address").at(80).expect("there is a lo");
+        assert!(matches!(here, SocketAddr::V6(v6) if v6.scope_id() > 0 && v6.port() == 80));
+        let gone = Address::parse("fe80::1%gone0").expect("an address").at(80);
+        let detail = r#"this host has no interface "gone0""#;
+        assert_eq!(gone, Err(ProbeError::missed(Miss::NoRoute, detail)));
+    }
+}

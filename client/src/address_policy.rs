@@ -1,0 +1,128 @@
+//! Which addresses a check may connect to that was declared over the API: whoever may declare one must not get by it at
+//! what only this host can reach, such as its cloud's credentials.
+
+#[cfg(test)]
+mod tests;
+
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, UdpSocket};
+
+use ipnet::IpNet;
+use model::Miss;
+
+use crate::error::ProbeError;
+
+/// Where clouds give credentials and settings to whoever asks from within a machine or a container.
+const METADATA: [IpAddr; 17] = [
+    v4(169, 254, 169, 254),                         // most of them
+    v4(169, 254, 170, 2),                           // Amazon ECS
+    v4(169, 254, 170, 23),                          // Amazon EKS
+    v4(169, 254, 169, 252),                         // Google Kubernetes Engine
+    v4(169, 254, 0, 23),                            // Tencent
+    v4(169, 254, 42, 42),                           // Scaleway
+    v4(168, 63, 129, 16),                           // Azure
+    v4(100, 100, 100, 200),                         // Alibaba
+    v4(192, 0, 0, 192),                             // Oracle
+    v6([0xfe80, 0, 0, 0, 0, 0, 0xa9fe, 0xa9fe]),    // OpenStack
+    v6([0xfd00, 0xec2, 0, 0, 0, 0, 0, 0x254]),      // Amazon
+    v6([0xfd00, 0xec2, 0, 0, 0, 0, 0, 0x23]),       // Amazon EKS
+    v6([0xfd20, 0xce, 0, 0, 0, 0, 0, 0x254]),       // Google
+    v6([0xfd00, 0xc1, 0, 0, 0, 0, 0xa9fe, 0xa9fe]), // Oracle
+    v6([0xfd00, 0x42, 0, 0, 0, 0, 0, 0x42]),        // Scaleway
+    v6([0xfd00, 0xa9fe, 0xa9fe, 0, 0, 0, 0, 1]),    // Akamai
+    v6([0xfd00, 0x100, 0, 0, 0, 0, 0x100, 0x200]),  // Alibaba
+];
+
+/// Blocks metadata services, loopback and similar addresses. Private networks are always allowed: they are what people monitor.
+#[derive(Debug, Clone, Default)]
+pub struct AddressPolicy {
+    allow: Vec<IpNet>,
+    own_ports: Vec<u16>,
+}
+
+impl AddressPolicy {
+    /// The rules of a node that listens on these ports. `allow` opens what is closed otherwise; a metadata service only
+    /// if an entry is its very address.
+    #[must_use]
+    pub fn new(allow: Vec<IpNet>, mut own_ports: Vec<u16>) -> Self {
+        // 0 lets the system choose one, and is also that of echo requests, which have none.
+        own_ports.retain(|port| *port > 0);
+        Self { allow, own_ports }
+    }
+
+    /// Whether a check may connect there. Nothing is sent.
+    pub fn permit(&self, peer: SocketAddr) -> Result<(), ProbeError> {
+        let ip = unwrapped(peer.ip());
+        let Some(what) = self.closed((ip, peer.port()), is_here) else { return Ok(()) };
+        let shown = if peer.port() == 0 { peer.ip().to_string() } else { peer.to_string() };
+        let detail = format!(
+            "checks that are declared over the API may not reach {shown}, {what}; to allow it, list {ip} in \
+             `targets.allow` of the node's configuration"
+        );
+        Err(ProbeError::missed(Miss::Permission, detail))
+    }
+
+    /// What is there, if that is closed. `is_here` tells whether an address is one of this host.
+    fn closed(
+        &self,
+        (ip, port): (IpAddr, u16),
+        is_here: impl FnOnce(IpAddr) -> bool,
+    ) -> Option<&'static str> {
+        if METADATA.contains(&ip) {
+            let is_named = self.allow.contains(&IpNet::from(ip));
+            return (!is_named).then_some("a cloud's metadata service");
+        }
+        if self.allow.iter().any(|net| net.contains(&ip)) {
+            return None;
+        }
+        let is_own = || self.own_ports.contains(&port) && is_here(ip);
+        special(ip).or_else(|| is_own().then_some("a port of this node itself"))
+    }
+}
+
+/// What kind of address only this host, or its own network, understands.
+fn special(ip: IpAddr) -> Option<&'static str> {
+    let (is_unspecified, is_link_local) = match ip {
+        // All of 0.0.0.0/8 is "this network" (RFC 1122, section 3.2.1.3).
+        IpAddr::V4(ip) => (ip.octets()[0] == 0, ip.is_link_local()),
+        IpAddr::V6(ip) => (ip.is_unspecified(), ip.is_unicast_link_local()),
+    };
+    let kinds = [
+        (ip.is_loopback(), "a loopback address"),
+        (is_unspecified, "an unspecified address"),
+        (is_link_local, "a link-local address"),
+        (ip.is_multicast(), "a multicast address"),
+        (ip == Ipv4Addr::BROADCAST, "the broadcast address"),
+    ];
+    kinds.into_iter().find_map(|(is_it, what)| is_it.then_some(what))
+}
+
+/// The IPv4 address that one of IPv6 stands for, or that a gateway makes of it.
+fn unwrapped(ip: IpAddr) -> IpAddr {
+    let IpAddr::V6(v6) = ip else { return ip };
+    let (high, low) = match v6.segments() {
+        // Unspecified and loopback.
+        [0, 0, 0, 0, 0, 0, 0, 0 | 1] => return ip,
+        // IPv4-compatible and IPv4-mapped (RFC 4291, section 2.5.5), NAT64 (RFC 6052, RFC 8215), 6to4 (RFC 3056).
+        [0, 0, 0, 0, 0, 0 | 0xffff, high, low]
+        | [0x64, 0xff9b, 0, 0, 0, 0, high, low]
+        | [0x64, 0xff9b, 1, _, _, _, high, low]
+        | [0x2002, high, low, ..] => (high, low),
+        _ => return ip,
+    };
+    Ipv4Addr::from_bits((u32::from(high) << 16) | u32::from(low)).into()
+}
+
+/// Whether an address is one of this host: a socket can connect from no other. Where programs may bind any
+/// address (`net.ipv4.ip_nonlocal_bind`), the second step fails. Nothing is sent: UDP has no handshake.
+fn is_here(ip: IpAddr) -> bool {
+    const ANY_PORT: u16 = 9;
+    UdpSocket::bind((ip, 0)).and_then(|socket| socket.connect((ip, ANY_PORT))).is_ok()
+}
+
+const fn v4(a: u8, b: u8, c: u8, d: u8) -> IpAddr {
+    IpAddr::V4(Ipv4Addr::new(a, b, c, d))
+}
+
+const fn v6([a, b, c, d, e, f, g, h]: [u16; 8]) -> IpAddr {
+    IpAddr::V6(Ipv6Addr::new(a, b, c, d, e, f, g, h))
+}

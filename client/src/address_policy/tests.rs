@@ -1,0 +1,105 @@
+//! The rules alone: nothing is sent to any of these addresses.
+
+use super::*;
+
+const OWN: IpAddr = v4(10, 0, 0, 5);
+
+fn reach(allow: &[&str]) -> AddressPolicy {
+    let net = |text: &&str| text.parse().expect("a network");
+    AddressPolicy::new(allow.iter().map(net).collect(), vec![7420, 0])
+}
+
+fn closed(reach: &AddressPolicy, address: &str, port: u16) -> Option<&'static str> {
+    let ip = unwrapped(address.parse().expect(address));
+    reach.closed((ip, port), |ip| ip == OWN)
+}
+
+#[test]
+fn what_only_this_host_can_reach_is_closed_however_it_is_written() {
+    for (what, addresses) in [
+        (
+            Some("a cloud's metadata service"),
+            &[
+                "169.254.169.254",
+                "::ffff:169.254.169.254",
+                "::169.254.169.254",
+                "64:ff9b::169.254.169.254",
+                "64:ff9b:1::169.254.169.254",
+                "2002:a9fe:a9fe::1",
+                "169.254.170.2",
+                "168.63.129.16",
+                "100.100.100.200",
+                "fd00:ec2::254",
+                "fe80::a9fe:a9fe",
+            ][..],
+        ),
+        (
+            Some("a loopback address"),
+            &["127.0.0.1", "127.9.9.9", "::1", "::ffff:127.0.0.1", "2002:7f00:1::"],
+        ),
+        (Some("an unspecified address"), &["0.0.0.0", "0.1.2.3", "::", "::ffff:0.0.0.0"]),
+        (Some("a link-local address"), &["169.254.20.10", "fe80::1", "64:ff9b::169.254.1.1"]),
+        (Some("a multicast address"), &["224.0.0.1", "ff02::1"]),
+        (Some("the broadcast address"), &["255.255.255.255"]),
+        (
+            None,
+            &[
+                "10.0.0.1",
+                "172.16.0.1",
+                "192.168.1.1",
+                "100.64.0.1",
+                "192.0.2.1",
+                "fd12:3456::1",
+                "2001:db8::1",
+                "::ffff:10.0.0.1",
+                "64:ff9b::192.0.2.1",
+            ],
+        ),
+    ] {
+        for address in addresses {
+            assert_eq!(closed(&reach(&[]), address, 80), what, "{address}");
+        }
+    }
+}
+
+#[test]
+fn a_port_of_the_node_is_closed_at_its_own_addresses_alone() {
+    let own = Some("a port of this node itself");
+    for (address, port, what) in [
+        ("10.0.0.5", 7420, own),
+        ("::ffff:10.0.0.5", 7420, own),
+        ("10.0.0.5", 443, None),
+        ("10.0.0.6", 7420, None),
+        // An echo request.
+        ("10.0.0.5", 0, None),
+    ] {
+        assert_eq!(closed(&reach(&[]), address, port), what, "{address} {port}");
+    }
+    assert_eq!(closed(&reach(&["10.0.0.0/8"]), "10.0.0.5", 7420), None);
+    assert!(is_here(v4(127, 0, 0, 1)));
+}
+
+#[test]
+fn an_entry_opens_what_it_covers_and_a_metadata_service_only_by_its_address() {
+    let wide = reach(&["127.0.0.0/8", "169.254.0.0/16", "::/0"]);
+    for address in ["127.0.0.1", "::ffff:127.0.0.1", "169.254.20.10", "::1", "fe80::1"] {
+        assert_eq!(closed(&wide, address, 80), None, "{address}");
+    }
+    for address in ["169.254.169.254", "fd00:ec2::254", "0.0.0.0", "::ffff:0.0.0.0"] {
+        assert!(closed(&wide, address, 80).is_some(), "{address}");
+    }
+    let exact = reach(&["169.254.169.254/32", "100.100.100.200/31"]);
+    assert_eq!(closed(&exact, "169.254.169.254", 80), None);
+    assert!(closed(&exact, "100.100.100.200", 80).is_some());
+}
+
+#[test]
+fn a_refusal_names_the_address_the_reason_and_the_remedy() {
+    let refused = |peer: &str| reach(&[]).permit(peer.parse().expect("an address and a port"));
+    let detail = "checks that are declared over the API may not reach [::ffff:127.0.0.1]:80, a loopback address; to \
+        allow it, list 127.0.0.1 in `targets.allow` of the node's configuration";
+    assert_eq!(refused("[::ffff:127.0.0.1]:80"), Err(ProbeError::missed(Miss::Permission, detail)));
+    let echo = refused("127.0.0.1:0").map_err(ProbeError::into_detail);
+    assert!(echo.is_err_and(|detail| detail.contains("may not reach 127.0.0.1, a loopback")));
+    assert_eq!(refused("10.0.0.1:80"), Ok(()));
+}

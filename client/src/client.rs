@@ -1,0 +1,58 @@
+//! The outbound networking state that the checks and sinks of a node share.
+
+use model::spec::Origin;
+use tokio::net::TcpStream;
+
+use crate::{
+    address_policy::AddressPolicy,
+    dial::Dialer,
+    dns::Resolver,
+    graceful_close::Closer,
+    secrets::Secrets,
+    tls::{SetupError, Tls},
+};
+
+/// A resolver with its cache, an address policy, TLS roots and secrets.
+pub struct Client {
+    /// Resolves names. Connect through [`Self::dialer`], which applies the address policy.
+    pub resolver: Resolver,
+    /// Starts TLS sessions.
+    pub tls: Tls,
+    /// The node's `secrets:` map.
+    pub secrets: Secrets,
+    policy: Option<AddressPolicy>,
+    closer: Closer,
+}
+
+impl Client {
+    /// Opens no socket and reads no file. Without a policy, every address is allowed.
+    ///
+    /// # Errors
+    /// TLS cannot be configured.
+    pub fn new(
+        resolver: Resolver,
+        policy: Option<AddressPolicy>,
+        secrets: Secrets,
+    ) -> Result<Self, SetupError> {
+        Ok(Self { resolver, tls: Tls::new()?, secrets, policy, closer: Closer::new() })
+    }
+
+    /// A client with the system's resolver, no address policy and no secrets.
+    ///
+    /// # Errors
+    /// TLS cannot be configured.
+    pub fn unrestricted() -> Result<Self, SetupError> {
+        Self::new(Resolver::system(), None, Secrets::default())
+    }
+
+    /// The dialer for a target declared at `declared`. The address policy applies only to targets from the API.
+    #[must_use]
+    pub fn dialer(&self, declared: Origin) -> Dialer<'_> {
+        Dialer::new(&self.resolver, self.policy.as_ref().filter(|_| declared == Origin::Api))
+    }
+
+    /// Closes a connection in the background, so that the server sees no reset.
+    pub fn close_gracefully(&self, stream: TcpStream) {
+        self.closer.close(stream);
+    }
+}

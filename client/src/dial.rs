@@ -1,0 +1,192 @@
+//! TCP connections to a host and a port.
+//!
+//! Invariant: every address of a name is tried before the last one fails (RFC 8305, section 5): one that is silent
+//! holds up the next for a moment only, whichever family it is of.
+
+mod endpoint;
+mod peers;
+
+use std::{
+    io,
+    net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, UdpSocket},
+    time::Duration,
+};
+
+use futures_util::{StreamExt, stream::FuturesUnordered};
+use model::Miss;
+use tokio::{
+    net::TcpStream,
+    time::{Instant, sleep_until},
+};
+
+pub use self::{
+    endpoint::{Endpoint, Host},
+    peers::{Dialer, Peers},
+};
+pub use crate::address::Address;
+use crate::{
+    budget::Budget,
+    error::{Phase, ProbeError},
+    timings::Timings,
+};
+
+/// How long an address may be silent before the next one is tried, too (RFC 8305, section 8).
+const NEXT_ATTEMPT: Duration = Duration::from_millis(250);
+
+impl Dialer<'_> {
+    /// Connects to the first address that the address policy allows and that accepts.
+    pub async fn dial(
+        self,
+        endpoint: &Endpoint,
+        budget: Budget,
+        timings: &mut Timings,
+    ) -> Result<(TcpStream, SocketAddr), ProbeError> {
+        let peers = self.peers(endpoint, budget, timings).await?;
+        match first_to_accept(peers, budget).await {
+            Ok((stream, peer, time)) => {
+                timings.connect = Some(time);
+                Ok((stream, peer))
+            }
+            Err(fault) => Err(starved(endpoint, budget, timings).unwrap_or(fault)),
+        }
+    }
+}
+
+async fn first_to_accept(
+    mut peers: Peers<'_>,
+    budget: Budget,
+) -> Result<(TcpStream, SocketAddr, Duration), ProbeError> {
+    let mut trying = FuturesUnordered::new();
+    let (mut next_at, mut has_more) = (Instant::now(), true);
+    let mut fault: Option<ProbeError> = None;
+    while has_more || !trying.is_empty() {
+        let next = async {
+            sleep_until(next_at).await;
+            peers.next().await
+        };
+        tokio::select! {
+            biased;
+            Some(done) = trying.next() => match done {
+                Ok(connected) => return Ok(connected),
+                Err(later) => {
+                    fault = Some(ProbeError::last_of(fault, later));
+                    next_at = Instant::now();
+                }
+            },
+            found = next, if has_more => match found {
+                Some(peer) => {
+                    trying.push(connect_to(peer, budget));
+                    let attempts = u32::try_from(peers.left() + 1).unwrap_or(u32::MAX);
+                    next_at = Instant::now() + NEXT_ATTEMPT.min(budget.left() / attempts);
+                }
+                None => has_more = false,
+            },
+        }
+    }
+    Err(peers.exhausted(fault))
+}
+
+async fn connect_to(
+    peer: SocketAddr,
+    budget: Budget,
+) -> Result<(TcpStream, SocketAddr, Duration), ProbeError> {
+    let started = Instant::now();
+    let stream = connect(peer, budget).await?;
+    Ok((stream, peer, started.elapsed()))
+}
+
+/// The fault where the resolver took most of the time, so that the little that it left says
+/// nothing of the target.
+fn starved(endpoint: &Endpoint, budget: Budget, timings: &Timings) -> Option<ProbeError> {
+    let resolving = timings.resolve?;
+    (budget.left().is_zero() && resolving > budget.used() / 2).then(|| {
+        let detail =
+            format!("resolving {} took {} ms of the time", endpoint.host, resolving.as_millis());
+        ProbeError::missed(Miss::Resolver, detail)
+    })
+}
+
+async fn connect(peer: SocketAddr, budget: Budget) -> Result<TcpStream, ProbeError> {
+    let connecting = async {
+        let stream = TcpStream::connect(peer).await.map_err(|error| refused(&error, peer))?;
+        // Where nobody listens on a port of this host from which connections also leave, one can reach itself.
+        if reached_itself(&stream, peer) {
+            return Err(ProbeError::io(
+                &io::ErrorKind::ConnectionRefused.into(),
+                Phase::Connecting,
+                peer,
+            ));
+        }
+        // A request is one small write: waiting to fill a segment would only be measured.
+        stream
+            .set_nodelay(true)
+            .map_err(|error| ProbeError::io(&error, Phase::Connecting, peer))?;
+        Ok(stream)
+    };
+    budget.run(connecting, || ProbeError::timed_out(Phase::Connecting, peer)).await
+}
+
+fn reached_itself(stream: &TcpStream, peer: SocketAddr) -> bool {
+    stream.local_addr().is_ok_and(|own| own == peer)
+}
+
+/// A router on the way can say the same as this host without a route: that the network cannot be reached.
+fn refused(error: &io::Error, peer: SocketAddr) -> ProbeError {
+    if error.kind() == io::ErrorKind::NetworkUnreachable && has_route(peer) {
+        return ProbeError::failed(format!("network unreachable: {peer}"));
+    }
+    ProbeError::io(error, Phase::Connecting, peer)
+}
+
+/// Whether packets to an address could leave. Nothing is sent: UDP has no handshake.
+fn has_route(peer: SocketAddr) -> bool {
+    let own: IpAddr = match peer {
+        SocketAddr::V4(_) => Ipv4Addr::UNSPECIFIED.into(),
+        SocketAddr::V6(_) => Ipv6Addr::UNSPECIFIED.into(),
+    };
+    UdpSocket::bind((own, 0)).and_then(|socket| socket.connect(peer)).is_ok()
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use super::*;
+
+    #[test]
+    fn semantics_4_a_network_that_a_router_cannot_reach_is_no_miss() {
+        let unreachable = io::Error::from(io::ErrorKind::NetworkUnreachable);
+        let here = SocketAddr::from(([127, 0, 0, 1], 9));
+        assert_eq!(
+            refused(&unreachable, here),
+            ProbeError::failed("network unreachable: 127.0.0.1:9")
+        );
+        // No socket may send to all hosts unless it has asked for that.
+        let nowhere = SocketAddr::from(([255, 255, 255, 255], 9));
+        assert!(!refused(&unreachable, nowhere).is_failure());
+    }
+
+    #[tokio::test]
+    async fn a_port_of_this_host_where_nobody_listens_does_not_answer_itself() {
+        // The one port from which this socket's connections leave.
+        let socket = tokio::net::TcpSocket::new_v4().expect("a socket");
+        socket.bind(([127, 0, 0, 1], 0).into()).expect("a free port");
+        let own = socket.local_addr().expect("it is bound");
+        let stream = socket.connect(own).await.expect("it reaches itself");
+        assert!(reached_itself(&stream, own));
+    }
+
+    #[tokio::test]
+    async fn a_resolver_that_leaves_no_time_is_to_blame() {
+        let endpoint = Endpoint::parse("shop.example:80").expect("a name and a port");
+        let spent = Budget::until(Instant::now());
+        let slow = Timings { resolve: Some(Duration::from_secs(2)), ..Timings::default() };
+        let detail = "resolving shop.example took 2000 ms of the time";
+        let expected = Some(ProbeError::missed(Miss::Resolver, detail));
+        assert_eq!(starved(&endpoint, spent, &slow), expected);
+        let quick = Timings { resolve: Some(Duration::ZERO), ..Timings::default() };
+        assert_eq!(starved(&endpoint, spent, &quick), None);
+        let plenty = Budget::until(Instant::now() + Duration::from_secs(10));
+        assert_eq!(starved(&endpoint, plenty, &slow), None);
+    }
+}

@@ -1,0 +1,135 @@
+//! The addresses of a target that the address policy allows.
+//!
+//! Invariant: an address is judged when it is handed out to be connected to. Another lookup could find another one.
+
+use std::net::SocketAddr;
+
+use tokio::time::Instant;
+
+use super::endpoint::{Endpoint, Host};
+use crate::{
+    address::Address,
+    address_policy::AddressPolicy,
+    budget::Budget,
+    dns::{Addresses, Resolver},
+    error::ProbeError,
+    timings::Timings,
+};
+
+/// Resolves names and connects to targets under the address policy.
+#[derive(Clone, Copy)]
+pub struct Dialer<'a> {
+    resolver: &'a Resolver,
+    policy: Option<&'a AddressPolicy>,
+}
+
+/// Where to connect to, one address after the other.
+pub struct Peers<'a> {
+    dialer: Dialer<'a>,
+    endpoint: &'a Endpoint,
+    addresses: Addresses,
+    /// Why the first of those was passed over that were.
+    passed_over: Option<ProbeError>,
+}
+
+impl<'a> Dialer<'a> {
+    pub(crate) fn new(resolver: &'a Resolver, policy: Option<&'a AddressPolicy>) -> Self {
+        Self { resolver, policy }
+    }
+
+    /// The addresses of an endpoint, in the order in which to try them.
+    pub async fn peers(
+        self,
+        endpoint: &'a Endpoint,
+        budget: Budget,
+        timings: &mut Timings,
+    ) -> Result<Peers<'a>, ProbeError> {
+        let addresses = match &endpoint.host {
+            Host::Address(address) => Address::from(*address).into(),
+            Host::OnLink(address) => address.clone().into(),
+            Host::Name(name) => {
+                let started = Instant::now();
+                let found = self.resolver.addresses(name, budget).await;
+                timings.resolve = Some(started.elapsed());
+                found?
+            }
+        };
+        Ok(Peers { dialer: self, endpoint, addresses, passed_over: None })
+    }
+
+    /// Checks an address against the address policy, for sockets that the caller opens itself.
+    pub fn permit(self, peer: SocketAddr) -> Result<(), ProbeError> {
+        self.policy.map_or(Ok(()), |policy| policy.permit(peer))
+    }
+}
+
+impl Peers<'_> {
+    /// The next one that the check may connect to. Nothing is lost if this is dropped at its await.
+    pub async fn next(&mut self) -> Option<SocketAddr> {
+        while let Some(address) = self.addresses.next().await {
+            match self.permitted(&address) {
+                Ok(peer) => return Some(peer),
+                Err(fault) => {
+                    self.passed_over.get_or_insert(fault);
+                }
+            }
+        }
+        None
+    }
+
+    fn permitted(&self, address: &Address) -> Result<SocketAddr, ProbeError> {
+        let peer = address.at(self.endpoint.port)?;
+        self.dialer.permit(peer).map(|()| peer)
+    }
+
+    /// How many may still come, for sharing out the time.
+    pub fn left(&self) -> usize {
+        self.addresses.left()
+    }
+
+    /// What to say once there are no more. `tried` is what became of those that were handed out, if there were any.
+    pub fn exhausted(self, tried: Option<ProbeError>) -> ProbeError {
+        let without = || ProbeError::failed(format!("{} has no address", self.endpoint.host));
+        tried.or(self.passed_over).unwrap_or_else(without)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use model::spec::Origin;
+
+    use super::*;
+    use crate::{Client, secrets::Secrets};
+
+    #[tokio::test]
+    async fn addresses_that_are_closed_to_a_check_are_passed_over() {
+        let all = ["0.0.0.0:80", "[::1]:80", "127.0.0.1:80"];
+        for (allow, declared, expected) in [
+            (&[][..], Origin::Api, &[][..]),
+            (&["::1"], Origin::Api, &all[1..2]),
+            (&["127.0.0.1", "::1"], Origin::Api, &all[1..]),
+            (&[], Origin::Config, &all),
+        ] {
+            let net = |text: &&str| text.parse::<std::net::IpAddr>().expect("an address").into();
+            let policy = AddressPolicy::new(allow.iter().map(net).collect(), Vec::new());
+            let resolver =
+                Resolver::fixed(&[], "0.0.0.0 shop\n127.0.0.1 shop\n::1 shop\n", "search .");
+            let client =
+                Client::new(resolver, Some(policy), Secrets::default()).expect("TLS can be set up");
+            let endpoint = Endpoint::parse("shop:80").expect("a name and a port");
+            let budget = Budget::until(Instant::now() + Duration::from_secs(10));
+            let mut unused = Timings::default();
+            let peers = client.dialer(declared).peers(&endpoint, budget, &mut unused).await;
+            let (mut peers, mut found) = (peers.expect("the name is known"), Vec::new());
+            while let Some(peer) = peers.next().await {
+                found.push(peer.to_string());
+            }
+            assert_eq!(found, expected, "{allow:?}");
+            let fault = peers.exhausted(None).into_detail();
+            // Whoever follows the advice begins with the address that is tried first.
+            assert_eq!(fault.contains("list 0.0.0.0 in"), declared == Origin::Api, "{fault}");
+        }
+    }
+}

@@ -1,0 +1,139 @@
+//! What name servers said of one name.
+
+use std::{cmp::min, time::Duration};
+
+use hickory_proto::{
+    op::{Message, ResponseCode},
+    rr::{Name, RData, RecordType},
+};
+
+use super::{
+    records::{has_any, records},
+    servers::Said,
+};
+use crate::address::Address;
+
+/// The longest that a name is believed not to exist, in seconds. Zones may say a day, and the name of a new
+/// target is often asked for a moment too early.
+const MISSING: u32 = 300;
+/// The same of any answer.
+const LONGEST: u32 = 86_400;
+/// The same of what a server says in place of another one, in seconds: the other may say something else when it is
+/// back.
+const OF_STAND_IN: u32 = 5;
+
+/// What is known of one name.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) enum Answer {
+    /// Its addresses; at least one.
+    Addresses(Vec<Address>),
+    /// It exists, without an address.
+    NoAddress,
+    /// It does not exist (RFC 1035, name error).
+    NoSuchName,
+    /// Nobody said anything usable.
+    Broken(String),
+}
+
+impl Answer {
+    /// Reads what a server said.
+    pub(super) fn of(said: &Said, name: &Name, family: RecordType) -> Self {
+        let message = &said.message;
+        let addresses = records(message, name, family).filter_map(|record| record.data.ip_addr());
+        let addresses: Vec<Address> = addresses.map(Address::from).collect();
+        match message.metadata.response_code {
+            _ if !addresses.is_empty() => Self::Addresses(addresses),
+            ResponseCode::NXDomain => Self::NoSuchName,
+            _ => Self::NoAddress,
+        }
+    }
+
+    /// With no more addresses than this.
+    pub(super) fn at_most(mut self, most: usize) -> Self {
+        if let Self::Addresses(found) = &mut self {
+            found.truncate(most);
+        }
+        self
+    }
+
+    /// Of two candidates' answers, the one that leaves more open.
+    pub(super) fn or_worse(self, other: Self) -> Self {
+        if other.openness() > self.openness() { other } else { self }
+    }
+
+    fn openness(&self) -> u8 {
+        match self {
+            Self::NoSuchName => 0,
+            Self::NoAddress | Self::Addresses(_) => 1,
+            Self::Broken(_) => 2,
+        }
+    }
+}
+
+/// One name's answer out of those for its two families, neither of which has an address. "No such name" holds for
+/// both, whichever question it answers (RFC 8020).
+pub(super) fn merge(one: Answer, other: Answer) -> Answer {
+    match (one, other) {
+        (Answer::NoSuchName, _) | (_, Answer::NoSuchName) => Answer::NoSuchName,
+        (one, other) => one.or_worse(other),
+    }
+}
+
+/// How long an answer holds, if it does (RFC 2308 of names that are not there).
+pub(super) fn lasts(said: &Said, family: RecordType) -> Option<Duration> {
+    let message = &said.message;
+    let seconds = if has_any(message, family) {
+        message.answers.iter().map(|record| record.ttl).min()?.min(LONGEST)
+    } else {
+        missing_for(message)?.min(MISSING)
+    };
+    let seconds = if said.stands_in { seconds.min(OF_STAND_IN) } else { seconds };
+    (seconds > 0).then(|| Duration::from_secs(seconds.into()))
+}
+
+fn missing_for(message: &Message) -> Option<u32> {
+    message.authorities.iter().find_map(|record| match &record.data {
+        RData::SOA(zone) => Some(min(zone.minimum, record.ttl)),
+        _ => None,
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use hickory_proto::rr::{
+        Record,
+        rdata::{A, SOA},
+    };
+
+    use super::*;
+
+    fn said(code: ResponseCode, seconds: u32, stands_in: bool) -> Said {
+        let mut message = Message::response(1, hickory_proto::op::OpCode::Query);
+        message.metadata.response_code = code;
+        if code == ResponseCode::NoError {
+            let data = RData::A(A::new(192, 0, 2, 1));
+            message.add_answer(Record::from_rdata(Name::root(), seconds, data));
+        } else {
+            let zone = SOA::new(Name::root(), Name::root(), 1, 3_600, 900, 86_400, seconds);
+            message.add_authority(Record::from_rdata(Name::root(), 86_400, RData::SOA(zone)));
+        }
+        Said { message, stands_in }
+    }
+
+    #[test]
+    fn an_answer_holds_for_its_time_to_live_and_no_longer_than_is_wise() {
+        use ResponseCode::{NXDomain, NoError};
+        for (code, seconds, stands_in, expected) in [
+            (NoError, 60, false, Some(60)),
+            (NoError, 0, false, None),
+            (NoError, u32::MAX, false, Some(86_400)),
+            (NoError, 60, true, Some(5)),
+            (NXDomain, 30, false, Some(30)),
+            (NXDomain, 86_400, false, Some(300)),
+            (NXDomain, 86_400, true, Some(5)),
+        ] {
+            let lasts = lasts(&said(code, seconds, stands_in), RecordType::A);
+            assert_eq!(lasts, expected.map(Duration::from_secs), "{code} {seconds} {stands_in}");
+        }
+    }
+}

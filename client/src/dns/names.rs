@@ -1,0 +1,95 @@
+//! Names as people write them, in the form that DNS has them in: umlauts by RFC 5891, as browsers do.
+
+use std::borrow::Cow;
+
+use hickory_proto::rr::Name;
+
+/// The name in ASCII, as it stands in questions and certificates; `None` where there can be no such name.
+pub fn ascii(text: &str) -> Option<Cow<'_, str>> {
+    if text.is_ascii() {
+        return Some(Cow::Borrowed(text));
+    }
+    idna::domain_to_ascii_cow(text.as_bytes(), idna::AsciiDenyList::EMPTY).ok()
+}
+
+/// The name as people write it, for messages.
+pub fn shown(name: &str) -> Cow<'_, str> {
+    if !name.contains("xn--") {
+        return Cow::Borrowed(name);
+    }
+    match idna::domain_to_unicode(name) {
+        (written, Ok(())) => Cow::Owned(written),
+        (_, Err(_)) => Cow::Borrowed(name),
+    }
+}
+
+/// Reads a name. It may hold anything that is no space, as names of services (`_sip._tcp`) and of parts of
+/// networks (`0/25.2.0.192.in-addr.arpa`) do. A dot at its end makes it absolute.
+pub fn parse(text: &str) -> Option<Name> {
+    let text = ascii(text)?;
+    if text == "." {
+        return Some(Name::root());
+    }
+    if text.contains('\\') {
+        return Name::from_ascii(&text).ok();
+    }
+    if !text.bytes().all(|byte| byte.is_ascii_graphic()) {
+        return None;
+    }
+    let relative = text.strip_suffix('.').unwrap_or(&text);
+    let mut name = Name::from_labels(relative.split('.').map(str::as_bytes)).ok()?;
+    name.set_fqdn(relative.len() < text.len());
+    Some(name)
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+
+    #[test]
+    fn names_are_read_as_people_write_them() {
+        for (text, expected) in [
+            ("shop.example", "shop.example"),
+            ("shop.example.", "shop.example."),
+            ("Müller.example", "xn--mller-kva.example"),
+            // An umlaut of two characters, as macOS writes it, and the full stop of Chinese and Japanese.
+            ("mu\u{308}ller\u{3002}example", "xn--mller-kva.example"),
+            ("dis_allowed_.müller.example", "dis_allowed_.xn--mller-kva.example"),
+            ("_sip._tcp.example", "_sip._tcp.example"),
+            ("0/25.2.0.192.in-addr.arpa.", "0/25.2.0.192.in-addr.arpa."),
+        ] {
+            let name = parse(text).unwrap_or_else(|| panic!("{text} is a name"));
+            let labels = expected.strip_suffix('.').unwrap_or(expected).split('.');
+            let labels: Vec<&[u8]> = labels.map(str::as_bytes).collect();
+            assert_eq!(name.iter().collect::<Vec<_>>(), labels, "{text}");
+            assert_eq!(name.is_fqdn(), expected.ends_with('.'), "{text}");
+        }
+        assert!(parse(".").is_some_and(|name| name.is_root()));
+    }
+
+    #[test]
+    fn what_cannot_be_a_name_is_none() {
+        let long = "x".repeat(64);
+        for text in ["", "..", "a..b", "a b", "tab\tbed", &long, "xn--\u{fc}.example"] {
+            assert_eq!(parse(text), None, "{text:?}");
+        }
+    }
+
+    #[test]
+    fn messages_show_what_people_wrote() {
+        assert_eq!(shown("xn--mller-kva.example"), "müller.example");
+        assert_eq!(shown("Shop.example"), "Shop.example");
+        assert_eq!(shown("xn--\u{7f}.example"), "xn--\u{7f}.example");
+    }
+
+    proptest! {
+        #[test]
+        fn no_text_breaks_the_reading_of_names(text in ".{0,300}") {
+            if let Some(name) = parse(&text) {
+                prop_assert!(name.len() <= 256);
+            }
+        }
+    }
+}

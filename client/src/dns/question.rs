@@ -1,0 +1,235 @@
+//! One question to one name server: over UDP, repeated while it is silent, and over TCP
+//! where the answer did not fit (RFC 1035, section 4.2; RFC 7766).
+//!
+//! Invariant: an answer counts only if it has the question's id and repeats the question.
+
+use std::{
+    io,
+    net::{Ipv4Addr, Ipv6Addr, SocketAddr},
+    time::Duration,
+};
+
+use hickory_proto::{
+    op::{Edns, Message, MessageType, OpCode, Query, ResponseCode},
+    rr::{Name, RecordType},
+};
+use tokio::{
+    io::{AsyncReadExt, AsyncWriteExt},
+    net::{TcpStream, UdpSocket},
+    time::timeout,
+};
+
+use crate::{
+    budget::Budget,
+    error::{Phase, ProbeError},
+};
+
+/// After so much silence the question is sent again: datagrams get lost.
+pub const REPEAT: Duration = Duration::from_secs(1);
+/// The longest datagram that is looked at.
+const MAX_DATAGRAM: usize = 4_096;
+/// The longest datagram that passes any network in one piece (DNS flag day 2020).
+const WHOLE_DATAGRAM: u16 = 1_232;
+
+/// A question, encoded.
+pub struct Question {
+    id: u16,
+    query: Query,
+    bytes: Vec<u8>,
+    /// The same with the extensions of RFC 6891, which old servers refuse and old firewalls drop.
+    extended: Option<Vec<u8>>,
+    stream_only: bool,
+}
+
+impl Question {
+    /// Encodes a question with a fresh id.
+    pub fn new(name: &Name, kind: RecordType) -> Result<Self, ProbeError> {
+        let query = Query::query(name.clone(), kind);
+        let mut message = Message::query();
+        message.metadata.recursion_desired = true;
+        message.add_query(query.clone());
+        let bytes = encoded(&message, name)?;
+        let id = message.metadata.id;
+        Ok(Self { id, query, bytes, extended: None, stream_only: false })
+    }
+
+    /// Asks with extensions first, and without them whoever refuses or ignores that.
+    pub fn extended(mut self) -> Result<Self, ProbeError> {
+        let mut message = Message::new(self.id, MessageType::Query, OpCode::Query);
+        message.metadata.recursion_desired = true;
+        message.add_query(self.query.clone());
+        let mut edns = Edns::new();
+        edns.set_max_payload(WHOLE_DATAGRAM);
+        message.set_edns(edns);
+        self.extended = Some(encoded(&message, self.query.name())?);
+        Ok(self)
+    }
+
+    /// Asks over TCP from the beginning.
+    pub fn by_stream_only(self) -> Self {
+        Self { stream_only: true, ..self }
+    }
+
+    /// The answer of a server, whatever it says. After `repeat` of silence it is asked again.
+    pub async fn ask(
+        &self,
+        server: SocketAddr,
+        repeat: Duration,
+        budget: Budget,
+    ) -> Result<Message, ProbeError> {
+        let silent = || ProbeError::timed_out(Phase::Waiting, server);
+        if self.stream_only {
+            return budget.run(self.ask_by_stream(server), silent).await;
+        }
+        let mut ignored = 0_u32;
+        let work = self.ask_by_datagram(server, repeat, &mut ignored);
+        let answer = match budget.run(work, silent).await {
+            Err(_) if ignored > 0 && budget.left().is_zero() => {
+                return Err(ProbeError::failed(format!(
+                    "timed out {} ({server}); {ignored} datagrams that did not answer the \
+                     question were ignored",
+                    Phase::Waiting
+                )));
+            }
+            other => other?,
+        };
+        if !answer.metadata.truncation {
+            return Ok(answer);
+        }
+        budget.run(self.ask_by_stream(server), silent).await
+    }
+
+    async fn ask_by_datagram(
+        &self,
+        server: SocketAddr,
+        repeat: Duration,
+        ignored: &mut u32,
+    ) -> Result<Message, ProbeError> {
+        let broken = |error: io::Error| ProbeError::io(&error, Phase::Waiting, server);
+        let socket = socket_to(server).await.map_err(broken)?;
+        let mut buffer = vec![0; MAX_DATAGRAM];
+        let mut extended = self.extended.as_ref();
+        loop {
+            let bytes = extended.take();
+            let is_extended = bytes.is_some();
+            socket.send(bytes.unwrap_or(&self.bytes)).await.map_err(broken)?;
+            let silence = timeout(repeat, async {
+                loop {
+                    let length = socket.recv(&mut buffer).await.map_err(broken)?;
+                    match self.read(&buffer[..length], server)? {
+                        Some(answer) => return Ok(answer),
+                        None => *ignored = ignored.saturating_add(1),
+                    }
+                }
+            });
+            match silence.await {
+                Ok(Ok(answer)) if is_extended && refuses_extensions(&answer) => {}
+                Ok(answer) => return answer,
+                Err(_) => {}
+            }
+        }
+    }
+
+    async fn ask_by_stream(&self, server: SocketAddr) -> Result<Message, ProbeError> {
+        let broken = |error: io::Error| match ProbeError::io(&error, Phase::Waiting, server) {
+            ProbeError::Failed { reason, .. } if !self.stream_only => {
+                ProbeError::failed(format!("the answer was truncated, and over tcp: {reason}"))
+            }
+            other => other,
+        };
+        let mut stream = TcpStream::connect(server).await.map_err(broken)?;
+        let length = u16::try_from(self.bytes.len()).unwrap_or(u16::MAX);
+        let framed = [&length.to_be_bytes()[..], &self.bytes].concat();
+        stream.write_all(&framed).await.map_err(broken)?;
+        let length = stream.read_u16().await.map_err(broken)?;
+        let mut answer = vec![0; usize::from(length)];
+        stream.read_exact(&mut answer).await.map_err(broken)?;
+        let answer = self.read(&answer, server)?;
+        answer.ok_or_else(|| ProbeError::failed(format!("{server} answered another question")))
+    }
+
+    /// Reads an answer; `None` for one to another question.
+    pub fn read(&self, bytes: &[u8], server: SocketAddr) -> Result<Option<Message>, ProbeError> {
+        let ours = bytes.first_chunk().is_some_and(|id| u16::from_be_bytes(*id) == self.id);
+        if !ours {
+            return Ok(None);
+        }
+        let message = Message::from_vec(bytes).map_err(|error| {
+            ProbeError::failed(format!("malformed answer from {server}: {error}"))
+        })?;
+        let is_answer = message.metadata.message_type == MessageType::Response;
+        // A server that could not read the question may leave it out of its answer.
+        let silent_on_question =
+            message.queries.is_empty() && message.metadata.response_code != ResponseCode::NoError;
+        let to_this = message.queries.as_slice() == std::slice::from_ref(&self.query);
+        Ok((is_answer && (to_this || silent_on_question)).then_some(message))
+    }
+
+    /// The id that a response must repeat.
+    pub fn id(&self) -> u16 {
+        self.id
+    }
+}
+
+fn encoded(message: &Message, name: &Name) -> Result<Vec<u8>, ProbeError> {
+    message.to_vec().map_err(|error| ProbeError::failed(format!("cannot ask for {name}: {error}")))
+}
+
+/// What a server says that does not know them (RFC 6891, section 7).
+fn refuses_extensions(answer: &Message) -> bool {
+    matches!(
+        answer.metadata.response_code,
+        ResponseCode::FormErr | ResponseCode::NotImp | ResponseCode::ServFail
+    )
+}
+
+/// A socket on a port of the system's choice that hears this server only.
+async fn socket_to(server: SocketAddr) -> io::Result<UdpSocket> {
+    let any: SocketAddr = match server {
+        SocketAddr::V4(_) => (Ipv4Addr::UNSPECIFIED, 0).into(),
+        SocketAddr::V6(_) => (Ipv6Addr::UNSPECIFIED, 0).into(),
+    };
+    let socket = UdpSocket::bind(any).await?;
+    socket.connect(server).await?;
+    Ok(socket)
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+
+    fn question() -> Question {
+        let name = Name::from_ascii("shop.example.").expect("a name");
+        Question::new(&name, RecordType::A).expect("it can be encoded")
+    }
+
+    proptest! {
+        #[test]
+        fn no_datagram_breaks_the_reading_of_answers(tail: Vec<u8>, flags: [u8; 10]) {
+            let question = question();
+            let server = "127.0.0.1:53".parse().expect("an address");
+            let bytes = [&question.id.to_be_bytes()[..], &flags, &tail].concat();
+            if let Ok(Some(message)) = question.read(&bytes, server) {
+                prop_assert_eq!(message.metadata.id, question.id);
+                let name = question.query.name();
+                super::super::records::records(&message, name, RecordType::A).count();
+            }
+        }
+
+        #[test]
+        fn a_damaged_answer_is_never_another_questions(at in 0usize..30, value: u8) {
+            let question = question();
+            let server = "127.0.0.1:53".parse().expect("an address");
+            let mut bytes = question.bytes.clone();
+            bytes[2] |= 0x80;
+            let at = at.min(bytes.len() - 1);
+            bytes[at] = value;
+            if let Ok(Some(message)) = question.read(&bytes, server) {
+                prop_assert_eq!(message.metadata.id, question.id);
+                prop_assert!(message.queries.iter().all(|query| *query == question.query));
+            }
+        }
+    }
+}

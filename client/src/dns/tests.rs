@@ -1,0 +1,268 @@
+//! Name resolution by name servers that behave and name servers that do not.
+
+mod servers;
+
+use std::{net::SocketAddr, time::Duration};
+
+use hickory_proto::{
+    op::ResponseCode,
+    rr::RecordType::{A, AAAA},
+};
+use model::Miss;
+use tokio::time::Instant;
+
+use self::servers::{BROKEN, EMPTY, NO_NAME, Says, ask_server, server, stream_server};
+use super::{Loaded, Resolver, State};
+use crate::{budget::Budget, error::ProbeError};
+
+const TEST_TIMEOUT: Duration = Duration::from_secs(10);
+const BRIEF: Duration = Duration::from_millis(300);
+
+fn resolver(servers: &[SocketAddr], resolv_conf: &str) -> Resolver {
+    Resolver::fixed(servers, "", &format!("search .\n{resolv_conf}"))
+}
+
+async fn resolve(resolver: &Resolver, name: &str) -> Result<Vec<String>, ProbeError> {
+    resolve_within(resolver, name, TEST_TIMEOUT).await
+}
+
+async fn resolve_within(
+    resolver: &Resolver,
+    name: &str,
+    time: Duration,
+) -> Result<Vec<String>, ProbeError> {
+    let mut addresses = resolver.addresses(name, Budget::until(Instant::now() + time)).await?;
+    let mut found = Vec::new();
+    while let Some(address) = addresses.next().await {
+        found.push(address.to_string());
+    }
+    Ok(found)
+}
+
+fn found(addresses: &[&str]) -> Result<Vec<String>, ProbeError> {
+    Ok(addresses.iter().map(ToString::to_string).collect())
+}
+
+fn is_miss(result: &Result<Vec<String>, ProbeError>) -> bool {
+    matches!(result, Err(ProbeError::Missed { reason: Miss::Resolver, .. }))
+}
+
+#[tokio::test]
+async fn both_families_are_found_in_turn_and_ipv4_comes_first() {
+    let server = server(|name, kind| match (name, kind) {
+        ("shop.example.", A) => Says::V4(1),
+        ("shop.example.", AAAA) => Says::V6(1),
+        _ => NO_NAME,
+    })
+    .await;
+    let found_here = resolve(&resolver(&[server], ""), "shop.example").await;
+    assert_eq!(found_here, found(&["127.0.0.1", "::1"]));
+    let without = resolve(&resolver(&[server], "options no-aaaa"), "shop.example").await;
+    assert_eq!(without, found(&["127.0.0.1"]));
+}
+
+#[tokio::test]
+async fn one_familys_silence_does_not_hold_up_the_other() {
+    let server = server(|_, kind| if kind == A { Says::V4(1) } else { Says::Nothing }).await;
+    let resolver = resolver(&[server], "");
+    let budget = Budget::until(Instant::now() + BRIEF);
+    let mut found = resolver.addresses("shop.example", budget).await.expect("there is one");
+    assert!(budget.left() > Duration::ZERO);
+    assert_eq!(found.next().await.map(|address| address.to_string()), Some("127.0.0.1".into()));
+}
+
+#[tokio::test]
+async fn semantics_4_what_a_server_says_of_a_name_is_the_targets() {
+    let server = server(|name, kind| match (name, kind) {
+        ("empty.example.", _) | ("half.example.", A) => EMPTY,
+        ("half.example." | "broken.example.", _) => BROKEN,
+        _ => NO_NAME,
+    })
+    .await;
+    let resolver = resolver(&[server], "");
+    for (name, reason) in [
+        ("gone.example", "NXDOMAIN: gone.example does not exist"),
+        ("müller.example", "NXDOMAIN: müller.example does not exist"),
+        ("empty.example", "empty.example has no address"),
+        ("a b", "a b is not a name"),
+    ] {
+        assert_eq!(resolve(&resolver, name).await, Err(ProbeError::failed(reason)));
+    }
+    assert!(is_miss(&resolve(&resolver, "broken.example").await));
+    assert!(is_miss(&resolve(&resolver, "half.example").await));
+}
+
+#[tokio::test]
+async fn semantics_4_a_broken_candidate_is_not_hidden_by_the_search_list() {
+    let server = server(|name, kind| match (name, kind) {
+        ("shop.example.", _) => BROKEN,
+        ("db.corp.example.", A) => Says::V4(9),
+        _ => NO_NAME,
+    })
+    .await;
+    let resolver = Resolver::fixed(&[server], "", "search lab.example corp.example");
+    assert!(is_miss(&resolve(&resolver, "shop.example").await));
+    assert_eq!(resolve(&resolver, "db").await, found(&["127.0.0.9"]));
+    assert_eq!(
+        resolve(&resolver, "db.").await,
+        Err(ProbeError::failed("NXDOMAIN: db. does not exist"))
+    );
+}
+
+#[tokio::test]
+async fn names_that_this_host_knows_need_no_server() {
+    let resolver = Resolver::fixed(&[], "127.0.0.7 shop\nfe80::1%lo printer\n", "");
+    assert_eq!(resolve(&resolver, "shop").await, found(&["127.0.0.7"]));
+    assert_eq!(resolve(&resolver, "printer").await, found(&["fe80::1%lo"]));
+    for name in ["localhost", "web.localhost"] {
+        assert_eq!(resolve(&resolver, name).await, found(&["127.0.0.1", "::1"]));
+    }
+    assert!(is_miss(&resolve(&resolver, "other").await));
+}
+
+#[tokio::test]
+async fn a_server_that_is_slow_once_is_not_silent() {
+    let first = server(|name, kind| match (name, kind) {
+        ("db.example.", A) => Says::Later(Duration::from_millis(150), Box::new(Says::V4(9))),
+        ("db.example.", _) => Says::Later(Duration::from_millis(150), Box::new(EMPTY)),
+        _ => NO_NAME,
+    })
+    .await;
+    let second = server(|_, _| NO_NAME).await;
+    for time in [BRIEF, TEST_TIMEOUT] {
+        let resolver = resolver(&[first, second], "");
+        assert_eq!(resolve_within(&resolver, "db.example", time).await, found(&["127.0.0.9"]));
+    }
+}
+
+#[tokio::test]
+async fn the_next_server_is_asked_when_one_is_silent_or_cannot_help() {
+    let second = server(|_, kind| if kind == A { Says::V4(9) } else { EMPTY }).await;
+    for says in [Says::Nothing, BROKEN, Says::Code(ResponseCode::Refused)] {
+        let first = server(move |_, _| says.clone()).await;
+        let resolver = resolver(&[first, second], "");
+        let found_here = resolve_within(&resolver, "db.example", 3 * BRIEF).await;
+        assert_eq!(found_here, found(&["127.0.0.9"]));
+    }
+}
+
+#[tokio::test]
+async fn a_stand_in_that_lacks_a_name_is_believed_once_the_first_server_is_silent_for_long() {
+    let silent = std::sync::Arc::new(std::sync::atomic::AtomicBool::new(true));
+    let is_silent = std::sync::Arc::clone(&silent);
+    let first = server(move |_, kind| {
+        let is_silent = is_silent.load(std::sync::atomic::Ordering::Relaxed);
+        if is_silent {
+            Says::Nothing
+        } else if kind == A {
+            Says::V4(9)
+        } else {
+            EMPTY
+        }
+    })
+    .await;
+    let second = server(|_, _| NO_NAME).await;
+    let resolver = resolver(&[first, second], "options timeout:1");
+    assert!(is_miss(&resolve_within(&resolver, "db.example", BRIEF).await));
+    let until = |expected: Result<Vec<String>, ProbeError>| {
+        let resolver = &resolver;
+        let asking = async move {
+            while resolve_within(resolver, "db.example", BRIEF).await != expected {
+                tokio::time::sleep(Duration::from_millis(20)).await;
+            }
+        };
+        tokio::time::timeout(TEST_TIMEOUT, asking)
+    };
+    until(Err(ProbeError::failed("NXDOMAIN: db.example does not exist")))
+        .await
+        .expect("it is silent");
+    silent.store(false, std::sync::atomic::Ordering::Relaxed);
+    until(found(&["127.0.0.9"])).await.expect("the first server is heard again");
+}
+
+#[tokio::test]
+async fn answers_are_kept_for_their_time_to_live_and_a_name_that_is_missing_for_its_zones() {
+    let asked = std::sync::Arc::new(std::sync::atomic::AtomicU32::new(0));
+    let count = std::sync::Arc::clone(&asked);
+    let server = server(move |name, _| {
+        count.fetch_add(1, std::sync::atomic::Ordering::Relaxed);
+        match name {
+            "brief.example." => Says::Brief(9),
+            "shop.example." => Says::V4(9),
+            "gone.example." => Says::GoneFor(900),
+            _ => NO_NAME,
+        }
+    })
+    .await;
+    let resolver = resolver(&[server], "options no-aaaa");
+    for (name, times) in
+        [("shop.example", 1), ("gone.example", 1), ("brief.example", 3), ("other.example", 3)]
+    {
+        asked.store(0, std::sync::atomic::Ordering::Relaxed);
+        for _ in 0..3 {
+            resolve(&resolver, name).await.ok();
+        }
+        assert_eq!(asked.load(std::sync::atomic::Ordering::Relaxed), times, "{name}");
+    }
+}
+
+#[tokio::test]
+async fn an_old_server_that_refuses_or_drops_extensions_is_asked_without_them() {
+    for refusal in [Says::Code(ResponseCode::FormErr), Says::Nothing] {
+        let server = ask_server(move |asked| match (&asked.edns, asked.queries[0].query_type()) {
+            (Some(_), _) => refusal.clone(),
+            (None, A) => Says::V4(9),
+            (None, _) => EMPTY,
+        })
+        .await;
+        let resolver = resolver(&[server], "options edns0");
+        assert_eq!(resolve(&resolver, "shop.example").await, found(&["127.0.0.9"]));
+    }
+}
+
+#[tokio::test]
+async fn servers_are_asked_over_tcp_alone_where_the_file_says_so() {
+    let server = stream_server(|_, kind| if kind == A { Says::V4(9) } else { EMPTY }).await;
+    let over_tcp = resolver(&[server], "options use-vc");
+    assert_eq!(resolve(&over_tcp, "shop.example").await, found(&["127.0.0.9"]));
+    assert!(is_miss(&resolve_within(&resolver(&[server], ""), "shop.example", BRIEF).await));
+}
+
+#[tokio::test]
+async fn srv_records_come_from_the_first_server_that_responds() {
+    // Bound but not listening, so that connections are refused.
+    let down = tokio::net::TcpSocket::new_v4().expect("a socket");
+    down.bind(([127, 0, 0, 1], 0).into()).expect("a free port");
+    let server = stream_server(|name, _| match name {
+        "_node._tcp.example." => Says::Service(9100),
+        "broken.example." => BROKEN,
+        _ => NO_NAME,
+    })
+    .await;
+    let budget = Budget::until(Instant::now() + TEST_TIMEOUT);
+    let both = resolver(&[down.local_addr().expect("it is bound"), server], "");
+    for name in ["_node._tcp.example.", "_node._tcp.example"] {
+        assert_eq!(both.services(name, budget).await, Ok(vec![("a.example".to_owned(), 9100)]));
+    }
+    let one = resolver(&[server], "");
+    assert_eq!(one.services("gone.example", budget).await, Ok(Vec::new()));
+    assert!(one.services("broken.example", budget).await.is_err());
+}
+
+#[tokio::test]
+async fn servers_take_turns_where_the_file_says_so() {
+    let first = server(|_, _| Says::Brief(1)).await;
+    let second = server(|_, _| Says::Brief(2)).await;
+    let resolver = resolver(&[first, second], "options rotate no-aaaa");
+    let one = resolve(&resolver, "shop.example").await;
+    let other = resolve(&resolver, "shop.example").await;
+    assert_eq!([one, other], [found(&["127.0.0.1"]), found(&["127.0.0.2"])]);
+}
+
+#[tokio::test]
+async fn files_that_could_not_be_read_are_read_again_although_they_have_not_changed() {
+    let refused = "cannot read it".to_owned();
+    let state = std::sync::Arc::new(State::new(Err(refused.clone()), Err(refused)));
+    let failed = Loaded { looked: Instant::now(), stamps: [None; 2], state };
+    assert!(failed.is_outdated([None; 2]));
+}

@@ -1,0 +1,126 @@
+//! Name servers on loopback that say what a test wants.
+
+use std::{net::SocketAddr, sync::Arc, time::Duration};
+
+use hickory_proto::{
+    op::{Message, MessageType, OpCode, ResponseCode},
+    rr::{
+        Name, RData, Record, RecordType,
+        rdata::{A, AAAA, SOA, SRV},
+    },
+};
+use tokio::{
+    io::{AsyncReadExt, AsyncWriteExt},
+    net::{TcpListener, UdpSocket},
+};
+
+/// What a name server says of one name.
+#[derive(Debug, Clone)]
+pub(super) enum Says {
+    Code(ResponseCode),
+    /// 127.0.0.n
+    V4(u8),
+    /// ::n
+    V6(u16),
+    /// 127.0.0.n, for this once.
+    Brief(u8),
+    /// No such name, for so many seconds.
+    GoneFor(u32),
+    /// This port of `a.example`.
+    Service(u16),
+    Nothing,
+    Later(Duration, Box<Says>),
+}
+
+pub(super) const EMPTY: Says = Says::Code(ResponseCode::NoError);
+pub(super) const BROKEN: Says = Says::Code(ResponseCode::ServFail);
+pub(super) const NO_NAME: Says = Says::Code(ResponseCode::NXDomain);
+
+/// A name server that says this of a name and a kind of record.
+pub(super) async fn server(
+    says: impl Fn(&str, RecordType) -> Says + Send + Sync + 'static,
+) -> SocketAddr {
+    ask_server(move |asked| {
+        let query = &asked.queries[0];
+        says(&query.name().to_string(), query.query_type())
+    })
+    .await
+}
+
+/// A name server that says this to a question.
+pub(super) async fn ask_server(
+    says: impl Fn(&Message) -> Says + Send + Sync + 'static,
+) -> SocketAddr {
+    let socket = Arc::new(UdpSocket::bind("127.0.0.1:0").await.expect("a free port"));
+    let address = socket.local_addr().expect("it is bound");
+    tokio::spawn(async move {
+        let mut buffer = [0; 1_024];
+        while let Ok((length, from)) = socket.recv_from(&mut buffer).await {
+            let asked = Message::from_vec(&buffer[..length]).expect("the resolver asks well");
+            let (says, socket) = (says(&asked), Arc::clone(&socket));
+            tokio::spawn(async move {
+                let says = match says {
+                    Says::Later(pause, says) => {
+                        tokio::time::sleep(pause).await;
+                        *says
+                    }
+                    says => says,
+                };
+                if let Some(answer) = answer(&asked, &says) {
+                    socket.send_to(&answer, from).await.ok();
+                }
+            });
+        }
+    });
+    address
+}
+
+/// A name server that says this over TCP alone.
+pub(super) async fn stream_server(
+    says: impl Fn(&str, RecordType) -> Says + Send + Sync + 'static,
+) -> SocketAddr {
+    let listener = TcpListener::bind("127.0.0.1:0").await.expect("a free port");
+    let address = listener.local_addr().expect("it is bound");
+    tokio::spawn(async move {
+        while let Ok((mut stream, _)) = listener.accept().await {
+            let Ok(length) = stream.read_u16().await else { continue };
+            let mut asked = vec![0; usize::from(length)];
+            stream.read_exact(&mut asked).await.expect("the resolver asks well");
+            let asked = Message::from_vec(&asked).expect("the resolver asks well");
+            let query = &asked.queries[0];
+            let says = says(&query.name().to_string(), query.query_type());
+            let answer = answer(&asked, &says).unwrap_or_default();
+            let length = u16::try_from(answer.len()).expect("answers are short");
+            stream.write_u16(length).await.ok();
+            stream.write_all(&answer).await.ok();
+        }
+    });
+    address
+}
+
+fn answer(asked: &Message, says: &Says) -> Option<Vec<u8>> {
+    let mut message = Message::new(asked.metadata.id, MessageType::Response, OpCode::Query);
+    message.metadata.recursion_available = true;
+    message.add_queries(asked.queries.iter().cloned());
+    let owner = asked.queries[0].name().clone();
+    let mut add = |data, seconds| {
+        message.add_answer(Record::from_rdata(owner.clone(), seconds, data));
+    };
+    match says {
+        Says::Nothing | Says::Later(..) => return None,
+        Says::Code(code) => message.metadata.response_code = *code,
+        Says::V4(last) => add(RData::A(A::new(127, 0, 0, *last)), 60),
+        Says::Brief(last) => add(RData::A(A::new(127, 0, 0, *last)), 0),
+        Says::V6(last) => add(RData::AAAA(AAAA::new(0, 0, 0, 0, 0, 0, 0, *last)), 60),
+        Says::Service(port) => {
+            let host = Name::from_ascii("a.example.").expect("a name");
+            add(RData::SRV(SRV::new(0, 0, *port, host)), 60);
+        }
+        Says::GoneFor(seconds) => {
+            message.metadata.response_code = ResponseCode::NXDomain;
+            let zone = SOA::new(Name::root(), Name::root(), 1, 3_600, 900, 86_400, *seconds);
+            message.add_authority(Record::from_rdata(Name::root(), *seconds, RData::SOA(zone)));
+        }
+    }
+    Some(message.to_vec().expect("it can be encoded"))
+}

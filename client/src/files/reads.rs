@@ -1,0 +1,133 @@
+//! One read of a file for all checks that wait for it: hundreds may name the same token, and a file is read by
+//! one thread at a time.
+//!
+//! Invariant: a read begins after whoever gets its result has asked, so that a renewed file counts at once.
+
+use std::{
+    collections::BTreeMap,
+    io::{self, Read},
+    path::{Path, PathBuf},
+    sync::Arc,
+};
+
+use futures_util::{
+    FutureExt,
+    future::{BoxFuture, Shared, WeakShared},
+};
+use parking_lot::Mutex;
+
+use crate::file_threads::{FileThreads, OF_CHECKS};
+
+/// Reads that are kept before those that nobody awaits any more are forgotten.
+const KEPT: usize = 1_024;
+
+/// What a file held, or why it could not be read.
+pub(super) type Content = Result<Arc<[u8]>, Arc<str>>;
+type Reading = BoxFuture<'static, Content>;
+/// A file, and how many bytes of it are taken.
+type Name = (PathBuf, u64);
+
+/// Reads that have not begun.
+pub(super) struct Reads {
+    threads: &'static FileThreads,
+    waiting: Mutex<BTreeMap<Name, WeakShared<Reading>>>,
+}
+
+pub(super) static READS: Reads = Reads::new(&OF_CHECKS);
+
+impl Reads {
+    const fn new(threads: &'static FileThreads) -> Self {
+        Self { threads, waiting: Mutex::new(BTreeMap::new()) }
+    }
+
+    /// What a file holds now; an error if that is more than `limit` bytes.
+    pub(super) async fn read(&'static self, path: &Path, limit: u64) -> Content {
+        self.join((path.to_owned(), limit)).await
+    }
+
+    fn join(&'static self, name: Name) -> Shared<Reading> {
+        let mut waiting = self.waiting.lock();
+        if let Some(reading) = waiting.get(&name).and_then(WeakShared::upgrade) {
+            return reading;
+        }
+        if waiting.len() >= KEPT {
+            waiting.retain(|_, reading| reading.upgrade().is_some());
+        }
+        let reading = self.begin(name.clone()).boxed().shared();
+        if let Some(weak) = reading.downgrade() {
+            waiting.insert(name, weak);
+        }
+        reading
+    }
+
+    async fn begin(&'static self, name: Name) -> Content {
+        let shown = name.0.display().to_string();
+        let work = move || {
+            // From here on, whoever asks wants what the next read finds.
+            self.waiting.lock().remove(&name);
+            read_up_to(&name.0, name.1)
+        };
+        let content = self.threads.run(&shown, work).await;
+        let content = content.unwrap_or_else(|join| Err(io::Error::other(join)));
+        content.map(Arc::from).map_err(|error| Arc::from(format!("cannot read {shown}: {error}")))
+    }
+}
+
+fn read_up_to(path: &Path, limit: u64) -> io::Result<Vec<u8>> {
+    if !std::fs::metadata(path)?.is_file() {
+        // Opening a pipe would wait for somebody to write into it.
+        return Err(io::Error::other("it is not a file"));
+    }
+    let mut content = Vec::new();
+    std::fs::File::open(path)?.take(limit + 1).read_to_end(&mut content)?;
+    if content.len() as u64 > limit {
+        return Err(io::Error::other(format!("larger than {limit} bytes")));
+    }
+    Ok(content)
+}
+
+#[cfg(test)]
+mod tests {
+    use std::{sync::mpsc, time::Duration};
+
+    use futures_util::{future::join_all, poll};
+    use tokio::time::timeout;
+
+    use super::*;
+
+    const PATIENCE: Duration = Duration::from_secs(10);
+
+    static ONE: FileThreads = FileThreads::new(1);
+    static SHARED: Reads = Reads::new(&ONE);
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn checks_that_wait_for_one_file_share_a_read_that_begins_after_they_asked() {
+        let folder = tempfile::tempdir().unwrap();
+        let path = folder.path().join("token");
+        std::fs::write(&path, "old").unwrap();
+        let (free, wait) = mpsc::channel::<()>();
+        let mut busy = std::pin::pin!(ONE.run("another", move || wait.recv().is_ok()));
+        assert!(poll!(&mut busy).is_pending(), "the only thread is taken");
+
+        let mut all = std::pin::pin!(join_all((0..200).map(|_| SHARED.read(&path, 10))));
+        assert!(poll!(&mut all).is_pending());
+        std::fs::write(&path, "new").unwrap();
+        drop(free);
+
+        let found = timeout(PATIENCE, all).await.expect("they are read at once");
+        let first = found[0].clone().unwrap();
+        assert_eq!(&*first, b"new");
+        assert!(found.iter().all(|one| Arc::ptr_eq(one.as_ref().unwrap(), &first)), "one read");
+        std::fs::write(&path, "newer").unwrap();
+        assert_eq!(&*SHARED.read(&path, 10).await.unwrap(), b"newer", "nothing is remembered");
+    }
+
+    #[tokio::test]
+    async fn what_is_too_long_is_refused() {
+        let folder = tempfile::tempdir().unwrap();
+        let path = folder.path().join("token");
+        std::fs::write(&path, "eleven char").unwrap();
+        let refused = READS.read(&path, 10).await.unwrap_err();
+        assert!(refused.ends_with("larger than 10 bytes"), "{refused}");
+    }
+}

@@ -1,0 +1,139 @@
+//! Who a check says that it is, where a server asks.
+
+use std::{
+    path::PathBuf,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
+};
+
+use model::Miss;
+use parking_lot::Mutex;
+use rustls::{
+    SignatureScheme, client::ResolvesClientCert, crypto::CryptoProvider, sign::CertifiedKey,
+};
+
+use super::pem;
+use crate::{
+    budget::Budget,
+    error::ProbeError,
+    files::{Stamp, certificates, in_time},
+};
+
+/// Files of the node that prove who it is.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ClientCertificate {
+    /// The certificate and those of its issuers, as PEM.
+    pub cert_file: String,
+    /// The key, as PEM; the same file if both are in one.
+    pub key_file: String,
+}
+
+impl ClientCertificate {
+    /// Combines the keys `client_cert_file` and `client_key_file`.
+    pub fn of(cert_file: Option<String>, key_file: Option<String>) -> Option<Self> {
+        let cert_file = cert_file?;
+        Some(Self { key_file: key_file.unwrap_or_else(|| cert_file.clone()), cert_file })
+    }
+}
+
+type Stamps = [Option<Stamp>; 2];
+
+/// Files of a certificate and its key, read again when one of them changes.
+#[derive(Debug)]
+pub struct ClientFiles {
+    certificate: PathBuf,
+    key: PathBuf,
+    read: Mutex<Option<(Stamps, Arc<CertifiedKey>)>>,
+}
+
+impl ClientFiles {
+    /// Reads nothing yet: the files may appear later.
+    pub fn new(files: &ClientCertificate) -> Self {
+        let (certificate, key) = (PathBuf::from(&files.cert_file), PathBuf::from(&files.key_file));
+        Self { certificate, key, read: Mutex::default() }
+    }
+
+    pub(super) async fn read(
+        &self,
+        provider: &CryptoProvider,
+        budget: Budget,
+    ) -> Result<Arc<CertifiedKey>, ProbeError> {
+        in_time(self.read_anew(provider), budget).await
+    }
+
+    async fn read_anew(&self, provider: &CryptoProvider) -> Result<Arc<CertifiedKey>, ProbeError> {
+        let stamps =
+            [Stamp::of_distant(&self.certificate).await, Stamp::of_distant(&self.key).await];
+        if let Some((then, read)) = &*self.read.lock()
+            && *then == stamps
+            && stamps.iter().all(Option::is_some)
+        {
+            return Ok(Arc::clone(read));
+        }
+        let unusable = |path: &PathBuf, why: String| {
+            ProbeError::missed(Miss::Secret, format!("{} {why}", path.display()))
+        };
+        let chain = pem::certificates(&certificates(&self.certificate).await?)
+            .ok_or_else(|| unusable(&self.certificate, "holds no certificate in PEM".to_owned()))?;
+        let key =
+            pem::key(&certificates(&self.key).await?).map_err(|why| unusable(&self.key, why))?;
+        let key = provider.key_provider.load_private_key(key);
+        let key = key.map_err(|_| {
+            unusable(&self.key, "holds a key of an unknown kind, or one that is too weak".into())
+        })?;
+        let both = CertifiedKey::new(chain, key);
+        if let Err(rustls::Error::InconsistentKeys(rustls::InconsistentKeys::KeyMismatch)) =
+            both.keys_match()
+        {
+            let of = format!("holds a key that is not that of {}", self.certificate.display());
+            return Err(unusable(&self.key, of));
+        }
+        let both = Arc::new(both);
+        *self.read.lock() = Some((stamps, Arc::clone(&both)));
+        Ok(both)
+    }
+}
+
+/// What one session says of who comes, and whether it was asked.
+#[derive(Debug)]
+pub(super) struct Introduction {
+    certificate: Option<Arc<CertifiedKey>>,
+    asked: AtomicBool,
+}
+
+impl Introduction {
+    pub(super) fn new(certificate: Option<Arc<CertifiedKey>>) -> Self {
+        Self { certificate, asked: AtomicBool::new(false) }
+    }
+
+    fn was_asked(&self) -> bool {
+        self.asked.load(Ordering::Relaxed)
+    }
+
+    /// Whether the server has seen a certificate.
+    pub(super) fn was_made(&self) -> bool {
+        self.was_asked() && self.certificate.is_some()
+    }
+
+    /// Whether the server has asked for one and the check has none.
+    pub(super) fn lacks_certificate(&self) -> bool {
+        self.was_asked() && self.certificate.is_none()
+    }
+}
+
+impl ResolvesClientCert for Introduction {
+    fn resolve(
+        &self,
+        _authorities: &[&[u8]],
+        _schemes: &[SignatureScheme],
+    ) -> Option<Arc<CertifiedKey>> {
+        self.asked.store(true, Ordering::Relaxed);
+        self.certificate.clone()
+    }
+
+    fn has_certs(&self) -> bool {
+        self.certificate.is_some()
+    }
+}

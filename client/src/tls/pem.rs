@@ -1,0 +1,95 @@
+//! Certificates and keys in the forms in which people have them in files: with text around, other line ends,
+//! indented, behind a byte order mark, in UTF-16 as PowerShell writes it, and certificates also in DER.
+
+use rustls::pki_types::{
+    CertificateDer, PrivateKeyDer,
+    pem::{Error, PemObject},
+};
+
+/// All certificates of a file; `None` where there is none, or one that cannot be read.
+pub(super) fn certificates(file: &[u8]) -> Option<Vec<CertificateDer<'static>>> {
+    let pem = tidy(file);
+    if !pem.contains("-----BEGIN ") && file.first() == Some(&0x30) {
+        // The tag of a sequence in DER.
+        return Some(vec![CertificateDer::from(file.to_vec())]);
+    }
+    strict_certificates(pem.as_bytes()).ok()
+}
+
+/// Parses all certificates of well-formed PEM.
+///
+/// # Errors
+/// One is malformed, or there is none ([`Error::NoItemsFound`]).
+pub fn strict_certificates(pem: &[u8]) -> Result<Vec<CertificateDer<'static>>, Error> {
+    let found: Vec<_> = CertificateDer::pem_slice_iter(pem).collect::<Result<_, _>>()?;
+    if found.is_empty() { Err(Error::NoItemsFound) } else { Ok(found) }
+}
+
+/// Whether a file looks as if it had certificates in it, usable or not.
+#[must_use]
+pub fn has_certificates(file: &[u8]) -> bool {
+    tidy(file).contains("-----BEGIN CERTIFICATE-----") || certificates(file).is_some()
+}
+
+/// The first key of a file: of PKCS #1, PKCS #8 or SEC 1.
+pub(super) fn key(file: &[u8]) -> Result<PrivateKeyDer<'static>, String> {
+    let pem = tidy(file);
+    if pem.contains("BEGIN ENCRYPTED PRIVATE KEY") || pem.contains("Proc-Type: 4,ENCRYPTED") {
+        return Err("holds a key behind a passphrase; store it without (openssl pkey)".to_owned());
+    }
+    PrivateKeyDer::from_pem_slice(pem.as_bytes())
+        .map_err(|_| "holds no private key in PEM".to_owned())
+}
+
+fn tidy(file: &[u8]) -> String {
+    let (text, _, _) = encoding_rs::UTF_8.decode(file);
+    text.split(['\r', '\n']).map(str::trim).collect::<Vec<_>>().join("\n")
+}
+
+#[cfg(test)]
+mod tests {
+    use rcgen::{CertificateParams, KeyPair};
+
+    use super::*;
+
+    #[test]
+    fn files_are_read_as_people_have_them() {
+        let key_pair = KeyPair::generate().expect("keys can be made");
+        let certificate = CertificateParams::new(["shop.example".to_owned()])
+            .and_then(|params| params.self_signed(&key_pair))
+            .expect("it can sign itself");
+        let pem = format!("{}{}", certificate.pem(), key_pair.serialize_pem());
+        let indented = pem.lines().map(|line| format!("    {line}\n")).collect::<String>();
+        let utf_16 = |text: &str| text.encode_utf16().flat_map(u16::to_le_bytes).collect();
+        let forms: [Vec<u8>; 6] = [
+            pem.clone().into_bytes(),
+            pem.replace('\n', "\r\n").into_bytes(),
+            format!("\u{feff}{pem}").into_bytes(),
+            format!("Subject: CN=shop\n\n{pem}\nand more").into_bytes(),
+            indented.into_bytes(),
+            utf_16(&format!("\u{feff}{pem}")),
+        ];
+        for form in forms {
+            let shown = String::from_utf8_lossy(&form).into_owned();
+            assert_eq!(
+                certificates(&form).as_deref(),
+                Some(&[certificate.der().clone()][..]),
+                "{shown}"
+            );
+            assert!(has_certificates(&form), "{shown}");
+            assert_eq!(
+                key(&form).map(|key| key.secret_der().to_vec()),
+                Ok(key_pair.serialize_der())
+            );
+        }
+        assert!(certificates(certificate.der()).is_some(), "in DER");
+        assert_eq!(certificates(b"no certificate"), None);
+        assert!(has_certificates(certificate.der()) && !has_certificates(b"no certificate"));
+    }
+
+    #[test]
+    fn a_key_behind_a_passphrase_says_what_to_do() {
+        let encrypted = b"-----BEGIN RSA PRIVATE KEY-----\nProc-Type: 4,ENCRYPTED\n\nAAAA\n-----END RSA PRIVATE KEY-----";
+        assert!(key(encrypted).is_err_and(|why| why.contains("passphrase")));
+    }
+}

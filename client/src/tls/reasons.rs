@@ -1,0 +1,199 @@
+//! What is wrong with a certificate or a session, in words that say what to do.
+
+use rustls::{AlertDescription, Error, PeerIncompatible, pki_types::CertificateDer};
+use x509_parser::{prelude::X509Certificate, public_key::PublicKey};
+
+use super::{
+    certificate::{linked, name_of, names, read, unix_day},
+    client::Introduction,
+};
+
+/// How many of a certificate's names are shown.
+const NAMES_SHOWN: usize = 3;
+pub(super) const WANTS_CERTIFICATE: &str =
+    "the server wants a client certificate; set client_cert_file";
+/// The failure reason for a server that responds in another protocol.
+pub const NOT_TLS: &str = "TLS: the answer is not TLS";
+const TOO_OLD: &str = "TLS: the server speaks only versions older than TLS 1.2, which is too old";
+const NOTHING_IN_COMMON: &str =
+    "TLS: no version or cipher in common; the server needs TLS 1.2 with ECDHE, or TLS 1.3";
+pub(super) const NO_PROTOCOL: &str = "TLS: the server speaks neither HTTP/1.1 nor HTTP/2";
+/// Signatures that can be forged, by the last numbers of their names (RFC 3279).
+const BROKEN: [(&str, &str); 4] = [
+    ("1.2.840.113549.1.1.4", "MD5"),
+    ("1.2.840.113549.1.1.5", "SHA-1"),
+    ("1.2.840.10045.4.1", "SHA-1"),
+    ("1.2.840.10040.4.3", "SHA-1"),
+];
+
+/// Why a server's certificates are not acceptable.
+pub(super) fn refused(
+    error: &webpki::Error,
+    chain: &[CertificateDer<'_>],
+    expected: &str,
+) -> String {
+    use webpki::Error as E;
+    let text = match error {
+        E::CertExpired { not_after, .. } => {
+            let ended = |c: &X509Certificate<'_>| c.validity().not_after.timestamp();
+            format!("{} expired on {}", whose(chain, *not_after, ended), unix_day(*not_after))
+        }
+        E::CertNotValidYet { not_before, .. } => {
+            let began = |c: &X509Certificate<'_>| c.validity().not_before.timestamp();
+            let whose = whose(chain, *not_before, began);
+            format!("{whose} is not valid before {}", unix_day(*not_before))
+        }
+        E::CertNotValidForName(_) => wrong_name(chain, expected),
+        E::UnknownIssuer | E::CaUsedAsEndEntity => unknown_issuer(chain),
+        E::InvalidSignatureForPublicKey | E::SignatureAlgorithmMismatch => {
+            "certificate is not signed by the issuer that it names".to_owned()
+        }
+        E::BadDer | E::BadDerTime | E::TrailingData(_) | E::MalformedExtensions => {
+            "certificate is malformed".to_owned()
+        }
+        E::RequiredEkuNotFoundContext(_) => "certificate is not meant for servers".to_owned(),
+        E::UnsupportedCertVersion => {
+            "certificate is of an old version, which clients refuse; have one of version 3 made"
+                .to_owned()
+        }
+        E::UnsupportedCriticalExtension => {
+            "certificate has a critical extension that clients do not know".to_owned()
+        }
+        E::UnsupportedSignatureAlgorithmContext(_)
+        | E::UnsupportedSignatureAlgorithmForPublicKeyContext(_) => weakly_signed(chain),
+        other => format!("certificate is not acceptable: {other:?}"),
+    };
+    format!("TLS: {text}")
+}
+
+/// Why the server's proof that it holds its key does not count.
+pub(super) fn unproven(chain: &[CertificateDer<'_>]) -> String {
+    let certificate = chain.first().and_then(|leaf| read(leaf));
+    let bits = certificate.as_ref().and_then(|read| match read.public_key().parsed() {
+        Ok(PublicKey::RSA(key)) => Some(key.key_size()),
+        _ => None,
+    });
+    match bits.filter(|bits| *bits < 2_048) {
+        Some(bits) => format!("TLS: certificate has a weak key of {bits} bits; 2048 are needed"),
+        None => "TLS: the server does not prove that it holds its certificate's key".to_owned(),
+    }
+}
+
+/// Why a session could not be set up or went wrong.
+pub(super) fn session(error: &Error, introduction: &Introduction) -> String {
+    match error {
+        Error::InvalidMessage(_) => NOT_TLS.to_owned(),
+        Error::AlertReceived(AlertDescription::CertificateRequired) => {
+            format!("TLS: {WANTS_CERTIFICATE}")
+        }
+        Error::AlertReceived(_) if introduction.lacks_certificate() => {
+            format!("TLS: {WANTS_CERTIFICATE}")
+        }
+        Error::AlertReceived(alert) => alerted(*alert, introduction.was_made()),
+        Error::PeerIncompatible(
+            PeerIncompatible::ServerDoesNotSupportTls12Or13
+            | PeerIncompatible::ServerTlsVersionIsDisabledByOurConfig,
+        ) => TOO_OLD.to_owned(),
+        Error::PeerIncompatible(_) => NOTHING_IN_COMMON.to_owned(),
+        Error::NoApplicationProtocol => NO_PROTOCOL.to_owned(),
+        other => format!("TLS: {other}"),
+    }
+}
+
+/// What an alert of the server means (RFC 8446, section 6.2).
+fn alerted(alert: AlertDescription, introduced: bool) -> String {
+    use AlertDescription as A;
+    let refusal = match alert {
+        A::ProtocolVersion => return TOO_OLD.to_owned(),
+        A::NoApplicationProtocol => return NO_PROTOCOL.to_owned(),
+        A::UnrecognisedName => {
+            return "TLS: the server does not know the name that it was asked for; set server_name"
+                .to_owned();
+        }
+        A::CertificateExpired => "it has expired",
+        A::CertificateRevoked => "it was revoked",
+        A::UnknownCA => "its issuer is unknown there",
+        A::BadCertificate
+        | A::UnsupportedCertificate
+        | A::CertificateUnknown
+        | A::AccessDenied
+        | A::DecryptError
+        | A::HandshakeFailure => "it is not accepted there",
+        other => return format!("TLS: the server sent the alert {other:?}"),
+    };
+    match alert {
+        _ if introduced => format!("TLS: the server refuses the client certificate: {refusal}"),
+        A::HandshakeFailure => NOTHING_IN_COMMON.to_owned(),
+        other => format!("TLS: the server sent the alert {other:?}"),
+    }
+}
+
+/// Which certificate of a chain has a date.
+fn whose(
+    chain: &[CertificateDer<'_>],
+    date: rustls::pki_types::UnixTime,
+    of: impl Fn(&X509Certificate<'_>) -> i64,
+) -> String {
+    let read: Vec<_> = chain.iter().filter_map(|certificate| read(certificate)).collect();
+    let place = read.iter().position(|one| u64::try_from(of(one)) == Ok(date.as_secs()));
+    match place {
+        None | Some(0) => "certificate".to_owned(),
+        Some(place) => {
+            format!("certificate of the issuer {:?}", name_of(read[place].subject()))
+        }
+    }
+}
+
+/// What is missing between a server's certificate and anybody who is trusted.
+fn unknown_issuer(chain: &[CertificateDer<'_>]) -> String {
+    let linked = linked(chain);
+    let Some(last) = linked.last().and_then(|last| read(last)) else {
+        return "issuer is unknown".to_owned();
+    };
+    let issuer = name_of(last.issuer());
+    match last.subject().as_raw() == last.issuer().as_raw() {
+        true if linked.len() == 1 => {
+            "certificate is self-signed and not in ca_file; put it there to trust it".to_owned()
+        }
+        true => format!("issuer is unknown: {issuer:?} is not trusted here; name it in ca_file"),
+        false => format!(
+            "issuer is unknown: the server does not send the certificate of {issuer:?}. If that is an \
+             intermediate, the server's chain is incomplete; if it is an authority, name it in ca_file"
+        ),
+    }
+}
+
+fn weakly_signed(chain: &[CertificateDer<'_>]) -> String {
+    let linked = linked(chain);
+    let broken = linked.iter().filter_map(|certificate| read(certificate)).find_map(|read| {
+        let id = read.signature_algorithm.algorithm.to_id_string();
+        BROKEN.iter().find(|(broken, _)| *broken == id).map(|(_, name)| *name)
+    });
+    match broken {
+        Some(name) => format!("certificate is signed with {name}, which can be forged"),
+        None => "certificate is signed in a way that is too weak or too new".to_owned(),
+    }
+}
+
+fn wrong_name(chain: &[CertificateDer<'_>], expected: &str) -> String {
+    let certificate = chain.first().and_then(|leaf| read(leaf));
+    let names = certificate.as_ref().map(names).unwrap_or_default();
+    if names.iter().any(|name| name.eq_ignore_ascii_case(expected)) {
+        return format!(
+            "certificate has {expected} only as its common name, which clients ignore; have one with a \
+             subjectAltName made"
+        );
+    }
+    format!("certificate is for {}, not for {expected}", shown(names))
+}
+
+/// The names that a server's certificate is for, those beyond the first few only counted.
+fn shown(mut names: Vec<String>) -> String {
+    if names.is_empty() {
+        return "no host".to_owned();
+    }
+    let more = names.len().saturating_sub(NAMES_SHOWN);
+    names.truncate(NAMES_SHOWN);
+    let shown = names.join(", ");
+    if more == 0 { shown } else { format!("{shown} and {more} more") }
+}
