@@ -2,6 +2,7 @@
 //!
 //! Invariant: no redirect leaves the origin of its request, so credentials go only where they were sent.
 
+mod target;
 #[cfg(test)]
 mod tests;
 
@@ -12,6 +13,8 @@ use reqwest::{
     header::HeaderMap,
     redirect::{Attempt, Policy},
 };
+
+pub use target::{TargetClient, probe_error};
 
 /// Settings of an HTTP client. The default has a timeout, trusts the system's CAs, connects directly and follows no
 /// redirect.
@@ -102,7 +105,8 @@ impl Default for Builder {
 }
 
 impl Builder {
-    /// Builds a client that uses the system's resolver and may connect anywhere. Blocks while it reads the system's CAs.
+    /// Builds a client that uses the system's resolver and may connect anywhere; checks use
+    /// [`Self::build_for_target`]. Blocks while it reads the system's CAs.
     ///
     /// # Errors
     /// A certificate or the proxy is invalid, or the system has no CAs.
