@@ -9,7 +9,7 @@ mod audit;
 mod brake;
 mod caller;
 mod deed;
-mod me;
+pub(crate) mod me;
 mod pace;
 mod people;
 mod reach;
@@ -17,7 +17,7 @@ mod shares;
 mod sign_in;
 mod table;
 mod token;
-mod tokens;
+pub(crate) mod tokens;
 
 pub(crate) use admit::{admit, guard};
 pub(crate) use asked::Asked;

@@ -1,11 +1,11 @@
 //! Alerts, silences and incidents. What is under `/api/v2` has the form of Alertmanager's API, and so the description
 //! of this node's API leaves it out.
 
-mod alertmanager;
+pub(crate) mod alertmanager;
 mod incidents;
 mod link;
 mod silences;
-mod view;
+pub(crate) mod view;
 
 use axum::{
     Extension, Json,

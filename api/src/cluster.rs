@@ -2,8 +2,8 @@
 
 mod health;
 mod members;
-mod state;
-mod turn;
+pub(crate) mod state;
+pub(crate) mod turn;
 
 pub(crate) use health::*;
 pub(crate) use members::*;

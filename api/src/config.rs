@@ -1,9 +1,9 @@
 //! `GET /api/v1/config`: the configuration in force and who has adopted it (SEMANTICS 19).
 
-mod apply;
+pub(crate) mod apply;
 mod changes;
 mod facts;
-mod history;
+pub(crate) mod history;
 
 use axum::{
     Json,
@@ -11,7 +11,7 @@ use axum::{
 };
 use model::{Kinds, ShardId, WallTime, hidden::hide_configuration};
 use raft::ConfigStatus;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use utoipa::ToSchema;
 
@@ -25,45 +25,45 @@ pub(crate) use history::*;
 use crate::{access::Asked, error::ApiError, headers::Stamp, query::NoQuery};
 
 /// The configuration in force.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize, Deserialize, ToSchema)]
 #[schema(as = ClusterConfiguration)]
-pub(crate) struct ConfigView {
+pub struct ConfigView {
     /// Its version, 0 where there is none yet.
-    version: u64,
+    pub version: u64,
     /// SHA-256 of the document, in hexadecimal.
-    digest: String,
+    pub digest: String,
     /// When it was loaded; null where there is none yet.
     #[schema(required, value_type = Option<String>, format = DateTime)]
-    loaded_at: Option<WallTime>,
+    pub loaded_at: Option<WallTime>,
     /// Where it was loaded from.
-    file: String,
+    pub file: String,
     /// Who has applied it to the cluster, empty if callers have no names; null if it is that of a node's file.
     #[schema(required)]
-    applied_by: Option<String>,
+    pub applied_by: Option<String>,
     /// The document without `secrets`; `***` stands for what looks like one.
     #[schema(value_type = Value)]
-    document: Value,
+    pub document: Value,
     /// The version that each shard has adopted.
-    shards: Vec<ConfigShardView>,
+    pub shards: Vec<ConfigShardView>,
     /// Keys such as `node.name` whose values this node has from its environment or its command line.
-    overridden: Vec<String>,
+    pub overridden: Vec<String>,
     /// What this node's last load has changed; null where it has changed nothing since it started.
     #[schema(required)]
-    last_change: Option<ConfigChanges>,
+    pub last_change: Option<ConfigChanges>,
     /// Why this node's last load was refused; null where it was taken.
     #[schema(required)]
-    last_refusal: Option<ConfigRefusal>,
+    pub last_refusal: Option<ConfigRefusal>,
 }
 
 /// The version that a shard has adopted.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize, Deserialize, ToSchema)]
 #[schema(as = ClusterConfigurationShard)]
-pub(crate) struct ConfigShardView {
+pub struct ConfigShardView {
     /// The shard.
     #[schema(value_type = u32)]
-    shard: ShardId,
+    pub shard: ShardId,
     /// The version.
-    version: u64,
+    pub version: u64,
 }
 
 impl ConfigView {

@@ -2,7 +2,7 @@
 //!
 //! Invariant: a sum that lacks a source is refused, unless the client allows it; then the answer names the source.
 
-mod view;
+pub(crate) mod view;
 
 use std::sync::Arc;
 

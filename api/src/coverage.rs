@@ -1,6 +1,6 @@
 //! `GET /api/v1/coverage`: how much of the schedule was kept (SEMANTICS 7).
 
-mod missed;
+pub(crate) mod missed;
 
 use std::collections::BTreeMap;
 
@@ -10,7 +10,7 @@ use axum::{
 };
 use model::{Millis, ResourceId};
 use raft::{Consistency, CoverageReport};
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 pub(crate) use missed::*;
@@ -28,27 +28,27 @@ const DEFAULT: Millis = Millis::from_secs(3_600);
 const MAX: Millis = Millis::from_secs(30 * 86_400);
 
 /// How much of the schedule was kept: `expected` equals `ok`, `failed` and all of `missed`.
-#[derive(Serialize, ToSchema, async_graphql::SimpleObject)]
+#[derive(Serialize, Deserialize, ToSchema, async_graphql::SimpleObject)]
 #[schema(as = Coverage)]
 #[graphql(name = "Coverage")]
-pub(crate) struct CoverageView {
+pub struct CoverageView {
     /// From when.
     #[schema(format = DateTime)]
-    from: String,
+    pub from: String,
     /// Until when: all slots before have ended.
     #[schema(format = DateTime)]
-    to: String,
+    pub to: String,
     /// Slots that were due, computed from the schedules.
-    expected: u64,
+    pub expected: u64,
     /// Slots whose check passed.
-    ok: u64,
+    pub ok: u64,
     /// Slots whose check failed.
-    failed: u64,
+    pub failed: u64,
     /// Slots without a result, by reason; reasons that did not occur are left out.
-    missed: BTreeMap<String, u64>,
+    pub missed: BTreeMap<String, u64>,
     /// How much of the schedule was kept, 0 to 1: slots that got a result, failed ones included; 1 where none
     /// was due. It is no availability of the target, which is `ok / (ok + failed)`.
-    uptime_ratio: f64,
+    pub uptime_ratio: f64,
 }
 
 impl CoverageView {

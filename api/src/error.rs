@@ -5,7 +5,7 @@
 
 mod kind;
 mod mapping;
-mod problem;
+pub(crate) mod problem;
 
 use axum::{
     http::{HeaderMap, HeaderValue, StatusCode, header::RETRY_AFTER},

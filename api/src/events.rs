@@ -11,7 +11,7 @@ use model::{ResourceId, Sequence, event::ClusterIdentity, replay::Inputs};
 use raft::{Consistency, OutboxRecord};
 use serde_json::{Value, json};
 
-mod view;
+pub(crate) mod view;
 
 use crate::{
     access::Asked,

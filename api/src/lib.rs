@@ -34,6 +34,7 @@ mod prometheus;
 mod query;
 mod recent;
 mod resources;
+pub mod response;
 mod routes;
 mod serve;
 mod sinks;

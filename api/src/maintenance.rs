@@ -4,7 +4,7 @@ mod end;
 mod reach;
 mod set;
 mod show;
-mod view;
+pub(crate) mod view;
 mod within;
 
 pub(crate) use end::*;

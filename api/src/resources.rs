@@ -11,7 +11,7 @@ mod observation;
 mod observe;
 mod observe_by_time;
 mod observe_many;
-mod policy;
+pub(crate) mod policy;
 mod read;
 mod remove;
 mod series;

@@ -1,9 +1,9 @@
 //! Where events go: how far behind each sink is, and from where on one is sent events again.
 
 mod hook;
-mod list;
-mod reset;
-mod subscriptions;
+pub(crate) mod list;
+pub(crate) mod reset;
+pub(crate) mod subscriptions;
 
 pub use hook::{
     SubscriptionAction, SubscriptionCall, SubscriptionFault, SubscriptionHook, SubscriptionStatus,

@@ -8,7 +8,7 @@ use axum::{
 };
 use model::{HealthStatus, ResourceId, WallTime};
 use raft::{Consistency, Filter, ListQuery, ReadError, Row};
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use tokio::task::yield_now;
 use utoipa::ToSchema;
 
@@ -27,29 +27,28 @@ const MOST: usize = 1_000;
 const AT_ONCE: usize = 50_000;
 
 /// A source: it finds resources, and says how they are.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize, Deserialize, ToSchema)]
 #[schema(as = Source)]
-pub(crate) struct SourceView<'a> {
+pub struct SourceView {
     /// Its name.
-    name: &'a str,
+    pub name: String,
     /// What it is, such as `kubernetes`.
-    kind: &'a str,
+    pub kind: String,
     /// The resource that it is. What it has found has this id in `managed_by`.
-    #[schema(value_type = String, examples("source:prod"))]
-    resource_id: &'a ResourceId,
+    #[schema(examples("source:prod"))]
+    pub resource_id: String,
     /// How well it sees: HEALTHY, WARNING, CRITICAL, UNKNOWN or MAINTENANCE.
     #[schema(schema_with = shown_health)]
-    health_status: HealthStatus,
+    pub health_status: String,
     /// Why.
-    reason: String,
+    pub reason: String,
     /// When it was last looked at.
     #[schema(value_type = String, format = DateTime)]
-    last_updated: WallTime,
+    pub last_updated: WallTime,
     /// How many resources it manages, by their health.
-    #[schema(value_type = BTreeMap<String, u64>)]
-    resources: &'a BTreeMap<HealthStatus, u64>,
+    pub resources: BTreeMap<String, u64>,
     /// What was measured of the source itself.
-    metrics: MetricsView,
+    pub metrics: MetricsView,
 }
 
 /// A source as it is stored, and how many resources it manages.
@@ -58,17 +57,21 @@ pub(crate) struct Source {
     pub(crate) resources: BTreeMap<HealthStatus, u64>,
 }
 
-impl<'a> SourceView<'a> {
-    fn of(source: &'a Source) -> Self {
+impl SourceView {
+    fn of(source: &Source) -> Self {
         let (spec, state) = (&source.row.resource.spec, &source.row.resource.state);
         Self {
-            name: &spec.name,
-            kind: spec.check.kind(),
-            resource_id: &spec.id,
-            health_status: source.row.resource.status(),
+            name: spec.name.clone(),
+            kind: spec.check.kind().to_owned(),
+            resource_id: spec.id.to_string(),
+            health_status: source.row.resource.status().to_string(),
             reason: state.health.reason(),
             last_updated: state.last_updated,
-            resources: &source.resources,
+            resources: source
+                .resources
+                .iter()
+                .map(|(health, n)| (health.to_string(), *n))
+                .collect(),
             metrics: MetricsView::of(&state.metrics),
         }
     }
@@ -81,11 +84,11 @@ impl<'a> SourceView<'a> {
         ("consistency" = Option<String>, Query, description = "`linearizable` (the default) or `stale`", pattern = "^(linearizable|stale)$"),
         ("partial" = Option<String>, Query, description = "`allow`: answer with the shards that do", pattern = "^allow$"),
     ),
-    responses((status = 200, description = "The sources", body = [SourceView<'static>]))
+    responses((status = 200, description = "The sources", body = [SourceView]))
 )]
 pub(crate) async fn list_sources(Asked(api): Asked, query: Query) -> Result<Response, ApiError> {
     let (stamp, sources) = all(&api, query).await?;
-    let shown: Vec<SourceView<'_>> = sources.iter().map(SourceView::of).collect();
+    let shown: Vec<SourceView> = sources.iter().map(SourceView::of).collect();
     Ok((stamp, Json(shown)).into_response())
 }
 

@@ -1,7 +1,7 @@
 //! How long resources were up: summed, one by one, and as a report.
 
 mod report;
-mod view;
+pub(crate) mod view;
 
 use std::{collections::BTreeMap, ops::Range};
 

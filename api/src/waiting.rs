@@ -12,7 +12,7 @@ use axum::{
     routing::{get, post},
 };
 use futures_util::future::BoxFuture;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use tokio::{
     net::{TcpListener, UnixListener},
     sync::Semaphore,
@@ -51,7 +51,7 @@ pub struct WaitingHooks {
 }
 
 /// A cluster that was founded.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Founded {
     /// Its name.
     pub name: String,

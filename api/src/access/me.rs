@@ -4,25 +4,25 @@ use axum::{
     Json,
     response::{IntoResponse, Response},
 };
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use super::Asked;
 use crate::{error::ApiError, headers::Stamp, query::NoQuery};
 
 /// Who asks, and what they may.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize, Deserialize, ToSchema)]
 #[schema(as = Caller)]
-pub(crate) struct CallerView {
+pub struct CallerView {
     /// What the audit log calls them, such as `token:3f9a1c0b2d4e`; null if access is not limited.
     #[schema(required)]
-    id: Option<String>,
+    pub id: Option<String>,
     /// Their name, or that of their token.
-    name: String,
+    pub name: String,
     /// `viewer`, `reporter`, `operator` or `admin`.
-    role: String,
+    pub role: String,
     /// The resources that are there for them; all if empty.
-    selector: String,
+    pub selector: String,
 }
 
 /// Says who the caller is to this node, and what they may.

@@ -12,7 +12,7 @@ use model::{
     selector::{MAX_SELECTOR, Selector},
 };
 use raft::Token;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use utoipa::ToSchema;
 
@@ -31,30 +31,30 @@ const MAX_NAME: usize = 100;
 const LONGEST: Millis = Millis::from_secs(3_653 * 86_400);
 
 /// A token, without its secret.
-#[derive(Debug, Serialize, ToSchema)]
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
 #[schema(as = Token)]
-pub(crate) struct TokenView {
+pub struct TokenView {
     /// Its public part.
     #[schema(examples("3f9a1c0b2d4e"))]
-    id: String,
+    pub id: String,
     /// Whom it is for.
-    name: String,
+    pub name: String,
     /// `viewer`, `reporter`, `operator` or `admin`.
-    role: String,
+    pub role: String,
     /// The resources that its bearer reaches; all if empty.
-    selector: String,
+    pub selector: String,
     /// When it was made.
     #[schema(value_type = String, format = DateTime)]
-    made_at: WallTime,
+    pub made_at: WallTime,
     /// From then on it opens nothing; null if it does not end by itself.
     #[schema(required, value_type = Option<String>, format = DateTime)]
-    expires_at: Option<WallTime>,
+    pub expires_at: Option<WallTime>,
     /// Whether it is that of somebody who has signed in.
-    session: bool,
+    pub session: bool,
     /// The token itself, which is shown this once.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
-    token: Option<String>,
+    pub token: Option<String>,
 }
 
 /// A token as it is asked for.

@@ -10,7 +10,7 @@ use axum::{
 };
 use model::{Millis, WallTime};
 use pager::Settings;
-use serde::Deserialize;
+use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use series::{Matcher, Operator};
 
@@ -39,6 +39,56 @@ pub(super) async fn receivers(Asked(api): Asked) -> Result<Json<Value>, Refusal>
     Ok(Json(
         pager(&api)?.settings().plan.receivers.keys().map(|name| json!({"name": name})).collect(),
     ))
+}
+
+/// A firing alert.
+#[derive(Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct AlertView {
+    /// The person who acknowledged its incident. Not in Alertmanager.
+    pub acknowledged_by: Option<String>,
+    /// Its annotations.
+    pub annotations: Labels,
+    /// The time at which it expires unless it is sent again.
+    pub ends_at: WallTime,
+    /// Its id.
+    pub fingerprint: String,
+    /// A link to its origin.
+    #[serde(rename = "generatorURL")]
+    pub generator_url: String,
+    /// The number of its incident, or 0. Not in Alertmanager.
+    pub incident: u64,
+    /// Its labels.
+    pub labels: Labels,
+    /// The receivers that it is routed to.
+    pub receivers: Vec<ReceiverView>,
+    /// The time at which it began to fire.
+    pub starts_at: WallTime,
+    /// Its suppression state.
+    pub status: AlertStatusView,
+    /// The same as `starts_at`.
+    pub updated_at: WallTime,
+}
+
+/// The suppression state of an alert.
+#[derive(Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct AlertStatusView {
+    /// The inhibiting alert, root cause or maintenance window.
+    pub inhibited_by: Vec<String>,
+    /// The time intervals that mute it.
+    pub muted_by: Vec<String>,
+    /// The ids of its silences.
+    pub silenced_by: Vec<String>,
+    /// `active` or `suppressed`.
+    pub state: String,
+}
+
+/// A receiver of notifications.
+#[derive(Serialize, Deserialize)]
+pub struct ReceiverView {
+    /// Its name.
+    pub name: String,
 }
 
 /// Which alerts are asked for, and what they are shown with.
@@ -76,7 +126,12 @@ impl<'a> Choice<'a> {
         })
     }
 
-    fn shown(&self, fingerprint: Fingerprint, alert: &Alert, muted_by: &[String]) -> Option<Value> {
+    fn shown(
+        &self,
+        fingerprint: Fingerprint,
+        alert: &Alert,
+        muted_by: &[String],
+    ) -> Option<AlertView> {
         let hush = self.hushes.get(&fingerprint).cloned().unwrap_or_default();
         // What follows from a cause, or is in maintenance, passes for inhibited by that.
         let inhibited_by: Vec<String> =
@@ -102,28 +157,36 @@ impl<'a> Choice<'a> {
             .matching(&alert.routing_labels())
             .map(|route| &*route.receiver)
             .collect();
-        (self.receiver.admits("") || receivers.iter().any(|name| self.receiver.admits(name))).then(|| {
-            json!({
-                "fingerprint": fingerprint.to_string(),
-                "labels": alert.labels,
-                "annotations": alert.annotations,
-                "generatorURL": alert.link,
-                "startsAt": alert.times().0,
-                "updatedAt": alert.times().0,
-                "endsAt": alert.expires.map_or(self.now.plus(Millis::from_secs(240)), |at| at.wall),
-                "receivers": receivers.iter().map(|name| json!({"name": name})).collect::<Value>(),
-                "status": {"state": if is_active { "active" } else { "suppressed" }, "silencedBy": hush.silenced_by, "inhibitedBy": inhibited_by, "mutedBy": muted_by},
-                "incident": alert.incident,
-                "acknowledgedBy": alert.taken_by,
-            })
-        })
+        (self.receiver.admits("") || receivers.iter().any(|name| self.receiver.admits(name))).then(
+            || AlertView {
+                acknowledged_by: alert.taken_by.clone(),
+                annotations: alert.annotations.clone(),
+                ends_at: alert.expires.map_or(self.now.plus(Millis::from_secs(240)), |at| at.wall),
+                fingerprint: fingerprint.to_string(),
+                generator_url: alert.link.clone(),
+                incident: alert.incident,
+                labels: alert.labels.clone(),
+                receivers: receivers
+                    .into_iter()
+                    .map(|name| ReceiverView { name: name.to_owned() })
+                    .collect(),
+                starts_at: alert.times().0,
+                status: AlertStatusView {
+                    inhibited_by,
+                    muted_by: muted_by.to_vec(),
+                    silenced_by: hush.silenced_by,
+                    state: if is_active { "active" } else { "suppressed" }.to_owned(),
+                },
+                updated_at: alert.times().0,
+            },
+        )
     }
 }
 
 pub(super) async fn alerts(
     Asked(api): Asked,
     RawQuery(query): RawQuery,
-) -> Result<Json<Value>, Refusal> {
+) -> Result<Json<Vec<AlertView>>, Refusal> {
     let _under_way = crate::layer::spared(&api, 0)?;
     let ((desk, _), settings, now) =
         (pager(&api)?.desk().await?, pager(&api)?.settings(), api.shards().now());

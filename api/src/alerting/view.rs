@@ -3,78 +3,78 @@
 use std::collections::BTreeMap;
 
 use alerts::{Explanation, Incident};
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 /// The alerts of one cause, and what was done about them.
-#[derive(Serialize, ToSchema, async_graphql::SimpleObject)]
+#[derive(Serialize, Deserialize, ToSchema, async_graphql::SimpleObject)]
 #[schema(as = Incident)]
 #[graphql(name = "Incident")]
-pub(crate) struct IncidentView {
+pub struct IncidentView {
     /// They are numbered from 1.
-    id: u64,
+    pub id: u64,
     /// `open`, `acknowledged` or `resolved`.
-    state: &'static str,
+    pub state: String,
     /// A resource, or the name of an alert with where it fires.
-    cause: String,
+    pub cause: String,
     /// The summary of its most severe alert.
-    title: String,
+    pub title: String,
     /// The label `severity` of that one.
-    severity: String,
+    pub severity: String,
     /// When the first alert fired.
     #[schema(format = DateTime)]
-    started_at: String,
+    pub started_at: String,
     /// When the last one ended.
     #[schema(required, format = DateTime)]
-    ended_at: Option<String>,
+    pub ended_at: Option<String>,
     /// How many alerts fire now.
-    firing: usize,
+    pub firing: usize,
     /// The first 20 of its alerts.
-    alerts: Vec<MemberView>,
+    pub alerts: Vec<MemberView>,
     /// The most resources that followed from it at once.
-    impact: usize,
+    pub impact: usize,
     /// The first 10 of them.
-    affected: Vec<String>,
+    pub affected: Vec<String>,
     /// Who has taken it.
     #[schema(required)]
-    acknowledged_by: Option<String>,
+    pub acknowledged_by: Option<String>,
     /// From the annotation `runbook_url` or `runbook`.
     #[schema(required)]
-    runbook: Option<String>,
+    pub runbook: Option<String>,
     /// The receivers that a notification has reached.
-    notified: Vec<String>,
+    pub notified: Vec<String>,
     /// What happened; empty in lists.
-    timeline: Vec<MomentView>,
+    pub timeline: Vec<MomentView>,
     /// The last five incidents of the same cause before it; empty in lists.
-    similar: Vec<u64>,
+    pub similar: Vec<u64>,
 }
 
 /// An alert of an incident.
-#[derive(Serialize, ToSchema, async_graphql::SimpleObject)]
+#[derive(Serialize, Deserialize, ToSchema, async_graphql::SimpleObject)]
 #[schema(as = IncidentAlert)]
 #[graphql(name = "IncidentAlert")]
-struct MemberView {
+pub struct MemberView {
     /// Its id, as in Alertmanager.
-    fingerprint: String,
+    pub fingerprint: String,
     /// Its labels.
-    labels: BTreeMap<String, String>,
+    pub labels: BTreeMap<String, String>,
     /// When it first fired.
     #[schema(format = DateTime)]
-    fired_at: String,
+    pub fired_at: String,
 }
 
 /// A line of a timeline.
-#[derive(Serialize, ToSchema, async_graphql::SimpleObject)]
+#[derive(Serialize, Deserialize, ToSchema, async_graphql::SimpleObject)]
 #[schema(as = IncidentMoment)]
 #[graphql(name = "IncidentMoment")]
-struct MomentView {
+pub struct MomentView {
     /// When.
     #[schema(format = DateTime)]
-    at: String,
+    pub at: String,
     /// What, for people.
-    text: String,
+    pub text: String,
     /// How often within a minute.
-    times: u64,
+    pub times: u64,
 }
 
 impl IncidentView {
@@ -83,7 +83,7 @@ impl IncidentView {
     }
 
     pub(crate) fn whole(incident: Incident, similar: &[Incident]) -> Self {
-        let state = incident.state();
+        let state = incident.state().to_owned();
         let alerts = incident.alerts.into_iter().map(|one| MemberView {
             fingerprint: one.fingerprint.to_string(),
             labels: one.labels,
@@ -132,50 +132,50 @@ pub(super) struct AcknowledgementView {
 }
 
 /// Why somebody was told, or was not.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize, Deserialize, ToSchema)]
 #[schema(as = WhyNot)]
-pub(crate) struct WhyView {
+pub struct WhyView {
     /// What holds of the resource, if the id is one, and of the answer.
-    pub(super) remarks: Vec<String>,
+    pub remarks: Vec<String>,
     /// At most 20 alerts that are pending, firing or have just ended.
-    pub(super) alerts: Vec<ExplanationView>,
+    pub alerts: Vec<ExplanationView>,
     /// The last five incidents that had such an alert, with their timelines.
-    pub(super) incidents: Vec<IncidentView>,
+    pub incidents: Vec<IncidentView>,
 }
 
 /// What stands between an alert and those who would be told.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize, Deserialize, ToSchema)]
 #[schema(as = AlertExplanation)]
-pub(super) struct ExplanationView {
+pub struct ExplanationView {
     /// Its id, as in Alertmanager.
-    fingerprint: String,
+    pub fingerprint: String,
     /// Its labels.
-    labels: BTreeMap<String, String>,
+    pub labels: BTreeMap<String, String>,
     /// `pending`, `firing` or `resolved`.
-    state: &'static str,
+    pub state: String,
     /// For people.
-    reasons: Vec<String>,
+    pub reasons: Vec<String>,
 }
 
 impl From<Explanation> for ExplanationView {
     fn from(Explanation { fingerprint, labels, state, reasons }: Explanation) -> Self {
-        Self { fingerprint: fingerprint.to_string(), labels, state, reasons }
+        Self { fingerprint: fingerprint.to_string(), labels, state: state.to_owned(), reasons }
     }
 }
 
 /// A stretch in which one receiver is on call.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize, Deserialize, ToSchema)]
 #[schema(as = Shift)]
-pub(crate) struct ShiftView {
+pub struct ShiftView {
     /// The schedule.
-    pub(super) schedule: String,
+    pub schedule: String,
     /// Who is on call.
-    pub(super) receiver: String,
+    pub receiver: String,
     /// Until when.
     #[schema(format = DateTime)]
-    pub(super) until: String,
+    pub until: String,
     /// The same in the schedule's time zone, for people.
-    pub(super) until_local: String,
+    pub until_local: String,
     /// Who is on call then.
-    pub(super) next: String,
+    pub next: String,
 }

@@ -8,118 +8,136 @@ use axum::{
 };
 use model::{NodeId, Revision, ShardId, Term};
 use raft::{GroupReport, NodeFacts, NodeRecord, NodeStanding, ShardStatus, Shards, Survey};
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use super::turn::TurnsView;
 use crate::{access::Asked, error::ApiError, headers::Stamp, query::NoQuery, state::ApiState};
 
 /// The cluster as one of its nodes sees it.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize, Deserialize, ToSchema)]
 #[schema(as = Cluster)]
-pub(crate) struct ClusterView {
+pub struct ClusterView {
     /// Its id, assigned when it was founded.
-    pub(crate) id: String,
+    pub id: String,
     /// Its name.
-    pub(crate) name: String,
+    pub name: String,
     /// Its life: raised when it is restored.
-    pub(crate) incarnation: u64,
+    pub incarnation: u64,
     /// The node that answers.
     #[schema(value_type = u64)]
-    pub(crate) node_id: NodeId,
+    pub node_id: NodeId,
     /// Its nodes. Those that have left are not shown once they hold nothing.
-    pub(crate) nodes: Vec<ClusterNodeView>,
+    pub nodes: Vec<ClusterNodeView>,
     /// The group that holds nodes, configuration and maintenance.
-    pub(crate) meta: GroupView,
+    pub meta: GroupView,
     /// Its shards.
-    pub(crate) shards: Vec<ClusterShardView>,
+    pub shards: Vec<ClusterShardView>,
     /// What is being moved and why, and what cannot be, a line each.
-    pub(crate) moves: Vec<String>,
+    pub moves: Vec<String>,
     /// Which node may be away for a restart.
-    pub(crate) turns: TurnsView,
+    pub turns: TurnsView,
 }
 
 /// A node of the cluster.
-#[derive(Debug, PartialEq, Eq, Serialize, ToSchema)]
+#[derive(Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[schema(as = ClusterNode)]
-pub(crate) struct ClusterNodeView {
+pub struct ClusterNodeView {
     /// The node.
     #[schema(value_type = u64)]
-    pub(crate) node_id: NodeId,
+    pub node_id: NodeId,
     /// Its name.
-    pub(crate) name: String,
+    pub name: String,
     /// `active`, `draining` or `removed`.
-    pub(crate) standing: String,
+    pub standing: String,
     /// Why it does not answer; null while it does.
     #[schema(required)]
-    pub(crate) error: Option<String>,
+    pub error: Option<String>,
     /// Its region, or nothing.
-    pub(crate) region: String,
+    pub region: String,
     /// Its zone, or nothing.
-    pub(crate) zone: String,
+    pub zone: String,
     /// The version that it runs.
-    pub(crate) version: String,
+    pub version: String,
     /// Where other nodes reach it, or nothing where it is alone.
-    pub(crate) address: String,
+    pub address: String,
     /// Where people and programs reach it, or nothing where that is not known.
-    pub(crate) api: String,
+    pub api: String,
     /// How many shards it votes in.
-    pub(crate) replicas: u64,
+    pub replicas: u64,
     /// How many shards it leads.
-    pub(crate) leads: u64,
+    pub leads: u64,
     /// The most log entries that it lacks in a shard, as the shard's leader knows; null where
     /// no leader knows.
     #[schema(required)]
-    pub(crate) lag: Option<u64>,
+    pub lag: Option<u64>,
     /// What may still be written to its disk, in bytes; null where that is not known.
     #[schema(required)]
-    pub(crate) disk_free: Option<u64>,
+    pub disk_free: Option<u64>,
     /// Whether its disk is full, so that it takes no writes.
-    pub(crate) disk_full: bool,
+    pub disk_full: bool,
 }
 
 /// Who is in a group.
-#[derive(Debug, PartialEq, Eq, Serialize, ToSchema)]
+#[derive(Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[schema(as = ClusterGroup)]
-pub(crate) struct GroupView {
+pub struct GroupView {
     /// Who leads it; null where nobody is known to.
     #[schema(required, value_type = Option<u64>)]
-    pub(crate) leader: Option<NodeId>,
+    pub leader: Option<NodeId>,
     /// Its term.
-    #[schema(value_type = u64)]
-    pub(crate) term: Term,
+    #[serde(default)]
+    #[schema(required, value_type = u64)]
+    pub term: Term,
     /// Its voters.
-    #[schema(value_type = Vec<u64>)]
-    pub(crate) voters: Vec<NodeId>,
+    #[serde(default)]
+    #[schema(required, value_type = Vec<u64>)]
+    pub voters: Vec<NodeId>,
     /// Who has a replica without a vote.
-    #[schema(value_type = Vec<u64>)]
-    pub(crate) learners: Vec<NodeId>,
+    #[serde(default)]
+    #[schema(required, value_type = Vec<u64>)]
+    pub learners: Vec<NodeId>,
     /// Whether its voters are being changed.
-    pub(crate) changing: bool,
+    #[serde(default)]
+    #[schema(required)]
+    pub changing: bool,
 }
 
 /// A shard of the cluster.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize, Deserialize, ToSchema)]
 #[schema(as = ClusterShard)]
-pub(crate) struct ClusterShardView {
+pub struct ClusterShardView {
     /// The shard.
-    #[schema(value_type = u32)]
-    pub(crate) shard: ShardId,
+    #[serde(default)]
+    #[schema(required, value_type = u32)]
+    pub shard: ShardId,
+    /// Its members.
     #[serde(flatten)]
-    pub(crate) group: GroupView,
+    pub group: GroupView,
     /// The last log index that the answering node has.
-    pub(crate) last_log: u64,
+    #[serde(default)]
+    #[schema(required)]
+    pub last_log: u64,
     /// The last log index that the answering node has applied.
-    #[schema(value_type = u64)]
-    pub(crate) applied: Revision,
+    #[serde(default)]
+    #[schema(required, value_type = u64)]
+    pub applied: Revision,
     /// Log entries that the answering node has still to apply.
-    pub(crate) apply_lag: u64,
+    #[serde(default)]
+    #[schema(required)]
+    pub apply_lag: u64,
     /// How many resources it holds.
-    pub(crate) resources: u64,
+    #[serde(default)]
+    #[schema(required)]
+    pub resources: u64,
     /// The last offset of its outbox.
-    pub(crate) outbox_head: u64,
+    #[serde(default)]
+    #[schema(required)]
+    pub outbox_head: u64,
     /// The first offset that is kept.
-    pub(crate) outbox_floor: u64,
+    #[serde(default)]
+    #[schema(required)]
+    pub outbox_floor: u64,
 }
 
 /// Shows the cluster. A node that does not answer within a second is shown with the reason.

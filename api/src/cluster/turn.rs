@@ -6,7 +6,7 @@ use axum::{
 };
 use model::NodeId;
 use raft::Turns;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use super::members::{answered, find};
@@ -20,28 +20,28 @@ use crate::{
 };
 
 /// Whether a node may be stopped.
-#[derive(Debug, PartialEq, Eq, Serialize, ToSchema)]
+#[derive(Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[schema(as = Turn)]
-pub(crate) struct TurnView {
+pub struct TurnView {
     /// It may, now.
-    pub(crate) may_go: bool,
+    pub may_go: bool,
     /// Why, or what it waits for.
-    pub(crate) reason: String,
+    pub reason: String,
 }
 
 /// Who may be away, and who waits for that.
-#[derive(Debug, PartialEq, Eq, Serialize, ToSchema)]
+#[derive(Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[schema(as = ClusterTurns)]
-pub(crate) struct TurnsView {
+pub struct TurnsView {
     /// The node that has the turn; null if none has.
     #[schema(required, value_type = Option<u64>)]
-    pub(crate) node_id: Option<NodeId>,
+    pub node_id: Option<NodeId>,
     /// Since when; null if none has.
     #[schema(required, format = DateTime)]
-    pub(crate) since: Option<String>,
+    pub since: Option<String>,
     /// The nodes that wait, the first one first.
     #[schema(value_type = Vec<u64>)]
-    pub(crate) waiting: Vec<NodeId>,
+    pub waiting: Vec<NodeId>,
 }
 
 impl From<Turns> for TurnsView {

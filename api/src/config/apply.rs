@@ -10,7 +10,7 @@ use axum::{
 };
 use model::{ResourceId, ResourceSpec, decode::Problem};
 use raft::{Application, ConfigStatus, NewConfig, ProposeError};
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use tokio::{
     task::spawn_blocking,
@@ -65,23 +65,23 @@ pub(super) struct Wish {
 }
 
 /// What became of a configuration.
-#[derive(Debug, Serialize, ToSchema)]
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
 #[schema(as = AppliedConfiguration)]
-pub(crate) struct AppliedView {
+pub struct AppliedView {
     /// The version in force; of a dry run, the one that would be replaced.
-    version: u64,
+    pub version: u64,
     /// Whether nothing was done, and this is what would be.
-    dry_run: bool,
+    pub dry_run: bool,
     /// Resources that were not there before.
-    added: ResourceIds,
+    pub added: ResourceIds,
     /// Resources whose declaration is another.
-    changed: ResourceIds,
+    pub changed: ResourceIds,
     /// Resources that are gone.
-    removed: ResourceIds,
+    pub removed: ResourceIds,
     /// How many were so already.
-    unchanged: usize,
+    pub unchanged: usize,
     /// Resources that somebody else has declared: they stay as they are.
-    skipped: ResourceIds,
+    pub skipped: ResourceIds,
 }
 
 /// Makes a document the configuration of the whole cluster: `resources`, `sources`, `templates` and `defaults` as in a

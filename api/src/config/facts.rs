@@ -1,7 +1,7 @@
 //! What only the node that has loaded the configuration knows of it.
 
 use model::{ResourceId, WallTime};
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 /// The most ids of one list; `count` tells all.
@@ -21,14 +21,14 @@ pub struct ConfigFacts {
 }
 
 /// A load that was refused, after which the former configuration stays in force.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, ToSchema)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[schema(as = ConfigurationRefusal)]
 pub struct ConfigRefusal {
     /// When.
     #[schema(value_type = String, format = DateTime)]
     pub at: WallTime,
     /// Why: the first problems, at most 100.
-    problems: Vec<String>,
+    pub problems: Vec<String>,
 }
 
 impl ConfigRefusal {
@@ -40,7 +40,7 @@ impl ConfigRefusal {
 }
 
 /// What loading a configuration has changed.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, ToSchema)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[schema(as = ConfigurationChanges)]
 pub struct ConfigChanges {
     /// The version that it has become.
@@ -57,7 +57,7 @@ pub struct ConfigChanges {
 }
 
 /// Resources by id.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, ToSchema)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct ResourceIds {
     /// How many there are.
     count: usize,

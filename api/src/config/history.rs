@@ -6,7 +6,7 @@ use axum::{
 };
 use model::WallTime;
 use raft::ConfigVersion;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use super::apply::{apply, wish};
@@ -18,21 +18,21 @@ use crate::{
 };
 
 /// A version of the configuration.
-#[derive(Debug, Serialize, ToSchema)]
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
 #[schema(as = ConfigurationVersion)]
-pub(crate) struct VersionView {
+pub struct VersionView {
     /// Which.
-    version: u64,
+    pub version: u64,
     /// SHA-256 of the document, in hexadecimal.
-    digest: String,
+    pub digest: String,
     /// Since when it was in force.
     #[schema(value_type = String, format = DateTime)]
-    loaded_at: WallTime,
+    pub loaded_at: WallTime,
     /// Where it was read from.
-    file: String,
+    pub file: String,
     /// Who has applied it to the cluster, empty if callers have no names; null if it is that of a node's file.
     #[schema(required)]
-    applied_by: Option<String>,
+    pub applied_by: Option<String>,
 }
 
 impl From<ConfigVersion> for VersionView {

@@ -3,8 +3,10 @@
 use std::collections::BTreeMap;
 
 use model::cost::{Answer, By, Day, Row, Spent, Waste, added, keep_first, rounded};
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
+
+use crate::view::name_of;
 
 /// Clouds invoice a month within so many days after its end, and restate it until then.
 const INVOICED: i32 = 7;
@@ -12,89 +14,88 @@ const INVOICED: i32 = 7;
 type Answers = Vec<(String, Result<Answer, String>)>;
 
 /// What was spent.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize, Deserialize, ToSchema)]
 #[schema(as = Cost)]
-pub(crate) struct CostView {
+pub struct CostView {
     /// What each row is about.
-    #[schema(value_type = String)]
-    by: By,
+    pub by: String,
     /// The first day.
-    #[schema(value_type = String, format = Date)]
-    from: Day,
+    #[schema(format = Date)]
+    pub from: String,
     /// The last day.
-    #[schema(value_type = String, format = Date)]
-    to: Day,
+    #[schema(format = Date)]
+    pub to: String,
     /// Whether a month among them is not invoiced yet, so that its amounts may change.
-    provisional: bool,
+    pub provisional: bool,
     /// Days in their order; all else by currency, the largest first.
-    rows: Vec<AmountView>,
+    pub rows: Vec<AmountView>,
     /// Whether there are more rows.
-    truncated: bool,
+    pub truncated: bool,
     /// All that was asked for, one for each currency.
-    totals: Vec<AmountView>,
+    pub totals: Vec<AmountView>,
     /// The sources that have a bill, or have not answered.
-    sources: Vec<BillView>,
+    pub sources: Vec<BillView>,
 }
 
 /// An amount.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize, Deserialize, ToSchema)]
 #[schema(as = Amount)]
-struct AmountView {
+pub struct AmountView {
     /// The owner, resource, day, service or account. Null for what has none, such as untagged cost, and in totals.
     #[schema(required)]
-    key: Option<String>,
+    pub key: Option<String>,
     /// As ISO 4217 names it.
-    currency: String,
+    pub currency: String,
     /// With prepayments and discounts spread over what they paid for.
-    effective_cost: f64,
+    pub effective_cost: f64,
     /// As it is invoiced.
-    billed_cost: f64,
+    pub billed_cost: f64,
 }
 
 /// How well a source knows its bill.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize, Deserialize, ToSchema)]
 #[schema(as = Bill)]
-struct BillView {
+pub struct BillView {
     /// The source.
-    name: String,
+    pub name: String,
     /// Whether the answer lacks it.
-    missing: bool,
+    pub missing: bool,
     /// The last day that its export has.
     #[schema(value_type = Option<String>, format = Date, required)]
-    last_day: Option<Day>,
+    pub last_day: Option<Day>,
     /// Why it is missing, or why its export was not read lately.
     #[schema(required)]
-    error: Option<String>,
+    pub error: Option<String>,
 }
 
 /// Resources that cost money and do little for it.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize, Deserialize, ToSchema)]
 #[schema(as = WasteList)]
-pub(crate) struct WasteListView {
+pub struct WasteListView {
     /// The most expensive first.
-    resources: Vec<WasteView>,
+    pub resources: Vec<WasteView>,
     /// Whether there are more.
-    truncated: bool,
+    pub truncated: bool,
     /// What they cost a day, by currency; those beyond `limit` included.
-    cost_per_day: BTreeMap<String, f64>,
+    pub cost_per_day: BTreeMap<String, f64>,
     /// The sources that have a bill, or have not answered.
-    sources: Vec<BillView>,
+    pub sources: Vec<BillView>,
 }
 
 /// One of them.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize, Deserialize, ToSchema)]
 #[schema(as = Waste)]
-struct WasteView {
+pub struct WasteView {
     /// Which.
-    resource_id: String,
+    pub resource_id: String,
     /// Its name.
-    name: String,
+    pub name: String,
     /// `unattached`, `idle` or `oversized`.
-    finding: String,
+    pub finding: String,
     /// What that follows from.
-    reason: String,
+    pub reason: String,
     /// What it has cost on the last whole day, by currency; empty if no export says so.
-    cost_per_day: BTreeMap<String, f64>,
+    pub cost_per_day: BTreeMap<String, f64>,
 }
 
 impl CostView {
@@ -115,9 +116,9 @@ impl CostView {
         };
         let provisional = today.since(asked.to.last_of_month()) <= INVOICED;
         Self {
-            by: asked.by,
-            from: asked.from,
-            to: asked.to,
+            by: name_of(asked.by),
+            from: asked.from.to_string(),
+            to: asked.to.to_string(),
             provisional,
             rows: shown(rows),
             truncated,

@@ -8,7 +8,7 @@ use axum::{
 };
 use futures_util::{StreamExt, TryStreamExt, stream};
 use model::ResourceId;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use super::{CoverageView, DEFAULT, span};
@@ -28,18 +28,17 @@ const EXAMINED: usize = 20_000;
 const AT_ONCE: usize = 32;
 
 /// A resource that was not always checked when it was due.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize, Deserialize, ToSchema)]
 #[schema(as = MissedChecks)]
-pub(crate) struct MissedView {
+pub struct MissedView {
     /// The resource.
-    #[schema(value_type = String)]
-    resource_id: ResourceId,
+    pub resource_id: String,
     /// Slots that were due.
-    expected: u64,
+    pub expected: u64,
     /// How many of them have no result.
-    count: u64,
+    pub count: u64,
     /// The same by reason.
-    missed: BTreeMap<String, u64>,
+    pub missed: BTreeMap<String, u64>,
 }
 
 /// Lists the resources that were not checked when they were due, those with most missed slots first.
@@ -84,5 +83,5 @@ pub(crate) async fn list_missed(Asked(api): Asked, mut query: Query) -> Result<R
 fn row(resource_id: ResourceId, coverage: CoverageView) -> Option<MissedView> {
     let count = coverage.missed.values().sum();
     let CoverageView { expected, missed, .. } = coverage;
-    (count > 0).then_some(MissedView { resource_id, expected, count, missed })
+    (count > 0).then_some(MissedView { resource_id: resource_id.into(), expected, count, missed })
 }

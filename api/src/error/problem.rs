@@ -5,7 +5,7 @@ use axum::{
     http::{HeaderValue, header::CONTENT_TYPE},
     response::{IntoResponse, Response},
 };
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use super::{ApiError, Kind};
@@ -13,36 +13,36 @@ use super::{ApiError, Kind};
 const CONTENT: HeaderValue = HeaderValue::from_static("application/problem+json");
 
 /// A problem (RFC 9457).
-#[derive(Debug, Serialize, ToSchema)]
+#[derive(Debug, Default, Serialize, Deserialize, ToSchema)]
 #[schema(as = Problem)]
-pub(crate) struct ProblemView {
+pub struct ProblemView {
     /// Which kind of problem: a URN that programs can compare.
     #[schema(examples("urn:bellwether:problem:not-found"))]
-    r#type: String,
+    pub r#type: String,
     /// The kind, for people.
-    title: &'static str,
+    pub title: String,
     /// The HTTP status.
     #[schema(examples(404))]
-    status: u16,
+    pub status: u16,
     /// What is wrong here, and what to do.
-    detail: String,
+    pub detail: String,
     /// The id of the request, as in `X-Request-Id`.
-    request_id: String,
+    pub request_id: String,
     /// Every bad field of the request.
     #[serde(skip_serializing_if = "Vec::is_empty")]
-    errors: Vec<FieldView>,
+    pub errors: Vec<FieldView>,
 }
 
 /// One bad field.
-#[derive(Debug, Serialize, ToSchema)]
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
 #[schema(as = FieldProblem)]
-pub(crate) struct FieldView {
+pub struct FieldView {
     /// Where: a JSON pointer (RFC 6901) into the body, `?NAME` for a query parameter, `{NAME}`
     /// for a part of the path, or the name of a header.
     #[schema(examples("/check/http/url"))]
-    pointer: String,
+    pub pointer: String,
     /// What is wrong and what is allowed.
-    detail: String,
+    pub detail: String,
 }
 
 /// Marks an error whose body another protocol prescribes.
@@ -71,7 +71,7 @@ fn with_body(response: Response, error: &ApiError, request_id: &str) -> Response
     let (status, inner) = (parts.status, &error.0);
     let view = ProblemView {
         r#type: inner.kind.uri(),
-        title: inner.kind.title(),
+        title: inner.kind.title().to_owned(),
         status: status.as_u16(),
         detail: inner.detail.clone(),
         request_id: request_id.to_owned(),

@@ -1,43 +1,43 @@
 //! A maintenance window as clients see it.
 
 use raft::MaintenanceView;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use super::Window;
 
 /// A maintenance window.
-#[derive(Serialize, ToSchema, async_graphql::SimpleObject)]
+#[derive(Serialize, Deserialize, ToSchema, async_graphql::SimpleObject)]
 #[schema(as = Maintenance)]
 #[graphql(name = "Maintenance")]
-pub(crate) struct WindowView {
+pub struct WindowView {
     /// Its name.
-    name: String,
+    pub name: String,
     /// Resources with matching labels.
     #[schema(required)]
-    selector: Option<String>,
+    pub selector: Option<String>,
     /// Resources by id.
-    resource_ids: Vec<String>,
+    pub resource_ids: Vec<String>,
     /// When it begins.
     #[schema(format = DateTime)]
-    starts_at: String,
+    pub starts_at: String,
     /// When it ends.
     #[schema(format = DateTime)]
-    ends_at: String,
+    pub ends_at: String,
     /// Why.
-    reason: String,
+    pub reason: String,
     /// Raised with every change.
-    version: u64,
+    pub version: u64,
     /// Shards that have not taken it over yet.
-    missing_shards: Vec<u32>,
+    pub missing_shards: Vec<u32>,
     /// How many resources there are that it covers.
-    covers: u64,
+    pub covers: u64,
     /// Ids that it names and that no resource has yet; one that is declared later is covered, too.
-    unknown_ids: Vec<String>,
+    pub unknown_ids: Vec<String>,
     /// Only in the response to a PUT whose `starts_at` is in the past: that time does not count for uptime.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[graphql(skip)]
-    warning: Option<String>,
+    pub warning: Option<String>,
 }
 
 impl WindowView {

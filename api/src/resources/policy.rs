@@ -6,7 +6,7 @@ use axum::{
 };
 use model::{Kinds, Millis, Policy, ResourceId, decode::Problem};
 use raft::{Consistency, Row};
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use super::find;
@@ -21,26 +21,26 @@ use crate::{
 };
 
 /// The rules by which a resource is judged, all defaults filled in, as its declaration writes them.
-#[derive(Debug, Serialize, ToSchema)]
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
 #[schema(as = ResourcePolicy)]
-pub(crate) struct PolicyView {
+pub struct PolicyView {
     /// The declaration that they are of.
-    generation: u64,
+    pub generation: u64,
     /// Failed checks in a row before the health falls.
-    failures: u32,
+    pub failures: u32,
     /// Passed checks in a row before it recovers.
-    successes: u32,
+    pub successes: u32,
     /// Silence longer than this is UNKNOWN.
     #[schema(value_type = String, examples("30s"))]
-    stale_after: Millis,
+    pub stale_after: Millis,
     /// Limits by metric.
     #[schema(value_type = std::collections::BTreeMap<String, ThresholdView>)]
-    thresholds: serde_json::Value,
+    pub thresholds: serde_json::Value,
     /// When changes are one condition; null where that is not looked for.
     #[schema(value_type = Option<FlappingView>, required)]
-    flapping: serde_json::Value,
+    pub flapping: serde_json::Value,
     /// What of the declaration does nothing, such as a limit on a metric that the check does not have.
-    concerns: Vec<String>,
+    pub concerns: Vec<String>,
 }
 
 /// Reads the rules by which a resource is judged.

@@ -8,67 +8,67 @@ use axum::{
 };
 use model::{NodeId, ShardId};
 use raft::{Shards, SinkHealth, SinkState, SinkStatus, SinkSurvey};
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use crate::{access::Asked, error::ApiError, headers::Stamp, query::NoQuery};
 
 /// A sink.
-#[derive(Debug, PartialEq, Serialize, ToSchema)]
+#[derive(Debug, PartialEq, Serialize, Deserialize, ToSchema)]
 #[schema(as = Sink)]
-pub(crate) struct SinkView {
+pub struct SinkView {
     /// Its name.
-    name: String,
+    pub name: String,
     /// What it is, such as `file` or `pulsar`; null where no node that answers runs it.
     #[schema(required)]
-    kind: Option<String>,
+    pub kind: Option<String>,
     /// Where it writes: a topic, or the path of a file on each node; null where the nodes say different ones.
     #[schema(required)]
-    place: Option<String>,
+    pub place: Option<String>,
     /// How it does: `ok`, `retrying` or `broken`, the worst of the nodes that answer; null where none
     /// of them runs it.
     #[schema(required)]
-    state: Option<String>,
+    pub state: Option<String>,
     /// Events that it has not acknowledged, all shards together.
-    lag_events: u64,
+    pub lag_events: u64,
     /// Events that it acknowledged a second, over the last minute, all nodes together.
-    events_per_second: f64,
+    pub events_per_second: f64,
     /// An error of a node where it does worst, also where it is well again.
     #[schema(required)]
-    last_error: Option<String>,
+    pub last_error: Option<String>,
     /// How it does on each node that runs it, by name, and who does not say.
-    nodes: Vec<SinkNodeView>,
+    pub nodes: Vec<SinkNodeView>,
     /// Its progress in each shard.
-    shards: Vec<SinkShardView>,
+    pub shards: Vec<SinkShardView>,
 }
 
 /// How a sink does on one node.
-#[derive(Debug, PartialEq, Serialize, ToSchema)]
+#[derive(Debug, PartialEq, Serialize, Deserialize, ToSchema)]
 #[schema(as = SinkNode)]
-pub(crate) struct SinkNodeView {
+pub struct SinkNodeView {
     /// The node's name.
-    node: String,
+    pub node: String,
     /// How it does there; null where the node does not answer.
     #[schema(required)]
-    state: Option<String>,
+    pub state: Option<String>,
     /// Events that it acknowledged a second to this node, over the last minute.
-    events_per_second: f64,
+    pub events_per_second: f64,
     /// What went wrong last, or why the node does not answer.
     #[schema(required)]
-    last_error: Option<String>,
+    pub last_error: Option<String>,
 }
 
 /// A sink's progress in one shard.
-#[derive(Debug, PartialEq, Eq, Serialize, ToSchema)]
+#[derive(Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[schema(as = SinkShard)]
-pub(crate) struct SinkShardView {
+pub struct SinkShardView {
     /// The shard.
     #[schema(value_type = u32)]
-    shard: ShardId,
+    pub shard: ShardId,
     /// Everything up to this offset is acknowledged.
-    cursor_offset: u64,
+    pub cursor_offset: u64,
     /// The last offset that was written.
-    head_offset: u64,
+    pub head_offset: u64,
 }
 
 /// Lists the sinks. A node that does not answer within a second is shown with the reason at each of them.

@@ -11,7 +11,7 @@ use model::{
     delivery::{Change, ResetTo},
 };
 use raft::{Reply, SinkChange};
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use serde_json::json;
 use utoipa::ToSchema;
 
@@ -25,14 +25,14 @@ use crate::{
 };
 
 /// Where a sink goes on in one shard.
-#[derive(Debug, PartialEq, Eq, Serialize, ToSchema)]
+#[derive(Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[schema(as = SinkReset)]
-pub(crate) struct SinkResetView {
+pub struct SinkResetView {
     /// The shard.
     #[schema(value_type = u32)]
-    shard: ShardId,
+    pub shard: ShardId,
     /// Everything up to this offset counts as acknowledged; what follows is sent, or sent again.
-    cursor_offset: u64,
+    pub cursor_offset: u64,
 }
 
 /// Has a sink go on elsewhere. What it is sent again, it is sent with the same ids.

@@ -6,7 +6,7 @@ use axum::{
     response::{IntoResponse, Response},
 };
 use model::{WallTime, delivery::SubscribeFrom};
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use serde_json::json;
 use utoipa::ToSchema;
 
@@ -21,22 +21,22 @@ use crate::{
 };
 
 /// A group of consumers, and how far it is.
-#[derive(Debug, PartialEq, Eq, Serialize, ToSchema)]
+#[derive(Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[schema(as = Subscription)]
-pub(crate) struct SubscriptionView {
+pub struct SubscriptionView {
     /// Its name.
-    name: String,
+    pub name: String,
     /// How its consumers share, as the sink calls it, such as `Failover`; null while it never had
     /// one.
     #[schema(required)]
-    kind: Option<String>,
+    pub kind: Option<String>,
     /// How many consumers are connected.
-    consumers: u64,
+    pub consumers: u64,
     /// Messages that it has not acknowledged.
-    backlog: u64,
+    pub backlog: u64,
     /// When it acknowledged something last.
     #[schema(required, value_type = Option<String>, format = DateTime)]
-    last_acknowledged: Option<WallTime>,
+    pub last_acknowledged: Option<WallTime>,
 }
 
 /// Lists the subscriptions of a sink.

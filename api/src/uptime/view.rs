@@ -7,8 +7,10 @@ use model::{
     uptime::{Span, Tally},
 };
 use pager::Summary;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
+
+use crate::view::shown_health;
 
 /// The most spans of a timeline: the latest.
 const SPANS: usize = 5_000;
@@ -18,17 +20,17 @@ fn percent(ratio: Option<f64>) -> Option<f64> {
 }
 
 /// Time by health, summed over resources.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize, Deserialize, ToSchema)]
 #[schema(as = Uptime)]
-struct UptimeView {
+pub struct UptimeView {
     /// The share of the known time that was not down; null if nothing is known.
     #[schema(required)]
-    uptime_percent: Option<f64>,
+    pub uptime_percent: Option<f64>,
     /// The share of the time outside maintenance that is known; null if there was none.
     #[schema(required)]
-    coverage_percent: Option<f64>,
+    pub coverage_percent: Option<f64>,
     /// Seconds in each health. UNKNOWN has those without checks, too.
-    seconds: BTreeMap<String, f64>,
+    pub seconds: BTreeMap<String, f64>,
 }
 
 impl UptimeView {
@@ -53,24 +55,25 @@ impl UptimeView {
 }
 
 /// A stretch of time in which a resource had one health.
-#[derive(Serialize, ToSchema, async_graphql::SimpleObject)]
+#[derive(Serialize, Deserialize, ToSchema, async_graphql::SimpleObject)]
 #[schema(as = HealthSpan)]
 #[graphql(name = "HealthSpan")]
-struct SpanView {
+pub struct SpanView {
     /// The resource.
-    resource_id: String,
+    pub resource_id: String,
     /// Its beginning.
     #[schema(format = DateTime)]
-    from: String,
+    pub from: String,
     /// The first moment after it.
     #[schema(format = DateTime)]
-    to: String,
+    pub to: String,
     /// How long that is.
-    duration_seconds: f64,
+    pub duration_seconds: f64,
     /// The health.
-    health_status: &'static str,
+    #[schema(schema_with = shown_health)]
+    pub health_status: String,
     /// Why, when it began.
-    reason: String,
+    pub reason: String,
 }
 
 impl SpanView {
@@ -85,53 +88,53 @@ impl SpanView {
             from,
             to,
             duration_seconds,
-            health_status: status.as_str(),
+            health_status: status.to_string(),
             reason: reason.clone(),
         }
     }
 }
 
 /// An objective over the time that was asked about.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize, Deserialize, ToSchema)]
 #[schema(as = Objective)]
-struct ObjectiveView {
+pub struct ObjectiveView {
     /// Its name.
-    name: String,
+    pub name: String,
     /// The uptime that it asks for.
-    target_percent: f64,
+    pub target_percent: f64,
     /// How many resources it covers.
-    resources: usize,
+    pub resources: usize,
     /// What they went through.
-    uptime: UptimeView,
+    pub uptime: UptimeView,
     /// How long they may be down together.
-    budget_seconds: f64,
+    pub budget_seconds: f64,
     /// How much of that is left; negative if the objective is missed.
-    budget_left_seconds: f64,
+    pub budget_left_seconds: f64,
 }
 
 /// The uptime of many resources.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize, Deserialize, ToSchema)]
 #[schema(as = UptimeSummary)]
-pub(crate) struct SummaryView {
+pub struct SummaryView {
     /// The beginning of the time.
     #[schema(format = DateTime)]
-    from: String,
+    pub from: String,
     /// Its end.
     #[schema(format = DateTime)]
-    to: String,
+    pub to: String,
     /// All resources together.
-    overall: UptimeView,
+    pub overall: UptimeView,
     /// Those of each type.
-    by_type: BTreeMap<String, UptimeView>,
+    pub by_type: BTreeMap<String, UptimeView>,
     /// The share of the resources with any known time whose uptime is at least the target; null if there are none.
     #[schema(required)]
-    sla_compliance_percent: Option<f64>,
+    pub sla_compliance_percent: Option<f64>,
     /// How often a resource was CRITICAL.
-    incident_count: usize,
+    pub incident_count: usize,
     /// The 100 longest of those times, the latest first.
-    incidents: Vec<SpanView>,
+    pub incidents: Vec<SpanView>,
     /// The objectives that cover any of the resources.
-    objectives: Vec<ObjectiveView>,
+    pub objectives: Vec<ObjectiveView>,
 }
 
 impl SummaryView {
@@ -183,30 +186,30 @@ impl SummaryView {
 }
 
 /// What one resource went through.
-#[derive(Serialize, ToSchema, async_graphql::SimpleObject)]
+#[derive(Serialize, Deserialize, ToSchema, async_graphql::SimpleObject)]
 #[schema(as = UptimeTimeline)]
 #[graphql(name = "UptimeTimeline")]
-pub(crate) struct TimelineView {
+pub struct TimelineView {
     /// The resource.
-    resource_id: String,
+    pub resource_id: String,
     /// The beginning of the time. What lies before the resource was declared does not count.
     #[schema(format = DateTime)]
-    from: String,
+    pub from: String,
     /// Its end.
     #[schema(format = DateTime)]
-    to: String,
+    pub to: String,
     /// As in `Uptime`.
     #[schema(required)]
-    uptime_percent: Option<f64>,
+    pub uptime_percent: Option<f64>,
     /// As in `Uptime`.
     #[schema(required)]
-    coverage_percent: Option<f64>,
+    pub coverage_percent: Option<f64>,
     /// As in `Uptime`.
-    seconds: BTreeMap<String, f64>,
+    pub seconds: BTreeMap<String, f64>,
     /// The last 5,000 spans, the oldest first. The sums have all.
-    timeline: Vec<SpanView>,
+    pub timeline: Vec<SpanView>,
     /// Those of them that are CRITICAL.
-    incidents: Vec<SpanView>,
+    pub incidents: Vec<SpanView>,
 }
 
 impl TimelineView {

@@ -4,35 +4,35 @@ use std::sync::Arc;
 
 use async_graphql::{Json, SimpleObject};
 use model::{Metrics, Pairs};
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 /// What was measured of a resource.
-#[derive(Debug, Clone, PartialEq, Serialize, ToSchema, SimpleObject)]
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, ToSchema, SimpleObject)]
 #[schema(as = ResourceMetrics)]
 #[graphql(name = "Metrics")]
-pub(crate) struct MetricsView {
+pub struct MetricsView {
     /// Share of the processors' time in use: 0 to 100 of a host, more where one core is 100.
     #[schema(required)]
-    cpu_usage_percent: Option<f64>,
+    pub cpu_usage_percent: Option<f64>,
     /// Share of the memory in use, 0 to 100.
     #[schema(required)]
-    memory_usage_percent: Option<f64>,
+    pub memory_usage_percent: Option<f64>,
     /// Share of the fullest disk in use, 0 to 100.
     #[schema(required)]
-    disk_usage_percent: Option<f64>,
+    pub disk_usage_percent: Option<f64>,
     /// Bytes received and sent a second.
     #[schema(required)]
-    network_io_bytes_per_sec: Option<f64>,
+    pub network_io_bytes_per_sec: Option<f64>,
     /// Pods that run here.
     #[schema(required)]
-    pod_count: Option<u64>,
+    pub pod_count: Option<u64>,
     /// Replicas that are ready.
     #[schema(required)]
-    ready_replicas: Option<u64>,
+    pub ready_replicas: Option<u64>,
     /// Everything else, by name.
     #[schema(value_type = std::collections::BTreeMap<String, f64>)]
-    extra: Json<Arc<Pairs<f64>>>,
+    pub extra: Json<Arc<Pairs<f64>>>,
 }
 
 impl MetricsView {

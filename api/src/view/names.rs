@@ -57,6 +57,22 @@ pub(crate) fn shown_health() -> Object {
     so_far("How it is", HealthStatus::ALL.into_iter().map(HealthStatus::as_str))
 }
 
+/// The health before an event, which is null for a new resource.
+pub(crate) fn previous_health() -> Object {
+    let names = HealthStatus::ALL.into_iter().map(HealthStatus::as_str);
+    let mut schema = so_far("Its health before, or null", names);
+    schema.schema_type = [Type::String, Type::Null].into_iter().collect();
+    schema
+}
+
+/// The serialized name of a unit variant. Responses hold strings, so that clients can decode names added later.
+pub(crate) fn name_of(variant: impl serde::Serialize) -> String {
+    match serde_json::json!(variant) {
+        serde_json::Value::String(name) => name,
+        other => other.to_string(),
+    }
+}
+
 /// One of these and no other.
 pub(crate) fn one_of(meaning: &str, names: impl Iterator<Item = &'static str>) -> Object {
     ObjectBuilder::new()

@@ -19,6 +19,7 @@ mod outside;
 mod pages;
 mod recent;
 mod resources;
+mod response;
 mod serve;
 mod situation;
 mod sources;

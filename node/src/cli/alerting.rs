@@ -5,6 +5,7 @@ mod route;
 mod rules;
 mod uptime;
 
+use api::response::{AlertView, ShiftView, WhyView};
 use clap::{Args, Subcommand};
 pub(crate) use incidents::IncidentsCommand;
 pub(crate) use route::RouteCommand;
@@ -15,9 +16,9 @@ use super::{
     client::Client,
     error::{CliError, Verdict},
     output::{Output, note},
-    rows::{items, text},
+    rows::{decode, items, names, or_dash, text},
     table::TableView,
-    text::{age_of, now, printable},
+    text::{age, now, printable},
 };
 
 /// They stand among the other commands.
@@ -105,18 +106,22 @@ fn texts(list: &Value, key: &str) -> Vec<String> {
 /// Shows a list as a table, or says that it is empty.
 fn listed(
     all: &Value,
-    name: &str,
+    names: Vec<String>,
     (table, if_empty): (&TableView, &str),
     output: &Output,
 ) -> Result<Verdict, CliError> {
-    let names = |all: &Value| items(all).iter().map(|one| super::rows::shown(&one[name])).collect();
-    output.show(all, names, |output| {
-        if items(all).is_empty() {
-            note(if_empty);
-            return String::new();
-        }
-        output.table(table)
-    })?;
+    let is_empty = names.is_empty();
+    output.show(
+        all,
+        |_| names,
+        |output| {
+            if is_empty {
+                note(if_empty);
+                return String::new();
+            }
+            output.table(table)
+        },
+    )?;
     Ok(Verdict::Good)
 }
 
@@ -132,56 +137,46 @@ async fn alerts(args: &AlertsArgs, client: &Client, output: &Output) -> Result<V
         )
         .await?
         .body;
-    let mut rows: Vec<_> = items(&all).iter().collect();
-    rows.sort_by_key(|row| (text(&row["labels"], "severity") != "critical", text(row, "startsAt")));
+    let mut rows: Vec<AlertView> = decode(&all)?;
+    let fingerprints = names(&rows, |row| &row.fingerprint);
+    rows.sort_by_key(|row| (label(row, "severity") != "critical", row.starts_at));
     let mut table =
         TableView::new(&["ALERT", "SEVERITY", "AGE", "STATE", "INCIDENT", "RECEIVERS", "SUMMARY"]);
-    for row in rows {
-        let muted = ["silenced", "inhibited"]
-            .into_iter()
-            .find(|how| !items(&row["status"][format!("{how}By")]).is_empty());
-        let state = muted
-            .map(str::to_owned)
-            .or_else(|| row["acknowledgedBy"].as_str().map(|by| format!("taken by {by}")));
-        let labels = serde_json::from_value(row["labels"].clone()).unwrap_or_default();
+    for row in &rows {
+        let state = match &row.acknowledged_by {
+            _ if !row.status.silenced_by.is_empty() => "silenced".to_owned(),
+            _ if !row.status.inhibited_by.is_empty() => "inhibited".to_owned(),
+            Some(by) => format!("taken by {by}"),
+            None => "firing".to_owned(),
+        };
         table.row([
-            text(&row["labels"], "alertname"),
-            text(&row["labels"], "severity"),
-            &age_of(text(row, "startsAt"), now()),
-            state.as_deref().unwrap_or("firing"),
-            &row["incident"]
-                .as_u64()
-                .filter(|number| *number > 0)
-                .map_or_else(|| "-".to_owned(), |number| number.to_string()),
-            &texts(&row["receivers"], "name").join(","),
-            row["annotations"]["summary"].as_str().unwrap_or(&alerts::shown(&labels)),
+            label(row, "alertname"),
+            label(row, "severity"),
+            &age(row.starts_at, now()),
+            &state,
+            &or_dash(Some(row.incident).filter(|number| *number > 0)),
+            &names(&row.receivers, |receiver| &receiver.name).join(","),
+            row.annotations.get("summary").unwrap_or(&alerts::shown(&row.labels)),
         ]);
     }
-    listed(&all, "fingerprint", (&table, "No alert fires."), output)
+    listed(&all, fingerprints, (&table, "No alert fires."), output)
+}
+
+fn label<'a>(alert: &'a AlertView, name: &str) -> &'a str {
+    alert.labels.get(name).map_or("", String::as_str)
 }
 
 async fn why_not(id: &str, client: &Client, output: &Output) -> Result<Verdict, CliError> {
-    let answer = client.get(&["api", "v1", "why-not"], &[id], &Vec::new()).await?.body;
-    let mut parts =
-        Vec::from_iter(Some(texts(&answer["remarks"], "")).filter(|lines| !lines.is_empty()));
-    for alert in items(&answer["alerts"]) {
-        let labels = serde_json::from_value(alert["labels"].clone()).unwrap_or_default();
-        let reasons =
-            texts(&alert["reasons"], "").into_iter().map(|reason| format!("  - {reason}"));
-        parts.push(
-            [format!("{} is {}:", alerts::shown(&labels), text(alert, "state"))]
-                .into_iter()
-                .chain(reasons)
-                .collect(),
-        );
+    let json = client.get(&["api", "v1", "why-not"], &[id], &Vec::new()).await?.body;
+    let WhyView { remarks, alerts, incidents } = decode(&json)?;
+    let mut parts = Vec::from_iter(Some(remarks).filter(|lines| !lines.is_empty()));
+    for alert in &alerts {
+        let head = format!("{} is {}:", alerts::shown(&alert.labels), alert.state);
+        let reasons = alert.reasons.iter().map(|reason| format!("  - {reason}"));
+        parts.push([head].into_iter().chain(reasons).collect());
     }
-    for incident in items(&answer["incidents"]) {
-        let head = format!(
-            "Incident {}, {}: {}",
-            incident["id"],
-            text(incident, "state"),
-            text(incident, "title")
-        );
+    for incident in &incidents {
+        let head = format!("Incident {}, {}: {}", incident.id, incident.state, incident.title);
         parts.push([head].into_iter().chain(incidents::timeline(incident)).collect());
     }
     if parts.is_empty() {
@@ -190,8 +185,8 @@ async fn why_not(id: &str, client: &Client, output: &Output) -> Result<Verdict, 
         )));
     }
     output.show(
-        &answer,
-        |answer| texts(&answer["alerts"], "fingerprint"),
+        &json,
+        |_| names(&alerts, |alert| &alert.fingerprint),
         |_| parts.iter().map(|part| lines(part)).collect::<Vec<_>>().join("\n"),
     )?;
     Ok(Verdict::Good)
@@ -204,8 +199,14 @@ fn lines(all: &[String]) -> String {
 async fn on_call(client: &Client, output: &Output) -> Result<Verdict, CliError> {
     let all = client.get(&["api", "v1", "on-call"], &[], &Vec::new()).await?.body;
     let mut table = TableView::new(&["SCHEDULE", "ON CALL", "UNTIL", "NEXT"]);
-    for row in items(&all) {
-        table.row(["schedule", "receiver", "until_local", "next"].map(|key| text(row, key)));
+    let shifts: Vec<ShiftView> = decode(&all)?;
+    for shift in &shifts {
+        table.row([&shift.schedule, &shift.receiver, &shift.until_local, &shift.next]);
     }
-    listed(&all, "receiver", (&table, "There is no schedule; add one to alerts.schedules."), output)
+    listed(
+        &all,
+        names(&shifts, |shift| &shift.receiver),
+        (&table, "There is no schedule; add one to alerts.schedules."),
+        output,
+    )
 }

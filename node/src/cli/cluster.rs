@@ -6,6 +6,7 @@ mod join;
 mod status;
 mod turn;
 
+use api::response::ClusterView;
 use clap::{Args, Subcommand};
 use serde_json::Value;
 
@@ -13,6 +14,7 @@ use super::{
     client::{Client, Query},
     error::{CliError, Verdict},
     output::{Output, note},
+    rows::decode,
 };
 
 /// Where the cluster is asked for.
@@ -141,6 +143,7 @@ pub(super) async fn run(
 }
 
 /// The cluster, as the asked node shows it.
-async fn ask(client: &Client) -> Result<Value, CliError> {
-    Ok(client.get(&CLUSTER, &[], &Query::new()).await?.body)
+async fn ask(client: &Client) -> Result<(ClusterView, Value), CliError> {
+    let json = client.get(&CLUSTER, &[], &Query::new()).await?.body;
+    Ok((decode(&json)?, json))
 }

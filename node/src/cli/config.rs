@@ -7,6 +7,7 @@ mod init;
 
 use std::path::{Path, PathBuf};
 
+use api::{ConfigRefusal, ResourceIds, response::ConfigView};
 use model::hidden::{HIDDEN, hide_configuration};
 use serde_json::{Value, json};
 use sink_file::Rotated;
@@ -15,9 +16,9 @@ use super::{
     client::{Client, Query},
     error::{CliError, Verdict},
     output::{Output, note},
-    rows::{items, shown, text},
+    rows::{dash, decode, items, or_dash},
     table::TableView,
-    text::{age_of, grouped, now},
+    text::{age, grouped, now},
 };
 use crate::{
     config::{Config, Draft, Invalid, Origins, as_environment, expanded},
@@ -37,57 +38,59 @@ const NONE_STORED: &str =
     "nothing is configured for the whole cluster yet: `bellwether config apply FILE` does";
 
 /// As in a cluster of several nodes.
-fn is_stored_nowhere(config: &Value) -> bool {
-    config["version"] == 0
+fn is_stored_nowhere(config: &ConfigView) -> bool {
+    config.version == 0
 }
 
 /// Shows the version in force, over all and in every shard. Exits 1 where a shard lags, and where a newer file was
 /// refused.
 pub(super) async fn status(client: &Client, output: &Output) -> Result<Verdict, CliError> {
-    let mut config = client.get(&PATH, &[], &Query::new()).await?.body;
-    let shards = items(&config["shards"]);
-    let lagging = shards.iter().filter(|shard| shard["version"] != config["version"]).count();
-    if let Value::Object(map) = &mut config {
+    let mut json = client.get(&PATH, &[], &Query::new()).await?.body;
+    if let Value::Object(map) = &mut json {
         // The document is long and not the status; `config diff` looks into it.
         map.remove("document");
     }
-    let names = |config: &Value| vec![shown(&config["version"])];
-    output.show(&config, names, |output| status_page(output, &config, lagging))?;
-    let refused = !config["last_refusal"].is_null();
-    Ok(if lagging == 0 && !refused { Verdict::Good } else { Verdict::Bad })
+    let config: ConfigView = decode(&json)?;
+    let lagging = config.shards.iter().filter(|shard| shard.version != config.version).count();
+    output.show(
+        &json,
+        |_| vec![config.version.to_string()],
+        |output| status_page(output, &config, lagging),
+    )?;
+    Ok(if lagging == 0 && config.last_refusal.is_none() { Verdict::Good } else { Verdict::Bad })
 }
 
-fn status_page(output: &Output, config: &Value, lagging: usize) -> String {
+fn status_page(output: &Output, config: &ConfigView, lagging: usize) -> String {
+    let refusal = config.last_refusal.as_ref().map(refusal).unwrap_or_default();
     if is_stored_nowhere(config) {
-        return format!("{NONE_STORED}\n{}", refusal(&config["last_refusal"]));
+        return format!("{NONE_STORED}\n{refusal}");
     }
-    let loaded = text(config, "loaded_at");
-    let by = match config["applied_by"].as_str() {
-        Some("") => ("Applied", "to the whole cluster".to_owned()),
-        Some(_) => ("Applied", format!("by {}", shown(&config["applied_by"]))),
-        None => ("Applied", "by nobody: it is a node's file".to_owned()),
+    let by = match config.applied_by.as_deref() {
+        Some("") => "to the whole cluster".to_owned(),
+        Some(by) => format!("by {}", dash(by)),
+        None => "by nobody: it is a node's file".to_owned(),
     };
-    let file = match text(config, "file") {
-        "" => "the embedded quick start".to_owned(),
-        _ => shown(&config["file"]),
-    };
-    let shards = items(&config["shards"]);
+    let file = if config.file.is_empty() { "the embedded quick start" } else { &config.file };
+    let loaded = config.loaded_at.map(|at| format!("{} ago, at {at}", age(at, now())));
+    let shards = &config.shards;
     let lines = [
-        ("Version", shown(&config["version"])),
-        ("Digest", shown(&config["digest"])),
-        ("File", file),
-        by,
-        ("Loaded", format!("{} ago, at {}", age_of(loaded, now()), shown(&config["loaded_at"]))),
+        ("Version", config.version.to_string()),
+        ("Digest", dash(&config.digest)),
+        ("File", dash(file)),
+        ("Applied", by),
+        ("Loaded", or_dash(loaded)),
         ("Shards", format!("{} of {} have it", shards.len() - lagging, shards.len())),
     ];
     let mut page: String =
         lines.iter().map(|(name, value)| format!("{name:10}{value}\n")).collect();
-    page.push_str(&changes(&config["last_change"]));
-    page.push_str(&refusal(&config["last_refusal"]));
+    if let Some(last) = &config.last_change {
+        page.push_str(&changes(&last.added, &last.changed, &last.removed));
+    }
+    page.push_str(&refusal);
     if lagging > 0 {
         let mut table = TableView::new(&["SHARD", "VERSION"]);
-        for shard in shards.iter().filter(|shard| shard["version"] != config["version"]) {
-            table.row([&shown(&shard["shard"]), &shown(&shard["version"])]);
+        for shard in shards.iter().filter(|shard| shard.version != config.version) {
+            table.row([&shard.shard.to_string(), &shard.version.to_string()]);
         }
         page.push_str(&output.table(&table));
     }
@@ -95,31 +98,27 @@ fn status_page(output: &Output, config: &Value, lagging: usize) -> String {
 }
 
 /// Why the last load was refused, a line for each problem.
-fn refusal(last: &Value) -> String {
-    if last.is_null() {
-        return String::new();
-    }
-    let age = age_of(text(last, "at"), now());
-    let problems = items(&last["problems"]);
+fn refusal(last: &ConfigRefusal) -> String {
+    let age = age(last.at, now());
     let lines: String =
-        problems.iter().take(SHOWN).map(|problem| format!("  {}\n", shown(problem))).collect();
+        last.problems.iter().take(SHOWN).map(|problem| format!("  {}\n", dash(problem))).collect();
     format!("Refused   a newer file, {age} ago; the configuration above stays in force:\n{lines}")
 }
 
 /// What the last load has changed, a line for each kind of change that there was.
-fn changes(last: &Value) -> String {
-    let line = |(name, key): (&str, &str)| {
-        let count = last[key]["count"].as_u64().filter(|count| *count > 0)?;
-        let ids = items(&last[key]["resource_ids"]);
-        let shown: Vec<String> = ids.iter().take(SHOWN).map(shown).collect();
-        let more = count.saturating_sub(shown.len() as u64);
+fn changes(added: &ResourceIds, changed: &ResourceIds, removed: &ResourceIds) -> String {
+    let line = |(name, ids): (&str, &ResourceIds)| {
+        let shown = first_ids(ids);
+        let more = ids.count().saturating_sub(shown.len()) as u64;
         let more = if more > 0 { format!(" and {} more", grouped(more)) } else { String::new() };
-        Some(format!("{name:10}{}{more}\n", shown.join(", ")))
+        format!("{name:10}{}{more}\n", shown.join(", "))
     };
-    [("Added", "added"), ("Changed", "changed"), ("Removed", "removed")]
-        .into_iter()
-        .filter_map(line)
-        .collect()
+    let kinds = [("Added", added), ("Changed", changed), ("Removed", removed)];
+    kinds.into_iter().filter(|(_, ids)| ids.count() > 0).map(line).collect()
+}
+
+fn first_ids(ids: &ResourceIds) -> Vec<&str> {
+    ids.first().iter().take(SHOWN).map(model::ResourceId::as_str).collect()
 }
 
 /// Compares a file with what the node runs by. Exits 1 where they differ.
@@ -128,20 +127,20 @@ pub(super) async fn diff(
     client: &Client,
     output: &Output,
 ) -> Result<Verdict, CliError> {
-    let config = client.get(&PATH, &[], &Query::new()).await?.body;
-    let is_of_the_cluster = is_stored_nowhere(&config) || !config["applied_by"].is_null();
-    let running = config["file"].as_str().filter(|file| !file.is_empty() && !is_of_the_cluster);
+    let config: ConfigView = decode(&client.get(&PATH, &[], &Query::new()).await?.body)?;
+    let is_of_the_cluster = is_stored_nowhere(&config) || config.applied_by.is_some();
+    let running = Some(&config.file).filter(|file| !file.is_empty() && !is_of_the_cluster);
     let file = file.or_else(|| running.map(PathBuf::from)).ok_or_else(|| {
         CliError::Failed("name a file to compare with the configuration in force".into())
     })?;
     let local = if is_of_the_cluster { draft(&file)? } else { load(&file, &config)? };
-    let (mut node, mut own) = (config["document"].clone(), local.document.clone());
+    let (mut node, mut own) = (config.document, local.document.clone());
     [&mut node, &mut own].into_iter().for_each(|document| hide_configuration(document, KINDS));
     let differences = diff::compare(&node, &own);
     // What is not shown cannot be compared; the digests are those of all there is.
     let may_differ =
-        differences.is_empty() && own != local.document && config["digest"] != local.digest;
-    let value = json!({"file": file.display().to_string(), "version": config["version"], "differences": differences});
+        differences.is_empty() && own != local.document && config.digest != local.digest;
+    let value = json!({"file": file.display().to_string(), "version": config.version, "differences": differences});
     if may_differ {
         note(&format!(
             "{} may differ from the configuration in force in values that are not shown: `secrets`, and `{HIDDEN}`",
@@ -176,9 +175,8 @@ fn unsound(file: &Path, why: &Invalid) -> CliError {
 }
 
 /// With what the node has from its environment and its command line, and without this shell's environment.
-fn load(file: &Path, running: &Value) -> Result<Local, CliError> {
-    let keys: Vec<String> = items(&running["overridden"]).iter().map(shown).collect();
-    let environment = as_environment(&keys, &running["document"]);
+fn load(file: &Path, running: &ConfigView) -> Result<Local, CliError> {
+    let environment = as_environment(&running.overridden, &running.document);
     let origins = Origins { file: Some(file.to_owned()), environment, ..Origins::default() };
     let Config { document, digest, .. } =
         Config::load(&origins).map_err(|invalid| unsound(file, &invalid))?;
@@ -187,7 +185,7 @@ fn load(file: &Path, running: &Value) -> Result<Local, CliError> {
 
 /// The files of the node's file sink, rotated ones included.
 pub(super) async fn event_files(client: &Client) -> Result<Vec<PathBuf>, CliError> {
-    let config = client.get(&PATH, &[], &Query::new()).await?.body;
+    let config: ConfigView = decode(&client.get(&PATH, &[], &Query::new()).await?.body)?;
     if is_stored_nowhere(&config) {
         return Err(CliError::Failed(
             "the node is one of several, each of which writes its own file; name the files: \
@@ -195,12 +193,12 @@ pub(super) async fn event_files(client: &Client) -> Result<Vec<PathBuf>, CliErro
                 .to_owned(),
         ));
     }
-    let sinks = items(&config["document"]["sinks"]);
+    let sinks = items(&config.document["sinks"]);
     let written = sinks.iter().find_map(|sink| sink["file"]["path"].as_str()).ok_or_else(|| {
         CliError::Failed("the node has no file sink; name the files to verify".to_owned())
     })?;
     // Paths in a configuration file start at its directory.
-    let base = config["file"].as_str().map(Path::new).and_then(Path::parent);
+    let base = Path::new(&config.file).parent();
     let path = base.unwrap_or(Path::new("")).join(expanded(written));
     let files = with_rotated(&path);
     if files.is_empty() {

@@ -1,19 +1,22 @@
 //! `bellwether cost`: what clouds charge, and what for nothing.
 
+use std::collections::BTreeMap;
+
+use api::response::{AmountView, BillView, CostView, WasteListView};
 use clap::Args;
 use model::cost::{Day, money};
-use serde_json::Value;
 
 use super::{
     args::Format,
     client::{Client, Query},
     error::{CliError, Verdict},
     output::{Output, note},
-    rows::{items, shown, text},
+    rows::{dash, decode, names},
     table::TableView,
 };
 
 const COST: [&str; 3] = ["api", "v1", "cost"];
+const NO_BILL: &str = "no source reads a bill; give a cloud's source the key `cost`";
 /// The longest bar, in characters.
 const BAR: f64 = 24.0;
 
@@ -86,60 +89,92 @@ pub(super) async fn run(
     client: &Client,
     output: &Output,
 ) -> Result<Verdict, CliError> {
-    let (path, list, key): (&[&str], _, _) =
-        if args.waste { (&["waste"], "resources", "resource_id") } else { (&[], "rows", "key") };
-    let answer = client.get(&COST, path, &args.query()).await?.body;
-    let names = |answer: &Value| {
-        items(&answer[list])
-            .iter()
-            .filter(|row| !row[key].is_null())
-            .map(|row| shown(&row[key]))
-            .collect()
-    };
+    let path: &[&str] = if args.waste { &["waste"] } else { &[] };
+    let json = client.get(&COST, path, &args.query()).await?.body;
+    let report =
+        if args.waste { Report::of_waste(decode(&json)?) } else { Report::of_cost(decode(&json)?) };
     let is_for_people = output.format == Format::Table;
-    if !(is_for_people && items(&answer[list]).is_empty()) {
-        output.show(&answer, names, |output| {
-            output.table(&if args.waste { waste(&answer) } else { spent(&answer) })
-        })?;
+    if !(is_for_people && report.is_empty) {
+        output.show(&json, |_| report.names, |output| output.table(&report.table))?;
     }
     if is_for_people {
-        remarks(&answer, items(&answer[list]).is_empty(), args.waste)
-            .iter()
-            .for_each(|remark| note(remark));
+        report.remark.iter().for_each(|remark| note(remark));
+        if report.truncated {
+            note("there are more rows; see --limit");
+        }
     }
-    let sources = items(&answer["sources"]);
-    for source in sources.iter().filter(|source| !source["error"].is_null()) {
-        let how = if source["missing"] == true { "is left out" } else { "may be out of date" };
-        note(&format!("warning: {} {how}: {}", text(source, "name"), text(source, "error")));
+    for source in &report.sources {
+        let Some(error) = &source.error else { continue };
+        let how = if source.missing { "is left out" } else { "may be out of date" };
+        note(&format!("warning: {} {how}: {error}", source.name));
     }
-    Ok(if sources.iter().any(|source| source["missing"] == true) {
+    Ok(if report.sources.iter().any(|source| source.missing) {
         Verdict::Bad
     } else {
         Verdict::Good
     })
 }
 
-fn spent(answer: &Value) -> TableView {
-    let (heading, nameless) = match text(answer, "by") {
+/// The output for either kind of response.
+struct Report {
+    names: Vec<String>,
+    table: TableView,
+    remark: Option<String>,
+    is_empty: bool,
+    truncated: bool,
+    sources: Vec<BillView>,
+}
+
+impl Report {
+    fn of_cost(cost: CostView) -> Self {
+        Self {
+            names: cost.rows.iter().filter_map(|row| row.key.as_deref().map(dash)).collect(),
+            table: spent(&cost),
+            remark: remark(&cost),
+            is_empty: cost.rows.is_empty(),
+            truncated: cost.truncated,
+            sources: cost.sources,
+        }
+    }
+
+    fn of_waste(list: WasteListView) -> Self {
+        let is_empty = list.resources.is_empty();
+        let remark = match is_empty {
+            true => Some("nothing is known to be idle, unattached or oversized"),
+            false => list.sources.is_empty().then_some(NO_BILL),
+        };
+        Self {
+            names: names(&list.resources, |one| &one.resource_id),
+            table: waste(&list),
+            remark: remark.map(str::to_owned),
+            is_empty,
+            truncated: list.truncated,
+            sources: list.sources,
+        }
+    }
+}
+
+fn spent(answer: &CostView) -> TableView {
+    let (heading, nameless) = match answer.by.as_str() {
         "owner" => ("OWNER", "(untagged)"),
         "resource" => ("RESOURCE", "(no resource)"),
         "day" => ("DAY", ""),
         "service" => ("SERVICE", "(no service)"),
         _ => ("ACCOUNT", "(no account)"),
     };
-    let (rows, totals) = (items(&answer["rows"]), items(&answer["totals"]));
-    let cost = |row: &Value| row["effective_cost"].as_f64().unwrap_or_default();
+    let (rows, totals) = (&answer.rows, &answer.totals);
+    let cost = |row: &AmountView| row.effective_cost;
     let width =
         rows.iter().chain(totals).map(|row| money(cost(row)).len()).max().unwrap_or_default();
     let mut table = TableView::new(&[heading, "COST", ""]);
-    let mut add = |name: &str, row: &Value, bar: &str| {
-        table.row([name, &format!("{:>width$} {}", money(cost(row)), text(row, "currency")), bar]);
+    let mut add = |name: &str, row: &AmountView, bar: &str| {
+        table.row([name, &format!("{:>width$} {}", money(cost(row)), row.currency), bar]);
     };
     for total in totals {
-        let own = || rows.iter().filter(|row| row["currency"] == total["currency"]);
+        let own = || rows.iter().filter(|row| row.currency == total.currency);
         let largest = own().map(cost).fold(0.0, f64::max);
         own().for_each(|row| {
-            add(row["key"].as_str().unwrap_or(nameless), row, &bar(cost(row) / largest));
+            add(row.key.as_deref().unwrap_or(nameless), row, &bar(cost(row) / largest));
         });
         add("total", total, "");
     }
@@ -157,54 +192,45 @@ fn bar(share: f64) -> String {
     "█".repeat(eighths / 8) + ["", "▏", "▎", "▍", "▌", "▋", "▊", "▉"][eighths % 8]
 }
 
-fn waste(answer: &Value) -> TableView {
+fn waste(answer: &WasteListView) -> TableView {
     let mut table = TableView::new(&["ID", "NAME", "FINDING", "COST/DAY", "REASON"]);
-    for one in items(&answer["resources"]) {
+    for one in &answer.resources {
         table.row([
-            text(one, "resource_id"),
-            text(one, "name"),
-            text(one, "finding"),
-            &amounts(&one["cost_per_day"]),
-            text(one, "reason"),
+            &one.resource_id,
+            &one.name,
+            &one.finding,
+            &amounts(&one.cost_per_day),
+            &one.reason,
         ]);
     }
-    table.row(["total", "", "", &amounts(&answer["cost_per_day"]), ""]);
+    table.row(["total", "", "", &amounts(&answer.cost_per_day), ""]);
     table
 }
 
-fn amounts(by_currency: &Value) -> String {
-    let each = by_currency.as_object().into_iter().flatten();
-    let each: Vec<_> = each
-        .map(|(currency, amount)| {
-            format!("{} {currency}", money(amount.as_f64().unwrap_or_default()))
-        })
-        .collect();
-    if each.is_empty() { "-".to_owned() } else { each.join(", ") }
+fn amounts(by_currency: &BTreeMap<String, f64>) -> String {
+    let each =
+        by_currency.iter().map(|(currency, amount)| format!("{} {currency}", money(*amount)));
+    dash(&each.collect::<Vec<_>>().join(", "))
 }
 
-fn remarks(answer: &Value, is_empty: bool, is_waste: bool) -> Vec<String> {
-    let days = format!("{} to {}", text(answer, "from"), text(answer, "to"));
-    let ends = items(&answer["sources"]).iter().filter_map(|source| {
-        Some(format!("{} up to {}", text(source, "name"), source["last_day"].as_str()?))
-    });
+fn remark(cost: &CostView) -> Option<String> {
+    let days = format!("{} to {}", cost.from, cost.to);
+    let ends = cost
+        .sources
+        .iter()
+        .filter_map(|source| Some(format!("{} up to {}", source.name, source.last_day?)));
     let ends = ends.collect::<Vec<_>>().join(", ");
-    let first = match (is_waste, is_empty) {
-        (true, true) => Some("nothing is known to be idle, unattached or oversized".to_owned()),
-        _ if items(&answer["sources"]).is_empty() => {
-            Some("no source reads a bill; give a cloud's source the key `cost`".to_owned())
-        }
-        (true, false) => None,
-        (false, _) if ends.is_empty() => None,
-        (false, true) => Some(format!("no charges from {days}; the exports have {ends}")),
-        (false, false) if answer["provisional"] == true => {
-            Some(format!("{days}, provisional until it is invoiced; the exports have {ends}"))
-        }
-        (false, false) => Some(days),
-    };
-    first
-        .into_iter()
-        .chain((answer["truncated"] == true).then(|| "there are more rows; see --limit".to_owned()))
-        .collect()
+    if cost.sources.is_empty() {
+        Some(NO_BILL.to_owned())
+    } else if ends.is_empty() {
+        None
+    } else if cost.rows.is_empty() {
+        Some(format!("no charges from {days}; the exports have {ends}"))
+    } else if cost.provisional {
+        Some(format!("{days}, provisional until it is invoiced; the exports have {ends}"))
+    } else {
+        Some(days)
+    }
 }
 
 #[cfg(test)]
@@ -212,6 +238,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+    use crate::cli::rows::fixture;
 
     #[test]
     fn untagged_cost_is_shown_as_such_and_each_currency_has_its_own_total_and_scale() {
@@ -228,6 +255,6 @@ mod tests {
             total       1,275.00 EUR\n\
             shop           -3.00 USD\n\
             total          -3.00 USD\n";
-        assert_eq!(spent(&answer).render(false, None), expected);
+        assert_eq!(spent(&fixture(&answer)).render(false, None), expected);
     }
 }

@@ -2,14 +2,14 @@
 
 mod missed;
 
-use serde_json::Value;
+use api::response::CoverageView;
 
 use super::{
     args::CoverageArgs,
     client::{Client, Query},
     error::{CliError, Verdict},
     output::{Output, note},
-    rows::{shown, text},
+    rows::{decode, shown},
     text::{grouped, percent, printable},
 };
 
@@ -27,52 +27,33 @@ pub(super) async fn run(
     }
     let mut query: Query = vec![("since", args.since.to_string())];
     query.extend(args.id.as_ref().map(|id| ("resource_id", id.to_string())));
-    let coverage = client.get(&PATH, &[], &query).await?.body;
+    let json = client.get(&PATH, &[], &query).await?.body;
+    let coverage: CoverageView = decode(&json)?;
     let of = args.id.as_ref().map_or_else(|| "all resources".to_owned(), ToString::to_string);
     output.show(
-        &coverage,
-        |coverage| vec![shown(&coverage["uptime_ratio"])],
+        &json,
+        // In JSON notation, which keeps the decimal point of `1.0`.
+        |_| vec![shown(&coverage.uptime_ratio.into())],
         |_| {
-            let (from, to) = (text(&coverage, "from"), text(&coverage, "to"));
+            let (from, to) = (&coverage.from, &coverage.to);
             let head =
                 format!("Coverage of {of}\n  from {} to {}\n", printable(from), printable(to));
             head + &summary(&coverage)
         },
     )?;
-    let counts = Counts::of(&coverage);
-    if counts.expected == counts.ok + counts.failed + counts.missed {
+    let CoverageView { expected, ok, failed, .. } = coverage;
+    let missed: u64 = coverage.missed.values().sum();
+    if expected == ok + failed + missed {
         return Ok(Verdict::Good);
     }
     note(&format!(
-        "error: the counts do not add up: {} expected, but {} ok + {} failed + {} missed; results were lost",
-        counts.expected, counts.ok, counts.failed, counts.missed
+        "error: the counts do not add up: {expected} expected, but {ok} ok + {failed} failed + {missed} missed; results were lost"
     ));
     Ok(Verdict::Bad)
 }
 
-struct Counts {
-    expected: u64,
-    ok: u64,
-    failed: u64,
-    missed: u64,
-}
-
-impl Counts {
-    fn of(coverage: &Value) -> Self {
-        let count = |key: &str| coverage[key].as_u64().unwrap_or(0);
-        let missed = coverage["missed"].as_object().into_iter().flatten();
-        Self {
-            expected: count("expected"),
-            ok: count("ok"),
-            failed: count("failed"),
-            missed: missed.filter_map(|(_, count)| count.as_u64()).sum(),
-        }
-    }
-}
-
 /// The counts, aligned, with the reasons for what was missed.
-pub(super) fn summary(coverage: &Value) -> String {
-    let counts = Counts::of(coverage);
+pub(super) fn summary(counts: &CoverageView) -> String {
     if counts.expected == 0 {
         return "  no check has been due\n".to_owned();
     }
@@ -80,12 +61,10 @@ pub(super) fn summary(coverage: &Value) -> String {
         ("expected".to_owned(), grouped(counts.expected)),
         ("ok".to_owned(), grouped(counts.ok)),
         ("failed".to_owned(), grouped(counts.failed)),
-        ("missed".to_owned(), grouped(counts.missed)),
+        ("missed".to_owned(), grouped(counts.missed.values().sum())),
     ];
-    for (reason, count) in coverage["missed"].as_object().into_iter().flatten() {
-        if let Some(count) = count.as_u64().filter(|count| *count > 0) {
-            lines.push((format!("  {}", printable(reason)), grouped(count)));
-        }
+    for (reason, count) in counts.missed.iter().filter(|(_, count)| **count > 0) {
+        lines.push((format!("  {}", printable(reason)), grouped(*count)));
     }
     lines.push(("covered".to_owned(), percent(counts.ok + counts.failed, counts.expected)));
     let width = lines.iter().map(|(_, value)| value.len()).max().unwrap_or(0);
@@ -97,13 +76,14 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+    use crate::cli::rows::fixture;
 
     #[test]
     fn the_summary_names_every_reason() {
         let coverage = json!({"expected": 10_000, "ok": 9_990, "failed": 5,
             "missed": {"restart": 4, "overload": 0, "takeover": 1}, "uptime_ratio": 0.9995});
         assert_eq!(
-            summary(&coverage),
+            summary(&fixture(&coverage)),
             "  expected       10,000\n\
              \x20 ok              9,990\n\
              \x20 failed              5\n\
@@ -112,6 +92,6 @@ mod tests {
              \x20   takeover          1\n\
              \x20 covered       99.95 %\n"
         );
-        assert_eq!(summary(&json!({"expected": 0})), "  no check has been due\n");
+        assert_eq!(summary(&fixture(&json!({"expected": 0}))), "  no check has been due\n");
     }
 }

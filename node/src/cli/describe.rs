@@ -5,8 +5,10 @@ mod limits;
 mod metrics;
 mod silence;
 
+use api::response::{CoverageView, EventView, PolicyView};
 use model::ResourceId;
-use serde_json::{Value, json};
+use serde::Deserialize;
+use serde_json::json;
 
 use super::{
     client::{Client, Query, RESOURCES},
@@ -16,13 +18,25 @@ use super::{
     get::one,
     output::Output,
     pending::soon,
-    rows::{EventView, items, shown, text},
-    text::{age_of, now, printable},
+    rows::{Resource, dash, decode, or_dash, shown},
+    text::{age, now, printable},
 };
+use cause::Consequences;
 use metrics::Reader;
 
 /// How many events are shown.
 const EVENTS: u64 = 10;
+
+/// The responses that make up the page, as `-o json` prints them.
+#[derive(Deserialize)]
+struct Description {
+    resource: Resource,
+    causes: Vec<Resource>,
+    consequences: Consequences,
+    policy: PolicyView,
+    events: Vec<EventView>,
+    coverage: CoverageView,
+}
 
 /// Shows all that is known of one resource.
 pub(super) async fn run(
@@ -30,8 +44,9 @@ pub(super) async fn run(
     client: &Client,
     output: &Output,
 ) -> Result<Verdict, CliError> {
-    let resource = one(id, client).await?;
-    let after = resource["sequence"].as_u64().unwrap_or(0).saturating_sub(EVENTS);
+    let json = one(id, client).await?;
+    let resource: Resource = decode(&json)?;
+    let after = resource.sequence.0.saturating_sub(EVENTS);
     let query = vec![("after", after.to_string()), ("limit", EVENTS.to_string())];
     let events = client.get(&RESOURCES, &[id.as_str(), "events"], &query).await?.body;
     let query: Query = vec![("since", "1h".to_owned()), ("resource_id", id.to_string())];
@@ -39,108 +54,101 @@ pub(super) async fn run(
     let policy = match client.get(&RESOURCES, &[id.as_str(), "policy"], &Query::new()).await {
         Ok(answer) => answer.body,
         // An older node has none to show.
-        Err(CliError::Refused(_)) => Value::Null,
+        Err(CliError::Refused(_)) => json!(null),
         Err(error) => return Err(error),
     };
     let causes = cause::causes(&resource, client).await?;
     let consequences = cause::consequences(&resource, client).await?;
-    let all = json!({"resource": resource, "causes": causes, "consequences": consequences,
+    let all = json!({"resource": json, "causes": causes, "consequences": consequences,
         "policy": policy, "events": events, "coverage": coverage});
-    output.show(&all, |_| vec![id.to_string()], |output| page(output, &all))?;
+    let description = decode(&all)?;
+    output.show(&all, |_| vec![id.to_string()], |output| page(output, &description))?;
     Ok(Verdict::Good)
 }
 
-fn page(output: &Output, all: &Value) -> String {
-    let resource = &all["resource"];
-    let silence = silence::why(resource, &all["coverage"]);
-    let mut page = head(output, resource, silence, items(&all["causes"]));
-    page.push_str(&cause::page(output, &all["consequences"]));
-    let reader = Reader::of(resource, &all["policy"]);
+fn page(output: &Output, all: &Description) -> String {
+    let resource = &all.resource;
+    let silence = silence::why(resource, &all.coverage);
+    let mut page = head(output, resource, silence, &all.causes);
+    page.push_str(&cause::page(output, &all.consequences));
+    let reader = Reader::of(resource, &all.policy);
     page.push_str("\nMetrics\n");
     page.push_str(&reader.page(output.width));
     page.push_str("\nThresholds\n");
     page.push_str(&limits::page(&reader));
     if !is_fed(resource) {
         page.push_str("\nCoverage of the last hour\n");
-        page.push_str(&coverage::summary(&all["coverage"]));
+        page.push_str(&coverage::summary(&all.coverage));
     }
     page.push_str("\nEvents\n");
-    page.push_str(&last_events(output, &all["events"]));
+    page.push_str(&last_events(output, &all.events));
     page
 }
 
-fn head(output: &Output, resource: &Value, silence: Option<String>, causes: &[Value]) -> String {
-    let now = now();
-    let since = text(resource, "health_since");
-    let checked = text(resource, "last_updated");
-    let status = output.status(text(resource, "health_status"), 0);
+fn head(
+    output: &Output,
+    resource: &Resource,
+    silence: Option<String>,
+    causes: &[Resource],
+) -> String {
+    let (now, since, checked) = (now(), resource.health_since, resource.last_updated);
+    let status = output.status(&resource.health_status, 0);
     let mut lines = vec![
-        ("Resource", shown(&resource["resource_id"])),
-        ("Type", shown(&resource["resource_type"])),
-        ("Name", shown(&resource["name"])),
-        ("Status", format!("{status} for {}, since {}", age_of(since, now), printable(since))),
-        ("Reason", shown(&resource["reason"])),
+        ("Resource", dash(&resource.resource_id)),
+        ("Type", dash(&resource.resource_type)),
+        ("Name", dash(&resource.name)),
+        ("Status", format!("{status} for {}, since {since}", age(since, now))),
+        ("Reason", dash(&resource.reason)),
     ];
     lines.extend(silence.map(|why| ("No result", why)));
-    let problem = |problem: &Value| {
-        ("Problem", format!("{}: {}", shown(&problem["pointer"]), shown(&problem["detail"])))
-    };
-    lines.extend(items(&resource["problems"]).iter().map(problem));
-    let pending = |one: &Value| {
-        ("Pending", format!("{} if it lasts: {}", soon(one, now), shown(&one["reason"])))
-    };
-    lines.extend(items(&resource["pending"]).iter().map(pending));
+    for problem in &resource.problems {
+        lines.push(("Problem", format!("{}: {}", dash(&problem.pointer), dash(&problem.detail))));
+    }
+    for one in &resource.pending {
+        lines.push(("Pending", format!("{} if it lasts: {}", soon(one, now), dash(&one.reason))));
+    }
     let names = std::iter::once("Caused by").chain(std::iter::repeat("  and that by"));
     lines.extend(names.zip(causes.iter().map(|cause| cause::line(output, cause))));
-    lines.push(("Observed", format!("{} ago, at {}", age_of(checked, now), printable(checked))));
+    lines.push(("Observed", format!("{} ago, at {checked}", age(checked, now))));
     if !is_fed(resource) {
-        let check = [("Check", "check"), ("Interval", "interval"), ("Timeout", "timeout")];
-        lines.extend(check.map(|(name, key)| (name, shown(&resource[key]))));
-        let region = resource["probe_region"].as_str();
+        lines.extend([
+            ("Check", shown(&resource.check)),
+            ("Interval", resource.interval.to_string()),
+            ("Timeout", resource.timeout.to_string()),
+        ]);
+        let region = resource.probe_region.as_deref();
         lines.extend(region.map(|region| ("Checked from", printable(region))));
     }
+    let labels = resource.labels.iter().map(|(key, value)| format!("{key}={}", dash(value)));
     lines.extend([
-        ("Labels", labels(&resource["labels"])),
-        ("Depends on", list(&resource["depends_on"])),
+        ("Labels", dash(&labels.collect::<Vec<_>>().join(", "))),
+        ("Depends on", dash(&resource.depends_on.join(", "))),
+        ("Namespace", or_dash(resource.namespace.as_ref())),
+        ("Cluster", or_dash(resource.cluster_id.as_ref())),
+        ("Region", or_dash(resource.region.as_ref())),
+        ("Managed by", dash(&resource.managed_by)),
+        ("Place", place(resource)),
     ]);
-    for (name, key) in [("Namespace", "namespace"), ("Cluster", "cluster_id"), ("Region", "region")]
-    {
-        lines.push((name, shown(&resource[key])));
-    }
-    lines.extend([("Managed by", shown(&resource["managed_by"])), ("Place", place(resource))]);
     lines.into_iter().map(|(name, value)| format!("{name:14}{value}\n")).collect()
 }
 
 /// Whether a source sees it, so that there is no check of its own.
-fn is_fed(resource: &Value) -> bool {
-    !resource["check"]["source"].is_null()
+fn is_fed(resource: &Resource) -> bool {
+    !resource.check["source"].is_null()
 }
 
-fn place(resource: &Value) -> String {
-    ["shard", "term", "revision", "generation", "incarnation", "sequence"]
-        .map(|key| format!("{key} {}", shown(&resource[key])))
-        .join(", ")
+fn place(resource: &Resource) -> String {
+    let Resource { shard, term, revision, generation, sequence, .. } = resource;
+    let incarnation = dash(&resource.incarnation);
+    format!(
+        "shard {shard}, term {term}, revision {revision}, generation {generation}, incarnation {incarnation}, \
+         sequence {sequence}"
+    )
 }
 
-fn labels(labels: &Value) -> String {
-    let pairs = labels.as_object().into_iter().flatten();
-    let pairs: Vec<String> =
-        pairs.map(|(key, value)| printable(key) + "=" + &shown(value)).collect();
-    if pairs.is_empty() { "-".to_owned() } else { pairs.join(", ") }
-}
-
-fn list(values: &Value) -> String {
-    let values: Vec<String> = items(values).iter().map(shown).collect();
-    if values.is_empty() { "-".to_owned() } else { values.join(", ") }
-}
-
-fn last_events(output: &Output, list: &Value) -> String {
-    let events = items(list);
+fn last_events(output: &Output, events: &[EventView]) -> String {
     if events.is_empty() {
         return "  none\n".to_owned();
     }
-    events
-        .iter()
-        .map(|event| "  ".to_owned() + &events::line(output, &EventView::of(event)))
-        .collect()
+    events.iter().map(|event| "  ".to_owned() + &events::line(output, event, "")).collect()
 }

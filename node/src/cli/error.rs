@@ -2,6 +2,7 @@
 
 use std::{io, process::ExitCode};
 
+use api::response::{FieldView, ProblemView};
 use client::retry::parse_retry_after;
 use model::decode::Problem;
 use reqwest::StatusCode;
@@ -72,20 +73,20 @@ impl CliError {
 impl Refusal {
     /// Reads a problem document (RFC 9457); other bodies are quoted in part.
     pub(crate) fn read(status: StatusCode, retry_after: Option<&str>, body: &[u8]) -> Self {
-        let problem: Value = serde_json::from_slice(body).unwrap_or(Value::Null);
-        let mut detail =
-            match ["detail", "title", "error"].iter().find_map(|key| problem[key].as_str()) {
-                Some(detail) => detail.to_owned(),
-                None => format!(
-                    "the answer is {status} without a problem document; is this a Bellwether node?"
-                ),
-            };
-        let errors = problem["errors"].as_array().map(Vec::as_slice).unwrap_or_default();
-        for error in errors {
-            let text = |key: &str| error[key].as_str().unwrap_or_default();
+        let json: Value = serde_json::from_slice(body).unwrap_or(Value::Null);
+        let problem: ProblemView = api::response::decode(&json).unwrap_or_default();
+        // The Prometheus API has another format, with the message in `error`.
+        let texts = [&*problem.detail, &*problem.title, json["error"].as_str().unwrap_or_default()];
+        let mut detail = match texts.into_iter().find(|text| !text.is_empty()) {
+            Some(detail) => detail.to_owned(),
+            None => format!(
+                "the answer is {status} without a problem document; is this a Bellwether node?"
+            ),
+        };
+        for error in &problem.errors {
             // A single one is the detail itself.
-            if errors.len() > 1 || !detail.ends_with(text("detail")) {
-                detail.push_str(&format!("\n  {}: {}", text("pointer"), text("detail")));
+            if problem.errors.len() > 1 || !detail.ends_with(&error.detail) {
+                detail.push_str(&format!("\n  {}: {}", error.pointer, error.detail));
             }
         }
         if status == StatusCode::UNAUTHORIZED {
@@ -97,13 +98,12 @@ impl Refusal {
         {
             detail.push_str(&format!("\ntry again in {} s", delay.as_secs()));
         }
-        if let Some(id) = problem["request_id"].as_str().filter(|_| status.is_server_error()) {
+        let id = problem.request_id;
+        if status.is_server_error() && !id.is_empty() {
             detail.push_str(&format!("\nthe node's log has more under request {id}"));
         }
-        let text = |error: &Value, key: &str| error[key].as_str().unwrap_or_default().to_owned();
-        let fault =
-            |error| Problem { pointer: text(error, "pointer"), detail: text(error, "detail") };
-        let faults = errors.iter().map(fault).collect();
+        let fault = |FieldView { pointer, detail }| Problem { pointer, detail };
+        let faults = problem.errors.into_iter().map(fault).collect();
         Self { status, detail: super::text::printable_lines(&detail), faults }
     }
 }

@@ -2,6 +2,7 @@
 
 mod recent;
 
+use api::response::{EventStatusView, EventView};
 use model::ResourceId;
 use serde_json::{Value, json};
 
@@ -12,7 +13,7 @@ use super::{
     follow::{Change, follow},
     get::one,
     output::{Output, note},
-    rows::{EventView, items, shown, text},
+    rows::{Resource, decode, names, or_dash},
     table::TableView,
     text::{cut, printable},
 };
@@ -46,7 +47,7 @@ async fn of_one(
     let one_more = limit.saturating_add(1);
     let query = vec![("after", after.to_string()), ("limit", one_more.min(PAGE).to_string())];
     let answer = client.list(&RESOURCES, &[id.as_str(), "events"], &query, most + 1).await;
-    let (events, cut) = match answer {
+    let (json, cut) = match answer {
         Ok(mut events) => {
             let cut = events.len() > most;
             events.truncate(most);
@@ -59,20 +60,30 @@ async fn of_one(
         }
         Err(error) => return Err(error),
     };
-    let names = |events: &Value| items(events).iter().map(|event| shown(&event["id"])).collect();
-    output.show(&events, names, |output| {
-        let headings = ["SEQUENCE", "TIME", "EVENT", "BEFORE", "STATUS", "REASON"];
-        let mut table = TableView::new(&headings);
-        for event in items(&events) {
-            let view = EventView::of(event);
-            let before = if view.previous().is_empty() { "-" } else { view.previous() };
-            let (sequence, time) = (view.sequence(), view.time());
-            table.row([&sequence, time, view.kind(), before, view.status(), view.reason()]);
-        }
-        output.table(&table)
-    })?;
-    if let Some(last) = items(&events).last().filter(|_| cut) {
-        let last = EventView::of(last).sequence();
+    let events: Vec<EventView> = decode(&json)?;
+    output.show(
+        &json,
+        |_| names(&events, |event| &event.id),
+        |output| {
+            let headings = ["SEQUENCE", "TIME", "EVENT", "BEFORE", "STATUS", "REASON"];
+            let mut table = TableView::new(&headings);
+            for event in &events {
+                let status = &event.data.infrastructure_status;
+                let before = or_dash(status.previous_status.as_ref());
+                table.row([
+                    &event.sequence,
+                    &event.time,
+                    kind(event),
+                    &before,
+                    &status.health_status,
+                    &status.reason,
+                ]);
+            }
+            output.table(&table)
+        },
+    )?;
+    if let Some(last) = events.last().filter(|_| cut) {
+        let last = printable(&last.sequence);
         note(&format!("there are newer events; continue with --after {last}, or raise --limit"));
     }
     Ok(Verdict::Good)
@@ -87,41 +98,57 @@ pub(super) async fn tail(
     let flags = [("labels", args.selector.clone()), ("namespace", args.namespace.clone())];
     let query: Query = flags.into_iter().filter_map(|(name, value)| Some((name, value?))).collect();
     let wanted = args.resource.as_ref().map(ResourceId::as_str);
-    let is_wanted =
-        |change: &Change| wanted.is_none_or(|wanted| text(&change.data, "resource_id") == wanted);
     // Where to begin is known before the stream is: what breaks it at once hides nothing.
     let head = [("limit", "1"), ("partial", "allow"), ("consistency", "stale")];
     let head = head.map(|(name, value)| (name, value.to_owned())).into();
     let head = client.get(&RESOURCES, &[], &head).await?.headers;
     let cursor = head.get(CURSOR).and_then(|cursor| cursor.to_str().ok()).map(str::to_owned);
-    follow(client, &query, cursor, |change| match is_wanted(&change) {
-        true => show(&change, output),
-        false => Ok(()),
-    })
-    .await?;
+    follow(client, &query, cursor, |change| show(&change, wanted, output)).await?;
     Ok(Verdict::Good)
 }
 
-fn show(change: &Change, output: &Output) -> Result<(), CliError> {
+fn show(change: &Change, wanted: Option<&str>, output: &Output) -> Result<(), CliError> {
     if !matches!(change.kind.as_str(), "transition" | "declared" | "removed") {
         return Ok(());
     }
+    // The data is a resource with `previous_status` added, so it has the fields of an event's status, too.
+    let (row, status): (Resource, EventStatusView) = (decode(&change.data)?, decode(&change.data)?);
+    let id = &*row.resource_id;
+    if wanted.is_some_and(|wanted| wanted != id) {
+        return Ok(());
+    }
+    let time = if change.kind == "transition" { row.health_since } else { row.last_updated };
     let value = json!({"event": change.kind, "cursor": change.cursor, "data": change.data});
-    let view = EventView::of(&change.data);
-    output.show_one(&value, view.resource_id(), |output| {
-        line_with_id(output, &change.kind, &view, text(&change.data, "resource_id"))
+    output.show_one(&value, id, |output| {
+        status_line(output, &change.kind, &time.to_string(), &status, id)
     })
 }
 
-/// One event of one resource.
-pub(super) fn line(output: &Output, view: &EventView<'_>) -> String {
-    line_with_id(output, view.kind(), view, "")
+/// `declared`, `changed`, `transition` or `removed`, by the CloudEvents type.
+pub(super) fn kind(event: &EventView) -> &'static str {
+    match &event.r#type {
+        kind if kind.contains(".declared.") => "declared",
+        kind if kind.contains(".removed.") => "removed",
+        kind if kind.contains(".changed.") => "changed",
+        _ => "transition",
+    }
 }
 
-/// One event of any resource.
-pub(super) fn line_with_id(output: &Output, kind: &str, view: &EventView<'_>, id: &str) -> String {
-    let time = printable(if kind == "transition" { view.time() } else { view.seen() });
-    let (before, health) = (view.previous(), view.status());
+/// One event; without a column for the resource if `id` is empty.
+pub(super) fn line(output: &Output, event: &EventView, id: &str) -> String {
+    status_line(output, kind(event), &event.time, &event.data.infrastructure_status, id)
+}
+
+fn status_line(
+    output: &Output,
+    kind: &str,
+    time: &str,
+    status: &EventStatusView,
+    id: &str,
+) -> String {
+    let time = printable(time);
+    let (before, health) =
+        (status.previous_status.as_deref().unwrap_or_default(), &status.health_status);
     let change = match (kind, before) {
         ("removed", _) => output.status("removed", 0),
         ("declared" | "changed", _) => format!("{kind} {}", output.status(health, 0)),
@@ -139,30 +166,39 @@ pub(super) fn line_with_id(output: &Output, kind: &str, view: &EventView<'_>, id
     let id = if id.is_empty() { String::new() } else { format!("{:32}  ", printable(id)) };
     let used = 24 + 2 + id.chars().count() + plain.max(24) + 2;
     let room = output.width.map_or(usize::MAX, |width| width.saturating_sub(used).max(10));
-    let reason = cut(&printable(view.reason()), room);
+    let reason = cut(&printable(&status.reason), room);
     format!("{time:24}  {id}{change}{fill}  {reason}").trim_end().to_owned() + "\n"
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::cli::args::Format;
+    use crate::cli::{args::Format, rows::fixture};
+
+    #[test]
+    fn the_kind_of_an_event_follows_from_its_type() {
+        for (name, expected) in [("resource.removed", "removed"), ("status.updated", "transition")]
+        {
+            let event = json!({"type": format!("io.bellwether.infrastructure.{name}.v1")});
+            assert_eq!(kind(&fixture(&event)), expected);
+        }
+    }
 
     #[test]
     fn a_line_tells_when_what_and_why() {
         let output = Output { format: Format::Table, colour: false, width: None };
         let row = json!({"resource_id": "host:n1", "health_status": "WARNING", "reason": "cpu",
-            "previous_status": "HEALTHY", "health_since": "2026-11-21T10:00:00.000Z"});
-        let view = EventView::of(&row);
+            "previous_status": "HEALTHY", "sequence": 3});
+        let (view, time) = (fixture(&row), "2026-11-21T10:00:00.000Z");
         assert_eq!(
-            line_with_id(&output, "transition", &view, "host:n1"),
+            status_line(&output, "transition", time, &view, "host:n1"),
             "2026-11-21T10:00:00.000Z  host:n1                           HEALTHY → WARNING         cpu\n"
         );
         assert!(
-            line_with_id(&output, "removed", &view, "")
+            status_line(&output, "removed", time, &view, "")
                 .ends_with("removed                   cpu\n")
         );
         let coloured = Output { colour: true, ..output };
-        assert!(line_with_id(&coloured, "transition", &view, "").contains("\u{1b}["));
+        assert!(status_line(&coloured, "transition", time, &view, "").contains("\u{1b}["));
     }
 }

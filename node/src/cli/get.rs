@@ -14,7 +14,7 @@ use super::{
     error::{CliError, Refusal, Verdict},
     follow::follow,
     output::{Output, note},
-    rows::{ids, shown, text},
+    rows::{Resource, decode, decode_each, names},
     text::{cut, printable},
 };
 use wanted::Wanted;
@@ -56,14 +56,14 @@ pub(super) async fn run(
     if args.watch {
         return watch(args, &what, client, output).await;
     }
-    let (value, rows) = match &what {
+    let (rows, value): (Vec<Resource>, _) = match &what {
         What::One(id) => {
             let one = one(id, client).await?;
-            (one.clone(), vec![one])
+            (vec![decode(&one)?], one)
         }
         What::All | What::Type(_) => {
-            let rows = list(args, &what, client).await?;
-            (Value::Array(rows.clone()), rows)
+            let (rows, json) = list(args, &what, client).await?.into_iter().unzip();
+            (rows, Value::Array(json))
         }
     };
     if rows.is_empty() && output.format == Format::Table {
@@ -73,22 +73,29 @@ pub(super) async fn run(
             What::Type(_) => listed::of_type(&rows),
             What::All | What::One(_) => listed::table(&rows),
         };
-        output.show(&value, ids, |output| output.table(&table))?;
+        output.show(
+            &value,
+            |_| names(&rows, |row| &row.resource_id),
+            |output| output.table(&table),
+        )?;
     }
     // A selection that matches nothing is a mistake, and no reason to be calm.
     let healthy = !rows.is_empty()
-        && rows
-            .iter()
-            .all(|row| text(row, "health_status") == "HEALTHY" && row["stale_since"].is_null());
+        && rows.iter().all(|row| row.health_status == "HEALTHY" && row.stale_since.is_none());
     Ok(if args.exit_status && !healthy { Verdict::Bad } else { Verdict::Good })
 }
 
 /// All that is meant, page by page.
-async fn list(args: &GetArgs, what: &What, client: &Client) -> Result<Vec<Value>, CliError> {
+async fn list(
+    args: &GetArgs,
+    what: &What,
+    client: &Client,
+) -> Result<Vec<(Resource, Value)>, CliError> {
     let mut query = filters(args, what);
     query.push(("limit", PAGE.to_owned()));
-    let mut rows = client.list(&RESOURCES, &[], &query, usize::MAX).await?;
-    rows.retain(|row| what.has(text(row, "resource_id")));
+    let mut rows =
+        decode_each::<Resource>(client.list(&RESOURCES, &[], &query, usize::MAX).await?)?;
+    rows.retain(|(row, _)| what.has(&row.resource_id));
     Ok(rows)
 }
 
@@ -117,9 +124,9 @@ pub(super) async fn one(id: &ResourceId, client: &Client) -> Result<Value, CliEr
 async fn with_hint(id: &ResourceId, refusal: Refusal, client: &Client) -> Refusal {
     let query = vec![("limit", PAGE.to_owned())];
     let first_page = client.get(&RESOURCES, &[], &query).await;
-    let mut known = first_page.map(|answer| ids(&answer.body)).unwrap_or_default();
-    known.extend(wanted::known().map(str::to_owned));
-    let known: Vec<&str> = known.iter().map(String::as_str).collect();
+    let rows: Vec<Resource> = first_page.and_then(|page| decode(&page.body)).unwrap_or_default();
+    let mut known: Vec<&str> = wanted::known().collect();
+    known.splice(0..0, rows.iter().map(|row| &*row.resource_id));
     let hint = nearest(id.as_str(), &known);
     let hint = if hint.starts_with(", did") { hint } else { "; `bellwether get` lists all".into() };
     Refusal { detail: format!("there is no resource `{id}`{hint}"), ..refusal }
@@ -158,29 +165,30 @@ async fn watch(
         one(id, client).await?;
     }
     follow(client, &filters(args, what), None, |change| {
-        let id = text(&change.data, "resource_id");
+        let resource: Resource = decode(&change.data)?;
+        let id = &resource.resource_id;
         // The watch has no filter by id.
         if !what.has(id) {
             return Ok(());
         }
-        let mut row = change.data.clone();
+        let mut row = change.data;
         // A program must see, too, that a row is there no more.
         if let Some(row) = row.as_object_mut() {
             row.insert("event".to_owned(), json!(change.kind));
         }
-        output.show_one(&row, id, |output| line(output, &change.kind, &change.data))
+        output.show_one(&row, id, |output| line(output, &change.kind, &resource))
     })
     .await?;
     Ok(Verdict::Good)
 }
 
-fn line(output: &Output, kind: &str, row: &Value) -> String {
+fn line(output: &Output, kind: &str, row: &Resource) -> String {
     // Of a row that was removed, or has left the filter, this is the last that was known.
-    let health = output.status(text(row, "health_status"), 11);
-    let id = printable(text(row, "resource_id"));
-    let time = shown(&row["last_updated"]);
+    let health = output.status(&row.health_status, 11);
+    let id = printable(&row.resource_id);
+    let time = row.last_updated.to_string();
     let start = format!("{time:24}  {kind:10}  ");
-    let reason = printable(text(row, "reason"));
+    let reason = printable(&row.reason);
     let used = start.chars().count() + 11 + 2 + id.chars().count().max(32) + 2;
     let room = output.width.map_or(usize::MAX, |width| width.saturating_sub(used).max(10));
     format!("{start}{health}  {id:32}  {}\n", cut(&reason, room)).trim_end().to_owned() + "\n"
@@ -189,6 +197,7 @@ fn line(output: &Output, kind: &str, row: &Value) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::cli::rows::fixture;
 
     #[test]
     fn what_names_no_type_is_an_id_or_a_mistake() {
@@ -205,7 +214,7 @@ mod tests {
         let row = json!({"resource_id": "host:n1", "health_status": "WARNING",
             "last_updated": "2026-11-21T10:00:00.000Z", "reason": "r".repeat(200)});
         let output = Output { format: Format::Table, colour: false, width: Some(100) };
-        let line = line(&output, "transition", &row);
+        let line = line(&output, "transition", &fixture(&row));
         assert!(line.chars().count() <= 101, "{line}");
         assert!(line.contains("WARNING      host:n1 "), "{line}");
     }

@@ -2,6 +2,7 @@
 
 mod reach;
 
+use api::response::WindowView;
 use model::WallTime;
 use serde_json::{Value, json};
 
@@ -11,7 +12,7 @@ use super::{
     client::{Client, MAINTENANCE, Query},
     error::{CliError, Verdict},
     output::{Output, note},
-    rows::{items, shown, text},
+    rows::{decode, names},
     table::TableView,
     text::{age, counted, now, printable},
 };
@@ -44,24 +45,24 @@ async fn add(args: &AddArgs, client: &Client, output: &Output) -> Result<(), Cli
     }
     let body = body(args, now());
     let answer = client.write(&MAINTENANCE, &args.name, Some(&body)).await?.body;
-    let window = if answer.is_object() { &answer } else { &body };
-    let warning = window["warning"].as_str();
+    let (asked, stored): (WindowView, Option<WindowView>) = (decode(&body)?, decode(&answer)?);
+    let warning = stored.as_ref().and_then(|window| window.warning.as_ref());
     if let Some(warning) = warning {
         note(&format!("warning: {}", printable(warning)));
     }
-    let time = |key: &str| WallTime::parse_rfc3339(text(&body, key));
     output.show(
-        window,
+        if stored.is_some() { &answer } else { &body },
         |_| vec![args.name.clone()],
         |_| {
-            let ends = printable(text(&body, "ends_at"));
-            if warning.is_some() && time("ends_at").is_some_and(|ends| ends <= now()) {
+            let ends = &asked.ends_at;
+            if warning.is_some() && WallTime::parse_rfc3339(ends).is_some_and(|ends| ends <= now())
+            {
                 return format!("{} ended at {ends}; it is stored but has no effect\n", args.name);
             }
-            let planned = time("starts_at").filter(|starts| *starts > now());
+            let planned = args.starts.filter(|starts| *starts > now());
             let from = planned.map(|starts| format!(" from {starts}")).unwrap_or_default();
-            let covered = covered(window);
-            let within = narrowed(&body, window);
+            let covered = covered(stored.as_ref().map(|window| window.covers));
+            let within = narrowed(&asked, stored.as_ref().unwrap_or(&asked));
             format!(
                 "{} is announced until {ends}{within}; {covered} shown as MAINTENANCE{from}\n",
                 args.name
@@ -71,16 +72,16 @@ async fn add(args: &AddArgs, client: &Client, output: &Output) -> Result<(), Cli
 }
 
 /// Says so where the node has bounded a window to what its author reaches.
-fn narrowed(asked: &Value, window: &Value) -> String {
-    match text(window, "selector") {
-        selector if selector == text(asked, "selector") => String::new(),
+fn narrowed(asked: &WindowView, window: &WindowView) -> String {
+    match window.selector.as_deref().unwrap_or_default() {
+        selector if selector == asked.selector.as_deref().unwrap_or_default() => String::new(),
         selector => format!(" for {}, which is as far as you reach", printable(selector)),
     }
 }
 
 /// What a window covers, in words.
-fn covered(window: &Value) -> String {
-    match window["covers"].as_u64() {
+fn covered(count: Option<u64>) -> String {
+    match count {
         None => "its resources are".to_owned(),
         Some(1) => "the resource that it covers is".to_owned(),
         Some(count) => format!("the {} that it covers are", counted(as_size(count), "resource")),
@@ -109,40 +110,40 @@ fn body(args: &AddArgs, now: WallTime) -> Value {
 }
 
 async fn list(client: &Client, output: &Output) -> Result<(), CliError> {
-    let windows = client.get(&MAINTENANCE, &[], &Query::new()).await?.body;
-    let names = |list: &Value| items(list).iter().map(|window| shown(&window["name"])).collect();
-    if items(&windows).is_empty() {
+    let json = client.get(&MAINTENANCE, &[], &Query::new()).await?.body;
+    let windows: Vec<WindowView> = decode(&json)?;
+    if windows.is_empty() {
         note("no maintenance is announced");
     }
-    output.show(&windows, names, |output| {
-        if items(&windows).is_empty() {
-            String::new()
-        } else {
-            output.table(&table(&windows, now()))
-        }
-    })
+    output.show(
+        &json,
+        |_| names(&windows, |window| &window.name),
+        |output| {
+            if windows.is_empty() { String::new() } else { output.table(&table(&windows, now())) }
+        },
+    )
 }
 
-fn table(windows: &Value, now: WallTime) -> TableView {
+fn table(windows: &[WindowView], now: WallTime) -> TableView {
     let mut table =
         TableView::new(&["NAME", "STATE", "STARTS", "ENDS", "SELECTS", "COVERS", "REASON"]);
-    for window in items(windows) {
+    for window in windows {
         table.row([
-            text(window, "name"),
+            &window.name,
             &state(window, now),
-            text(window, "starts_at"),
-            text(window, "ends_at"),
+            &window.starts_at,
+            &window.ends_at,
             &selects(window),
             &covers(window),
-            text(window, "reason"),
+            &window.reason,
         ]);
     }
     table
 }
 
-fn state(window: &Value, now: WallTime) -> String {
-    let time = |key: &str| WallTime::parse_rfc3339(text(window, key));
-    match (time("starts_at"), time("ends_at")) {
+fn state(window: &WindowView, now: WallTime) -> String {
+    let time = WallTime::parse_rfc3339;
+    match (time(&window.starts_at), time(&window.ends_at)) {
         (Some(starts), _) if starts > now => format!("begins in {}", age(now, starts)),
         (_, Some(ends)) if ends > now => format!("ends in {}", age(now, ends)),
         (_, Some(_)) => "over".to_owned(),
@@ -151,17 +152,15 @@ fn state(window: &Value, now: WallTime) -> String {
 }
 
 /// How many resources, and how many ids that none has.
-fn covers(window: &Value) -> String {
-    match items(&window["unknown_ids"]).len() {
-        0 => shown(&window["covers"]),
-        unknown => format!("{}, {unknown} unknown", shown(&window["covers"])),
+fn covers(window: &WindowView) -> String {
+    match window.unknown_ids.len() {
+        0 => window.covers.to_string(),
+        unknown => format!("{}, {unknown} unknown", window.covers),
     }
 }
 
-fn selects(window: &Value) -> String {
-    let selector = text(window, "selector");
-    let ids = window["resource_ids"].as_array().map_or(0, Vec::len);
-    match (selector, ids) {
+fn selects(window: &WindowView) -> String {
+    match (window.selector.as_deref().unwrap_or_default(), window.resource_ids.len()) {
         (selector, 0) => selector.to_owned(),
         ("", ids) => format!("{ids} named"),
         (selector, ids) => format!("{selector} and {ids} named"),
@@ -173,6 +172,7 @@ mod tests {
     use model::Millis;
 
     use super::*;
+    use crate::cli::rows::fixture;
 
     fn args() -> AddArgs {
         AddArgs {
@@ -203,11 +203,15 @@ mod tests {
     #[test]
     fn the_table_tells_what_is_in_force() {
         let now = WallTime::parse_rfc3339("2027-01-01T00:00:00Z").unwrap();
-        let window =
-            json!({"starts_at": "2026-12-31T23:00:00Z", "ends_at": "2027-01-01T01:30:00Z"});
+        let window = fixture(
+            &json!({"starts_at": "2026-12-31T23:00:00Z", "ends_at": "2027-01-01T01:30:00Z"}),
+        );
         assert_eq!(state(&window, now), "ends in 1h30m");
         assert_eq!(state(&window, now.plus(Millis::from_secs(7_200))), "over");
         assert_eq!(state(&window, now.minus(Millis::from_secs(5_400))), "begins in 30m");
-        assert_eq!(selects(&json!({"selector": "a=b", "resource_ids": ["x"]})), "a=b and 1 named");
+        assert_eq!(
+            selects(&fixture(&json!({"selector": "a=b", "resource_ids": ["x"]}))),
+            "a=b and 1 named"
+        );
     }
 }

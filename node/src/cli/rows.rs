@@ -1,8 +1,56 @@
-//! Reads the node's JSON tolerantly: what a newer node adds or leaves out breaks nothing.
+//! Decodes responses into the API's types, and reads JSON that has none: check specs, audit entries, Prometheus results.
 
+use serde::de::DeserializeOwned;
 use serde_json::Value;
 
-use super::text::printable;
+use super::{error::CliError, text::printable};
+
+/// A resource as a node returns it.
+pub(crate) type Resource = api::response::ResourceView<'static>;
+
+/// Decodes a response. Callers keep the JSON for `-o json` and `-o yaml`, which print unknown fields, too.
+///
+/// # Errors
+/// A value has the wrong type.
+pub(crate) fn decode<T: DeserializeOwned>(json: &Value) -> Result<T, CliError> {
+    api::response::decode(json).map_err(|error| {
+        CliError::Failed(format!(
+            "cannot decode the response: {error}\n\
+             check that --server is a Bellwether node, and use the `bellwether` binary of that node's version"
+        ))
+    })
+}
+
+/// Decodes each item of a list, and pairs it with its JSON.
+///
+/// # Errors
+/// See [`decode`].
+pub(crate) fn decode_each<T: DeserializeOwned>(
+    list: Vec<Value>,
+) -> Result<Vec<(T, Value)>, CliError> {
+    list.into_iter().map(|json| Ok((decode(&json)?, json))).collect()
+}
+
+/// A response type with only the fields that a test needs.
+#[cfg(test)]
+pub(crate) fn fixture<T: DeserializeOwned>(json: &Value) -> T {
+    decode(json).unwrap()
+}
+
+/// The lines of `-o name`.
+pub(crate) fn names<T>(items: &[T], name: impl Fn(&T) -> &str) -> Vec<String> {
+    items.iter().map(|item| name(item).to_owned()).collect()
+}
+
+/// A text that is safe for a terminal; `-` if it is empty.
+pub(crate) fn dash(text: &str) -> String {
+    if text.is_empty() { "-".to_owned() } else { printable(text) }
+}
+
+/// Like [`dash`], for an optional value.
+pub(crate) fn or_dash(value: Option<impl ToString>) -> String {
+    dash(&value.map(|value| value.to_string()).unwrap_or_default())
+}
 
 /// A text within a value; empty where there is none.
 pub(crate) fn text<'a>(value: &'a Value, key: &str) -> &'a str {
@@ -13,8 +61,7 @@ pub(crate) fn text<'a>(value: &'a Value, key: &str) -> &'a str {
 pub(crate) fn shown(value: &Value) -> String {
     match value {
         Value::Null => "-".to_owned(),
-        Value::String(text) if text.is_empty() => "-".to_owned(),
-        Value::String(text) => printable(text),
+        Value::String(text) => dash(text),
         other => printable(&other.to_string()),
     }
 }
@@ -25,100 +72,5 @@ pub(crate) fn items(value: &Value) -> &[Value] {
         Value::Array(items) => items,
         Value::Object(map) => map.values().find_map(Value::as_array).map_or(&[], Vec::as_slice),
         _ => &[],
-    }
-}
-
-/// The ids of a list of resources, or of one.
-pub(crate) fn ids(value: &Value) -> Vec<String> {
-    let one = std::slice::from_ref(value);
-    let rows = if value.is_array() { items(value) } else { one };
-    rows.iter().map(|row| text(row, "resource_id").to_owned()).collect()
-}
-
-/// What an event says, in whichever of the contract's forms it comes: a CloudEvent, the seed's
-/// payload, or a row with the health before.
-pub(crate) struct EventView<'a> {
-    event: &'a Value,
-    status: &'a Value,
-}
-
-impl<'a> EventView<'a> {
-    /// A view of one event.
-    pub(crate) fn of(event: &'a Value) -> Self {
-        let forms = ["/data/infrastructure_status", "/infrastructure_status"];
-        let status = forms.iter().find_map(|form| event.pointer(form)).unwrap_or(event);
-        Self { event, status }
-    }
-
-    /// The resource.
-    pub(crate) fn resource_id(&self) -> &'a str {
-        text(self.status, "resource_id")
-    }
-
-    /// The health from now on.
-    pub(crate) fn status(&self) -> &'a str {
-        text(self.status, "health_status")
-    }
-
-    /// The health before; empty where none is told.
-    pub(crate) fn previous(&self) -> &'a str {
-        text(self.status, "previous_status")
-    }
-
-    /// Why.
-    pub(crate) fn reason(&self) -> &'a str {
-        text(self.status, "reason")
-    }
-
-    /// When.
-    pub(crate) fn time(&self) -> &'a str {
-        ["time", "timestamp", "health_since", "last_updated"]
-            .iter()
-            .find_map(|key| self.event[*key].as_str())
-            .unwrap_or_default()
-    }
-
-    /// When it was declared or removed: of a row that says nothing of that, when it was seen last.
-    pub(crate) fn seen(&self) -> &'a str {
-        let last = self.event["last_updated"].as_str();
-        if self.event["time"].is_null() { last.unwrap_or(self.time()) } else { self.time() }
-    }
-
-    /// The place among the resource's events.
-    pub(crate) fn sequence(&self) -> String {
-        shown(&self.event["sequence"])
-    }
-
-    /// `declared`, `changed`, `transition` or `removed`, by the CloudEvents type.
-    pub(crate) fn kind(&self) -> &'static str {
-        match text(self.event, "type") {
-            kind if kind.contains(".declared.") => "declared",
-            kind if kind.contains(".removed.") => "removed",
-            kind if kind.contains(".changed.") => "changed",
-            _ => "transition",
-        }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use serde_json::json;
-
-    use super::*;
-
-    #[test]
-    fn events_are_read_in_each_of_their_forms() {
-        let status =
-            json!({"resource_id": "a", "health_status": "WARNING", "previous_status": "HEALTHY"});
-        let cloud = json!({"type": "io.bellwether.infrastructure.resource.removed.v1", "time": "t",
-            "sequence": "3", "data": {"infrastructure_status": status}});
-        let row = json!({"resource_id": "a", "health_status": "WARNING", "sequence": 3});
-        for (event, previous, kind) in [(&cloud, "HEALTHY", "removed"), (&row, "", "transition")] {
-            let view = EventView::of(event);
-            assert_eq!((view.resource_id(), view.status()), ("a", "WARNING"));
-            assert_eq!((view.previous(), view.kind()), (previous, kind));
-            assert_eq!(view.sequence(), "3");
-        }
-        assert_eq!(items(&json!({"events": [1]})), &[json!(1)]);
     }
 }

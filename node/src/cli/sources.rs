@@ -4,6 +4,7 @@ mod rehearsal;
 
 use std::path::PathBuf;
 
+use api::response::SourceView;
 use clap::Args;
 use model::cost::money;
 use serde_json::Value;
@@ -14,9 +15,9 @@ use super::{
     client::{Client, Query},
     error::{CliError, Verdict},
     output::{Output, note},
-    rows::{items, shown, text},
+    rows::{dash, decode, names, or_dash},
     table::TableView,
-    text::{age_of, grouped, now},
+    text::{age, grouped, now},
 };
 
 const SOURCES: [&str; 4] = ["api", "v1", "infrastructure", "sources"];
@@ -41,20 +42,24 @@ pub(super) async fn run(client: &Client, output: &Output) -> Result<Verdict, Cli
     show(&sources, output)
 }
 
-fn show(sources: &Value, output: &Output) -> Result<Verdict, CliError> {
-    if items(sources).is_empty() && output.format == Format::Table {
+fn show(json: &Value, output: &Output) -> Result<Verdict, CliError> {
+    let sources: Vec<SourceView> = decode(json)?;
+    if sources.is_empty() && output.format == Format::Table {
         note("there are no sources; declare some below `sources:` in the configuration");
         return Ok(Verdict::Good);
     }
-    let names = |sources: &Value| items(sources).iter().map(|one| shown(&one["name"])).collect();
-    output.show(sources, names, |output| output.table(&table(sources)))?;
-    let is_blind = |one: &Value| matches!(text(one, "health_status"), "CRITICAL" | "UNKNOWN");
-    Ok(if items(sources).iter().any(is_blind) { Verdict::Bad } else { Verdict::Good })
+    output.show(
+        json,
+        |_| names(&sources, |one| &one.name),
+        |output| output.table(&table(&sources)),
+    )?;
+    let is_blind = |one: &SourceView| matches!(&*one.health_status, "CRITICAL" | "UNKNOWN");
+    Ok(if sources.iter().any(is_blind) { Verdict::Bad } else { Verdict::Good })
 }
 
-fn table(sources: &Value) -> TableView {
-    let (now, none) = (now(), || "-".to_owned());
-    let daily = |source: &Value, name: &str| source["metrics"]["extra"][name].as_f64();
+fn table(sources: &[SourceView]) -> TableView {
+    let now = now();
+    let daily = |source: &SourceView, name: &str| source.metrics.extra.get(name).copied();
     let mut table = TableView::new(&[
         "NAME",
         "KIND",
@@ -66,28 +71,24 @@ fn table(sources: &Value) -> TableView {
         "USD/DAY",
         "REASON",
     ]);
-    for source in items(sources) {
-        let counts = source["resources"].as_object().into_iter().flatten();
-        let counts: Vec<(&String, u64)> =
-            counts.filter_map(|(status, count)| Some((status, count.as_u64()?))).collect();
-        let all = counts.iter().map(|(_, count)| count).sum();
-        let unwell = counts.iter().filter(|(status, count)| *status != "HEALTHY" && *count > 0);
+    for source in sources {
+        let unwell =
+            source.resources.iter().filter(|(status, count)| *status != "HEALTHY" && **count > 0);
         let unwell: Vec<String> =
             unwell.map(|(status, count)| format!("{} {status}", grouped(*count))).collect();
         table.row([
-            text(source, "name"),
-            text(source, "kind"),
-            text(source, "health_status"),
-            &age_of(text(source, "last_updated"), now),
-            &grouped(all),
-            &if unwell.is_empty() { none() } else { unwell.join(", ") },
-            &daily(source, "calls_per_day")
-                .map_or_else(none, |calls| money(calls).replace(".00", "")),
-            &daily(source, "usd_per_day").map_or_else(none, money),
-            text(source, "reason"),
+            &source.name,
+            &source.kind,
+            &source.health_status,
+            &age(source.last_updated, now),
+            &grouped(source.resources.values().sum()),
+            &dash(&unwell.join(", ")),
+            &or_dash(daily(source, "calls_per_day").map(|calls| money(calls).replace(".00", ""))),
+            &or_dash(daily(source, "usd_per_day").map(money)),
+            &source.reason,
         ]);
     }
-    if items(sources).iter().all(|source| daily(source, "calls_per_day").is_none()) {
+    if sources.iter().all(|source| daily(source, "calls_per_day").is_none()) {
         table.leave_out("CALLS/DAY");
         table.leave_out("USD/DAY");
     }
@@ -99,15 +100,16 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+    use crate::cli::rows::fixture;
 
     #[test]
     fn a_source_is_shown_with_what_it_manages() {
         let sources = json!([{"name": "prod", "kind": "kubernetes", "health_status": "WARNING",
-            "last_updated": "-", "reason": "may not list jobs",
+            "last_updated": "9999-01-01T00:00:00Z", "reason": "may not list jobs",
             "resources": {"CRITICAL": 3, "HEALTHY": 1200, "UNKNOWN": 0, "WARNING": 1}}]);
-        let text = table(&sources).render(false, None);
+        let text = table(&fixture::<Vec<_>>(&sources)).render(false, None);
         let line = text.lines().nth(1).unwrap().split_whitespace().collect::<Vec<_>>().join(" ");
-        let expected = "prod kubernetes WARNING - 1,204 3 CRITICAL, 1 WARNING may not list jobs";
+        let expected = "prod kubernetes WARNING 0s 1,204 3 CRITICAL, 1 WARNING may not list jobs";
         assert_eq!(line, expected);
     }
 }

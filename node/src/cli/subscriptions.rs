@@ -1,15 +1,15 @@
 //! `bellwether subscriptions`: who consumes the events of a sink, and how far they are.
 
+use api::response::{SinkView, SubscriptionView};
 use clap::{Args, Subcommand};
 use model::delivery::SubscribeFrom;
-use serde_json::Value;
 
 use super::{
     ask::is_meant,
     client::{Client, Query},
     error::{CliError, Verdict},
     output::{Output, note},
-    rows::{items, shown, text},
+    rows::{decode, names, or_dash},
     table::TableView,
     text::{grouped, printable},
 };
@@ -82,7 +82,9 @@ pub(super) async fn run(
 ) -> Result<Verdict, CliError> {
     let sink = match &args.sink {
         Some(sink) => sink.clone(),
-        None => only_topic(&client.get(&SINKS, &[], &Query::new()).await?.body)?,
+        None => {
+            only_topic(&decode::<Vec<_>>(&client.get(&SINKS, &[], &Query::new()).await?.body)?)?
+        }
     };
     match &args.command {
         SubscriptionsCommand::List => list(&sink, client, output).await,
@@ -112,9 +114,9 @@ pub(super) async fn run(
 }
 
 /// The only sink that can have subscriptions.
-fn only_topic(sinks: &Value) -> Result<String, CliError> {
-    let topics = items(sinks).iter().filter(|sink| sink["kind"] == "pulsar");
-    let names: Vec<&str> = topics.map(|sink| text(sink, "name")).collect();
+fn only_topic(sinks: &[SinkView]) -> Result<String, CliError> {
+    let topics = sinks.iter().filter(|sink| sink.kind.as_deref() == Some("pulsar"));
+    let names: Vec<&str> = topics.map(|sink| &*sink.name).collect();
     match &names[..] {
         [only] => Ok((*only).to_owned()),
         [] => Err(CliError::Failed(
@@ -128,22 +130,26 @@ fn only_topic(sinks: &Value) -> Result<String, CliError> {
 }
 
 async fn list(sink: &str, client: &Client, output: &Output) -> Result<Verdict, CliError> {
-    let found = client.get(&SINKS, &[sink, "subscriptions"], &Query::new()).await?.body;
-    let names = |found: &Value| items(found).iter().map(|one| shown(&one["name"])).collect();
-    output.show(&found, names, |output| output.table(&table(&found)))?;
+    let json = client.get(&SINKS, &[sink, "subscriptions"], &Query::new()).await?.body;
+    let found: Vec<SubscriptionView> = decode(&json)?;
+    output.show(
+        &json,
+        |_| names(&found, |one| &one.name),
+        |output| output.table(&table(&found)),
+    )?;
     Ok(Verdict::Good)
 }
 
-fn table(found: &Value) -> TableView {
+fn table(found: &[SubscriptionView]) -> TableView {
     let headings = ["NAME", "KIND", "CONSUMERS", "BACKLOG", "LAST ACKNOWLEDGED"];
     let mut table = TableView::new(&headings);
-    for one in items(found) {
+    for one in found {
         table.row([
-            text(one, "name"),
-            &shown(&one["kind"]),
-            &shown(&one["consumers"]),
-            &grouped(one["backlog"].as_u64().unwrap_or(0)),
-            &shown(&one["last_acknowledged"]),
+            &one.name,
+            &or_dash(one.kind.as_ref()),
+            &one.consumers.to_string(),
+            &grouped(one.backlog),
+            &or_dash(one.last_acknowledged),
         ]);
     }
     table
@@ -172,11 +178,12 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+    use crate::cli::rows::fixture;
 
     #[test]
     fn the_only_topic_needs_no_name() {
-        let sink = |name: &str, kind: &str| json!({"name": name, "kind": kind});
-        let of = |sinks: Vec<Value>| only_topic(&Value::Array(sinks));
+        let sink = |name: &str, kind: &str| fixture(&json!({"name": name, "kind": kind}));
+        let of = |sinks: Vec<SinkView>| only_topic(&sinks);
         assert_eq!(of(vec![sink("file", "file"), sink("p", "pulsar")]).unwrap(), "p");
         let none = of(vec![sink("file", "file")]).unwrap_err().to_string();
         assert!(none.contains("no node publishes into a topic"), "{none}");

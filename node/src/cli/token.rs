@@ -1,17 +1,18 @@
 //! `bellwether token` and `bellwether whoami`.
 
+use api::response::{CallerView, TokenView};
 use clap::Subcommand;
 use model::{Millis, access::Role};
-use serde_json::{Value, json};
+use serde_json::json;
 
 use super::{
     args::{Format, selector},
     client::{Client, Query},
     error::{CliError, Verdict},
     output::{Output, note},
-    rows::{items, shown, text},
+    rows::{decode, names, or_dash},
     table::TableView,
-    text::{age_of, now, printable},
+    text::{age, now, printable},
 };
 
 /// Where tokens are made, listed and revoked.
@@ -72,11 +73,11 @@ pub(super) async fn run(
                     body[key] = json!(value);
                 }
             }
-            let made = client.create(&TOKENS, &body).await?.body;
-            let token = |made: &Value| vec![text(made, "token").to_owned()];
-            output.show(&made, token, |_| format!("{}\n", text(&made, "token")))?;
+            let json = client.create(&TOKENS, &body).await?.body;
+            let TokenView { id, token, .. } = decode(&json)?;
+            let token = token.unwrap_or_default();
+            output.show(&json, |_| vec![token.clone()], |_| format!("{token}\n"))?;
             if output.format == Format::Table {
-                let id = text(&made, "id");
                 note(&format!(
                     "this is shown once; to show it to a node: export BELLWETHER_TOKEN=…; to revoke it: bellwether \
                      token revoke {id}"
@@ -84,12 +85,17 @@ pub(super) async fn run(
             }
         }
         TokenCommand::List => {
-            let tokens = client.get(&TOKENS, &[], &Query::new()).await?.body;
-            let ids = |tokens: &Value| items(tokens).iter().map(|one| shown(&one["id"])).collect();
-            output.show(&tokens, ids, |output| output.table(&table(&tokens)))?;
+            let json = client.get(&TOKENS, &[], &Query::new()).await?.body;
+            let tokens: Vec<TokenView> = decode(&json)?;
+            output.show(
+                &json,
+                |_| names(&tokens, |one| &one.id),
+                |output| output.table(&table(&tokens)),
+            )?;
         }
         TokenCommand::Revoke { id } => {
-            let tokens = client.get(&TOKENS, &[], &Query::new()).await?.body;
+            let tokens: Vec<TokenView> =
+                decode(&client.get(&TOKENS, &[], &Query::new()).await?.body)?;
             let id = meant(&tokens, id)?;
             client.delete(&TOKENS, &[id]).await?;
             note(&format!("{} is revoked", printable(id)));
@@ -99,10 +105,10 @@ pub(super) async fn run(
 }
 
 /// The id of the token that has this id or name.
-fn meant<'a>(tokens: &'a Value, wanted: &str) -> Result<&'a str, CliError> {
-    let with =
-        |key: &'static str| items(tokens).iter().filter(move |token| text(token, key) == wanted);
-    let found: Vec<&str> = with("id").chain(with("name")).map(|token| text(token, "id")).collect();
+fn meant<'a>(tokens: &'a [TokenView], wanted: &str) -> Result<&'a str, CliError> {
+    let by_id = tokens.iter().filter(|token| token.id == wanted);
+    let by_name = tokens.iter().filter(|token| token.name == wanted);
+    let found: Vec<&str> = by_id.chain(by_name).map(|token| &*token.id).collect();
     let wanted = printable(wanted);
     match found[..] {
         [only] => Ok(only),
@@ -116,17 +122,17 @@ fn meant<'a>(tokens: &'a Value, wanted: &str) -> Result<&'a str, CliError> {
     }
 }
 
-fn table(tokens: &Value) -> TableView {
+fn table(tokens: &[TokenView]) -> TableView {
     let now = now();
     let mut table = TableView::new(&["ID", "NAME", "ROLE", "SELECTOR", "MADE", "EXPIRES"]);
-    for token in items(tokens) {
+    for token in tokens {
         table.row([
-            text(token, "id"),
-            text(token, "name"),
-            text(token, "role"),
-            text(token, "selector"),
-            &age_of(text(token, "made_at"), now),
-            &shown(&token["expires_at"]),
+            &token.id,
+            &token.name,
+            &token.role,
+            &token.selector,
+            &age(token.made_at, now),
+            &or_dash(token.expires_at),
         ]);
     }
     table
@@ -134,31 +140,35 @@ fn table(tokens: &Value) -> TableView {
 
 /// Shows who the caller is to the node.
 pub(super) async fn whoami(client: &Client, output: &Output) -> Result<Verdict, CliError> {
-    let me = client.get(&ME, &[], &Query::new()).await?.body;
-    output.show(&me, |me| vec![shown(&me["id"])], |_| described(&me))?;
+    let json = client.get(&ME, &[], &Query::new()).await?.body;
+    let me: CallerView = decode(&json)?;
+    output.show(&json, |_| vec![or_dash(me.id.as_ref())], |_| described(&me))?;
     Ok(Verdict::Good)
 }
 
-fn described(me: &Value) -> String {
-    if me["id"].is_null() {
+fn described(me: &CallerView) -> String {
+    let Some(id) = &me.id else {
         return "anybody: this node asks nobody for credentials\n".to_owned();
-    }
-    let (id, name) = (printable(text(me, "id")), printable(text(me, "name")));
+    };
+    let (id, name) = (printable(id), printable(&me.name));
     let name = if name.is_empty() { String::new() } else { format!(" ({name})") };
-    let reach = match text(me, "selector") {
+    let reach = match me.selector.as_str() {
         "" => "all resources".to_owned(),
         selector => format!("resources with {}", printable(selector)),
     };
-    format!("{id}{name}, {} of {reach}\n", text(me, "role"))
+    format!("{id}{name}, {} of {reach}\n", me.role)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::cli::rows::fixture;
 
     #[test]
     fn a_token_is_revoked_by_its_name_if_no_other_has_that() {
-        let tokens = json!([{"id": "1", "name": "ann"}, {"id": "2", "name": "ci"}, {"id": "3", "name": "ci"}]);
+        let tokens: Vec<TokenView> = fixture(
+            &json!([{"id": "1", "name": "ann"}, {"id": "2", "name": "ci"}, {"id": "3", "name": "ci"}]),
+        );
         assert_eq!(["2", "ann"].map(|wanted| meant(&tokens, wanted).unwrap()), ["2", "1"]);
         assert!(meant(&tokens, "ci").unwrap_err().to_string().contains("2, 3"));
         assert!(meant(&tokens, "bob").unwrap_err().to_string().contains("no token bob"));
@@ -168,8 +178,11 @@ mod tests {
     fn people_read_who_they_are() {
         let me =
             json!({"id": "token:a1", "name": "ci", "role": "operator", "selector": "team=shop"});
-        assert_eq!(described(&me), "token:a1 (ci), operator of resources with team=shop\n");
+        assert_eq!(
+            described(&fixture(&me)),
+            "token:a1 (ci), operator of resources with team=shop\n"
+        );
         let anybody = json!({"id": null, "name": "", "role": "admin", "selector": ""});
-        assert!(described(&anybody).starts_with("anybody"));
+        assert!(described(&fixture(&anybody)).starts_with("anybody"));
     }
 }

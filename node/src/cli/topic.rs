@@ -10,10 +10,10 @@ use tokio::time::sleep;
 use super::{
     args::TailArgs,
     error::{CliError, Verdict},
-    events::line_with_id,
+    events::line,
     offsets::Offsets,
     output::{Output, note},
-    rows::{EventView, text},
+    rows::{decode, text},
 };
 
 /// How long to wait before a partition that has ended is read again.
@@ -91,23 +91,14 @@ fn is_wanted(args: &TailArgs, event: &Value) -> bool {
 
 fn show(event: &Value, output: &Output) -> Result<(), CliError> {
     let subject = text(event, "subject");
+    let view = decode(event)?;
     output.show_one(event, subject, |output| {
         if text(event, "type").ends_with(".gap.v1") {
             let (from, to) = (&event["data"]["from"], &event["data"]["to"]);
             return format!("events {from} to {to} of shard {} are lost\n", event["shard"]);
         }
-        line_with_id(output, kind(event), &EventView::of(event), subject)
+        line(output, &view, subject)
     })
-}
-
-/// As a watch calls it.
-fn kind(event: &Value) -> &'static str {
-    match text(event, "type") {
-        kind if kind.ends_with("resource.declared.v1") => "declared",
-        kind if kind.ends_with("resource.removed.v1") => "removed",
-        kind if kind.ends_with("resource.changed.v1") => "changed",
-        _ => "transition",
-    }
 }
 
 #[cfg(test)]

@@ -27,7 +27,6 @@ use super::{
     config::event_files,
     error::{CliError, Verdict},
     output::{Output, note},
-    rows::text,
 };
 use acknowledged::Acknowledged;
 use findings::Report;
@@ -43,7 +42,8 @@ pub(super) fn run(files: &[PathBuf], output: &Output) -> Result<Verdict, CliErro
 /// The same of the files of a node's own sink, while it runs.
 pub(super) async fn run_own(client: &Client, output: &Output) -> Result<Verdict, CliError> {
     let mut files = event_files(client).await?;
-    let acknowledged = Acknowledged::of(|sink| text(sink, "kind") == "file", client).await?;
+    let acknowledged =
+        Acknowledged::of(|sink| sink.kind.as_deref() == Some("file"), client).await?;
     let merge = loop {
         let merge = Merge::open(&files);
         let now = event_files(client).await?;

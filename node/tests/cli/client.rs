@@ -61,6 +61,25 @@ fn a_list_is_followed_over_its_pages_and_shown_as_a_table() {
 }
 
 #[test]
+fn a_list_from_a_newer_node_is_shown_and_printed_unchanged() {
+    let mut newer = row("host:a", "DEGRADED");
+    (newer["resource_type"], newer["orbit"]) = (json!("SATELLITE"), json!({"km": 400}));
+    let rows = json!([newer]);
+    let server = Server::start(vec![(format!("{RESOURCES}?limit=5000"), Canned::json(&rows))]);
+    let run = server.run(&["get"]);
+    assert!(run.stdout.contains("host:a  SATELLITE  DEGRADED"), "{run:?}");
+    assert_eq!(server.run(&["get", "-o", "json"]).stdout, format!("{rows:#}\n"));
+}
+
+#[test]
+fn a_response_that_cannot_be_decoded_names_the_field() {
+    let sinks = Canned::json(&json!([{"name": "file", "lag_events": "many"}]));
+    let run = Server::start(vec![("/api/v1/sinks".to_owned(), sinks)]).run(&["sinks"]);
+    assert_eq!((run.code, run.stdout.as_str()), (1, ""), "{run:?}");
+    assert!(run.stderr.contains("cannot decode the response: /0/lag_events: invalid"), "{run:?}");
+}
+
+#[test]
 fn filters_are_sent_as_the_contract_names_them() {
     let path = format!(
         "{RESOURCES}?resource_type=HOST&labels=team%3Dshop&namespace=web&health_status=CRITICAL&limit=5000"

@@ -1,15 +1,16 @@
 //! `bellwether incidents`.
 
+use api::response::IncidentView;
 use clap::Subcommand;
 use model::{Millis, WallTime};
 use serde_json::{Value, json};
 
-use super::{lines, listed, texts};
+use super::{lines, listed};
 use crate::cli::{
     client::Client,
     error::{CliError, Verdict},
     output::Output,
-    rows::{items, text},
+    rows::decode,
     table::TableView,
     text::{age_of, now, printable_lines},
 };
@@ -57,11 +58,9 @@ pub(crate) enum IncidentsCommand {
     },
 }
 
-fn lasted(incident: &Value) -> String {
-    age_of(
-        text(incident, "started_at"),
-        WallTime::parse_rfc3339(text(incident, "ended_at")).unwrap_or_else(now),
-    )
+fn lasted(incident: &IncidentView) -> String {
+    let ended = incident.ended_at.as_deref().and_then(WallTime::parse_rfc3339);
+    age_of(&incident.started_at, ended.unwrap_or_else(now))
 }
 
 pub(super) async fn list(
@@ -76,22 +75,21 @@ pub(super) async fn list(
         .body;
     let mut table =
         TableView::new(&["ID", "STATE", "SEVERITY", "AGE", "LASTED", "TAKEN BY", "TITLE"]);
-    for row in items(&all) {
-        let [state, severity, by, title] =
-            ["state", "severity", "acknowledged_by", "title"].map(|key| text(row, key));
+    let incidents: Vec<IncidentView> = decode(&all)?;
+    for row in &incidents {
         table.row([
-            &row["id"].to_string(),
-            state,
-            severity,
-            &age_of(text(row, "started_at"), now()),
+            &row.id.to_string(),
+            &row.state,
+            &row.severity,
+            &age_of(&row.started_at, now()),
             &lasted(row),
-            by,
-            title,
+            row.acknowledged_by.as_deref().unwrap_or_default(),
+            &row.title,
         ]);
     }
     listed(
         &all,
-        "id",
+        incidents.iter().map(|incident| incident.id.to_string()).collect(),
         (&table, if open { "No incident is open." } else { "There has been no incident." }),
         output,
     )
@@ -120,67 +118,40 @@ pub(super) async fn run(
             return output.print(&printable_lines(&report)).map(|()| Verdict::Good);
         }
     };
-    output.show(
-        &answer.body,
-        |incident| vec![incident["id"].to_string()],
-        |_| shown(&answer.body),
-    )?;
+    let incident: IncidentView = decode(&answer.body)?;
+    output.show(&answer.body, |_| vec![incident.id.to_string()], |_| shown(&incident))?;
     Ok(Verdict::Good)
 }
 
-fn shown(incident: &Value) -> String {
-    let (impact, named) = (
-        incident["impact"].as_u64().unwrap_or_default() as usize,
-        texts(&incident["affected"], ""),
-    );
-    let more = if impact > named.len() {
-        format!(" and {} more", impact - named.len())
-    } else {
-        String::new()
+fn shown(incident: &IncidentView) -> String {
+    let more = match incident.impact.saturating_sub(incident.affected.len()) {
+        0 => String::new(),
+        more => format!(" and {more} more"),
     };
+    let notified = Some(incident.notified.join(", ")).filter(|all| !all.is_empty());
+    let earlier: Vec<String> = incident.similar.iter().map(ToString::to_string).collect();
     let facts = [
-        ("State", format!("{}, for {}", text(incident, "state"), lasted(incident))),
-        ("Taken by", text(incident, "acknowledged_by").to_owned()),
-        ("Cause", text(incident, "cause").to_owned()),
-        ("Affected", named.join(", ") + &more),
-        (
-            "Notified",
-            Some(texts(&incident["notified"], "").join(", "))
-                .filter(|all| !all.is_empty())
-                .unwrap_or_else(|| "nobody".to_owned()),
-        ),
-        ("Runbook", text(incident, "runbook").to_owned()),
-        (
-            "Earlier",
-            items(&incident["similar"])
-                .iter()
-                .map(ToString::to_string)
-                .collect::<Vec<_>>()
-                .join(", "),
-        ),
+        ("State", format!("{}, for {}", incident.state, lasted(incident))),
+        ("Taken by", incident.acknowledged_by.clone().unwrap_or_default()),
+        ("Cause", incident.cause.clone()),
+        ("Affected", incident.affected.join(", ") + &more),
+        ("Notified", notified.unwrap_or_else(|| "nobody".to_owned())),
+        ("Runbook", incident.runbook.clone().unwrap_or_default()),
+        ("Earlier", earlier.join(", ")),
     ];
     let facts = facts
         .into_iter()
         .filter(|(_, value)| !value.is_empty())
         .map(|(name, value)| format!("{:10}{value}", format!("{name}:")));
-    let head = format!("Incident {}: {}", incident["id"], text(incident, "title"));
-    lines(
-        &[head]
-            .into_iter()
-            .chain(facts)
-            .chain([String::new()])
-            .chain(timeline(incident))
-            .collect::<Vec<_>>(),
-    )
+    let head = format!("Incident {}: {}", incident.id, incident.title);
+    let all = [head].into_iter().chain(facts).chain([String::new()]).chain(timeline(incident));
+    lines(&all.collect::<Vec<_>>())
 }
 
-pub(super) fn timeline(incident: &Value) -> impl Iterator<Item = String> {
-    items(&incident["timeline"]).iter().map(|moment| {
-        let times = if moment["times"] == 1 {
-            String::new()
-        } else {
-            format!(" ({} times)", moment["times"])
-        };
-        format!("  {:.19}Z  {}{times}", text(moment, "at"), text(moment, "text"))
+pub(super) fn timeline(incident: &IncidentView) -> impl Iterator<Item = String> {
+    incident.timeline.iter().map(|moment| {
+        let times =
+            if moment.times == 1 { String::new() } else { format!(" ({} times)", moment.times) };
+        format!("  {:.19}Z  {}{times}", moment.at, moment.text)
     })
 }

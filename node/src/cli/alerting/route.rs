@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 
 use alerts::{Labels, Routing};
+use api::response::IncidentView;
 use clap::Subcommand;
 use model::{Millis, WallTime};
 use serde_json::{Value, json};
@@ -12,7 +13,7 @@ use crate::cli::{
     client::Client,
     error::{CliError, Verdict},
     output::{Output, note},
-    rows::{items, text},
+    rows::{decode, items, text},
     table::TableView,
     text::{now, printable},
 };
@@ -97,18 +98,19 @@ async fn replay(
         .get(&["api", "v1", "incidents"], &[], &vec![("limit", "1000".to_owned())])
         .await?
         .body;
+    let incidents: Vec<IncidentView> = decode(&incidents)?;
+    let mut ids = Vec::new();
     let (mut table, mut all) =
         (TableView::new(&["INCIDENT", "FIRED", "WAS SENT TO", "WOULD GO TO", "ALERT"]), Vec::new());
-    for (incident, alert) in items(&incidents)
+    for (incident, alert) in incidents
         .iter()
-        .flat_map(|incident| items(&incident["alerts"]).iter().map(move |alert| (incident, alert)))
+        .flat_map(|incident| incident.alerts.iter().map(move |alert| (incident, alert)))
     {
-        let Some(at) = WallTime::parse_rfc3339(text(alert, "fired_at")).filter(|at| *at >= since)
-        else {
+        let Some(at) = WallTime::parse_rfc3339(&alert.fired_at).filter(|at| *at >= since) else {
             continue;
         };
-        let labels: Labels = serde_json::from_value(alert["labels"].clone()).unwrap_or_default();
-        let routes = routed(routing, &labels, at);
+        let labels = &alert.labels;
+        let routes = routed(routing, labels, at);
         let shown = |route: &Value| {
             format!(
                 "{}{}",
@@ -118,16 +120,17 @@ async fn replay(
         };
         let would = items(&routes).iter().map(shown).collect::<Vec<_>>().join(",");
         table.row([
-            &incident["id"].to_string(),
+            &incident.id.to_string(),
             &format!("{:.19}Z", at.to_string()),
-            &texts(&incident["notified"], "").join(","),
+            &incident.notified.join(","),
             &would,
-            &alerts::shown(&labels),
+            &alerts::shown(labels),
         ]);
-        all.push(json!({"incident": incident["id"], "fired_at": at, "labels": labels, "notified": incident["notified"], "routes": routes}));
+        ids.push(incident.id.to_string());
+        all.push(json!({"incident": incident.id, "fired_at": at, "labels": labels, "notified": incident.notified, "routes": routes}));
     }
-    if items(&incidents).len() == 1_000 {
+    if incidents.len() == 1_000 {
         note("note: only the last 1,000 incidents are looked at");
     }
-    listed(&all.into(), "incident", (&table, "No alert has fired within that time."), output)
+    listed(&all.into(), ids, (&table, "No alert has fired within that time."), output)
 }

@@ -1,14 +1,14 @@
 //! `bellwether uptime`.
 
+use api::response::{SummaryView, TimelineView, UptimeView};
 use clap::Args;
 use model::{Millis, ResourceId};
-use serde_json::Value;
 
 use crate::cli::{
     client::Client,
     error::{CliError, Verdict},
     output::Output,
-    rows::{items, text},
+    rows::{decode, names},
     table::TableView,
     text::printable_lines,
 };
@@ -63,16 +63,21 @@ pub(super) async fn run(
     }
     let rest = args.id.as_ref().map_or(vec!["summary"], |id| vec![id.as_str(), "timeline"]);
     let answer = client.get(&["api", "v1", "uptime"], &rest, &query).await?.body;
-    let tables = if args.id.is_some() { of_one(&answer) } else { of_all(&answer) };
+    let (tables, incidents) = if args.id.is_some() {
+        let timeline: TimelineView = decode(&answer)?;
+        (of_one(&timeline), timeline.incidents)
+    } else {
+        let summary: SummaryView = decode(&answer)?;
+        (of_all(&summary), summary.incidents)
+    };
     let shown = |output: &Output| {
         tables.iter().map(|table| output.table(table)).collect::<Vec<_>>().join("\n")
     };
-    output.show(&answer, |answer| super::texts(&answer["incidents"], "resource_id"), shown)?;
+    output.show(&answer, |_| names(&incidents, |span| &span.resource_id), shown)?;
     Ok(Verdict::Good)
 }
 
-fn span(seconds: &Value) -> String {
-    let seconds = seconds.as_f64().unwrap_or_default();
+fn span(seconds: f64) -> String {
     format!(
         "{}{}",
         if seconds < 0.0 { "-" } else { "" },
@@ -81,14 +86,17 @@ fn span(seconds: &Value) -> String {
 }
 
 /// Rounded down, so that what was down once never reads 100.
-fn percent(value: &Value) -> String {
-    value.as_f64().map_or_else(
+fn percent(value: Option<f64>) -> String {
+    value.map_or_else(
         || "-".to_owned(),
         |percent| format!("{:.3} %", (percent * 1e3 + 1e-6).floor() / 1e3),
     )
 }
 
-fn sums<'a>(first: &'static str, rows: impl Iterator<Item = (&'a str, &'a Value)>) -> TableView {
+fn sums<'a>(
+    first: &'static str,
+    rows: impl Iterator<Item = (&'a str, &'a UptimeView)>,
+) -> TableView {
     let mut table = TableView::new(&[
         first,
         "UPTIME",
@@ -101,11 +109,11 @@ fn sums<'a>(first: &'static str, rows: impl Iterator<Item = (&'a str, &'a Value)
     for (name, row) in rows {
         let [down, degraded, unknown, maintenance] =
             ["CRITICAL", "WARNING", "UNKNOWN", "MAINTENANCE"]
-                .map(|status| span(&row["seconds"][status]));
+                .map(|status| span(row.seconds.get(status).copied().unwrap_or_default()));
         table.row([
             name,
-            &percent(&row["uptime_percent"]),
-            &percent(&row["coverage_percent"]),
+            &percent(row.uptime_percent),
+            &percent(row.coverage_percent),
             &down,
             &degraded,
             &unknown,
@@ -115,37 +123,34 @@ fn sums<'a>(first: &'static str, rows: impl Iterator<Item = (&'a str, &'a Value)
     table
 }
 
-fn of_one(answer: &Value) -> Vec<TableView> {
+fn of_one(answer: &TimelineView) -> Vec<TableView> {
     let mut table = TableView::new(&["FROM", "LASTED", "STATUS", "REASON"]);
-    for row in items(&answer["timeline"]) {
+    for row in &answer.timeline {
         table.row([
-            &format!("{:.19}Z", text(row, "from")),
-            &span(&row["duration_seconds"]),
-            text(row, "health_status"),
-            text(row, "reason"),
+            &format!("{:.19}Z", row.from),
+            &span(row.duration_seconds),
+            &row.health_status,
+            &row.reason,
         ]);
     }
-    vec![table, sums("RESOURCE", [(text(answer, "resource_id"), answer)].into_iter())]
+    let TimelineView { uptime_percent, coverage_percent, .. } = *answer;
+    let total = UptimeView { uptime_percent, coverage_percent, seconds: answer.seconds.clone() };
+    vec![table, sums("RESOURCE", [(&*answer.resource_id, &total)].into_iter())]
 }
 
-fn of_all(answer: &Value) -> Vec<TableView> {
-    let types =
-        answer["by_type"].as_object().into_iter().flatten().map(|(name, row)| (&**name, row));
+fn of_all(answer: &SummaryView) -> Vec<TableView> {
+    let types = answer.by_type.iter().map(|(name, row)| (&**name, row));
     let mut objectives = TableView::new(&["OBJECTIVE", "TARGET", "UPTIME", "BUDGET", "LEFT"]);
-    for row in items(&answer["objectives"]) {
-        let [target, uptime] =
-            [&row["target_percent"], &row["uptime"]["uptime_percent"]].map(percent);
+    for row in &answer.objectives {
+        let [target, uptime] = [Some(row.target_percent), row.uptime.uptime_percent].map(percent);
         objectives.row([
-            text(row, "name"),
+            &row.name,
             &target,
             &uptime,
-            &span(&row["budget_seconds"]),
-            &span(&row["budget_left_seconds"]),
+            &span(row.budget_seconds),
+            &span(row.budget_left_seconds),
         ]);
     }
-    let objectives = Some(objectives).filter(|_| !items(&answer["objectives"]).is_empty());
-    [sums("TYPE", types.chain([("all", &answer["overall"])]))]
-        .into_iter()
-        .chain(objectives)
-        .collect()
+    let objectives = Some(objectives).filter(|_| !answer.objectives.is_empty());
+    [sums("TYPE", types.chain([("all", &answer.overall)]))].into_iter().chain(objectives).collect()
 }

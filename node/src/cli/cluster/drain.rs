@@ -5,7 +5,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use serde_json::Value;
+use api::response::ClusterView;
 use tokio::time::sleep;
 
 use super::{NODES, ask};
@@ -13,7 +13,7 @@ use crate::cli::{
     client::{Client, Query},
     error::{CliError, Verdict},
     output::note,
-    rows::{items, shown, text},
+    rows::dash,
 };
 
 const LOOK: Duration = Duration::from_millis(500);
@@ -45,7 +45,7 @@ pub(super) async fn run(node: &str, client: &Client) -> Result<Verdict, CliError
     client.post(&NODES, &[node, "drain"], &Query::new()).await?;
     let mut pace = Pace { seen: None, since: Instant::now() };
     loop {
-        let (progress, now) = (progress(&ask(client).await?, node), Instant::now());
+        let (progress, now) = (progress(&ask(client).await?.0, node), Instant::now());
         let (leads, votes) = (progress.leads, progress.votes);
         if pace.see(&progress, now) {
             note(&format!("{node} leads {leads} groups and votes in {votes}"));
@@ -95,19 +95,17 @@ impl Progress {
     }
 }
 
-fn progress(cluster: &Value, node: &str) -> Progress {
-    let nodes = || items(&cluster["nodes"]).iter();
+fn progress(cluster: &ClusterView, node: &str) -> Progress {
+    let nodes = || cluster.nodes.iter();
     // As the node finds it: a name may be a number.
-    let named = nodes().find(|known| {
-        text(known, "standing") != "removed" && text(known, "name").eq_ignore_ascii_case(node)
-    });
-    let by_id =
-        || nodes().find(|known| known["node_id"].as_u64().is_some_and(|id| node.parse() == Ok(id)));
-    let id = named.or_else(by_id).map_or(Value::Null, |known| known["node_id"].clone());
-    let groups = || items(&cluster["shards"]).iter().chain([&cluster["meta"]]);
-    let votes = groups().filter(|group| items(&group["voters"]).contains(&id)).count();
-    let leads = groups().filter(|group| group["leader"] == id && !id.is_null()).count();
-    let moves: Vec<String> = items(&cluster["moves"]).iter().map(shown).collect();
+    let named =
+        nodes().find(|known| known.standing != "removed" && known.name.eq_ignore_ascii_case(node));
+    let by_id = || nodes().find(|known| node.parse() == Ok(known.node_id.0));
+    let id = named.or_else(by_id).map(|known| known.node_id);
+    let groups = || cluster.shards.iter().map(|shard| &shard.group).chain([&cluster.meta]);
+    let votes = groups().filter(|group| id.is_some_and(|id| group.voters.contains(&id))).count();
+    let leads = groups().filter(|group| id.is_some() && group.leader == id).count();
+    let moves: Vec<String> = cluster.moves.iter().map(|line| dash(line)).collect();
     let reason = |line: &String| line.split_once("blocked: ").map(|(_, why)| why.to_owned());
     Progress {
         leads: leads as u64,
@@ -122,12 +120,13 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+    use crate::cli::rows::fixture;
 
     fn seen(leader: u64, moves: &[&str]) -> Progress {
         let group = json!({"leader": leader, "voters": [1, 3]});
         let nodes = json!([{"node_id": 1, "name": "n1"}, {"node_id": 3, "name": "n3"}]);
         let cluster = json!({"nodes": nodes, "meta": group, "shards": [group], "moves": moves});
-        progress(&cluster, "N3")
+        progress(&fixture(&cluster), "N3")
     }
 
     /// For how many seconds the same is looked at.
@@ -158,7 +157,7 @@ mod tests {
         let group = json!({"leader": 2, "voters": [2]});
         let nodes = json!([{"node_id": 2, "name": "3"}, {"node_id": 3, "name": "2"}]);
         let cluster = json!({"nodes": nodes, "meta": group, "shards": [], "moves": []});
-        let leads = |node| progress(&cluster, node).leads;
+        let leads = |node| progress(&fixture(&cluster), node).leads;
         assert_eq!((leads("3"), leads("2")), (1, 0));
     }
 

@@ -2,9 +2,10 @@
 
 use std::time::{Duration, Instant};
 
+use api::{Founded, response::TokenView};
 use clap::Args;
 use reqwest::StatusCode;
-use serde_json::{Value, json};
+use serde_json::json;
 use tokio::time::sleep;
 
 use super::CLUSTER;
@@ -12,7 +13,7 @@ use crate::cli::{
     client::{Client, Query},
     error::{CliError, Verdict},
     output::{Output, note},
-    rows::{shown, text},
+    rows::{dash, decode},
     token::TOKENS,
 };
 
@@ -37,34 +38,35 @@ pub(super) async fn run(
     output: &Output,
 ) -> Result<Verdict, CliError> {
     let query: Query = if args.alone { vec![("alone", "true".to_owned())] } else { Query::new() };
-    let mut founded = client.post(&CLUSTER, &["init"], &query).await?.body;
+    let mut json = client.post(&CLUSTER, &["init"], &query).await?.body;
+    let (founded, mut admin): (Founded, _) = (decode(&json)?, None);
     if let Some(name) = &args.admin {
-        founded["token"] = first_token(name, client).await?;
+        let token = first_token(name, client).await?;
+        json["token"] = json!(token);
+        admin = Some((name.as_str(), token));
     }
-    let human = |_: &Output| described(&founded, args.admin.as_deref());
-    output.show(&founded, |founded| vec![text(founded, "name").to_owned()], human)?;
+    output.show(&json, |_| vec![founded.name.clone()], |_| described(&founded, admin))?;
     note("the other nodes join by themselves; see `bellwether cluster status`");
     Ok(Verdict::Good)
 }
 
-fn described(founded: &Value, admin: Option<&str>) -> String {
-    let (name, node) = (shown(&founded["name"]), shown(&founded["node"]));
-    let shards = founded["shards"].as_u64().unwrap_or(0);
+fn described(founded: &Founded, admin: Option<(&str, String)>) -> String {
+    let (name, node, shards) = (dash(&founded.name), dash(&founded.node), founded.shards);
     let mut text =
         format!("cluster {name} is founded with {shards} shards; {node} is its first node\n");
-    if let Some(admin) = admin {
-        let token = shown(&founded["token"]);
+    if let Some((admin, token)) = admin {
+        let token = dash(&token);
         text += &format!("the token of {admin}, an admin, which is shown this once:\n{token}\n");
     }
     text
 }
 
 /// The node has to begin its work first.
-async fn first_token(name: &str, client: &Client) -> Result<Value, CliError> {
+async fn first_token(name: &str, client: &Client) -> Result<String, CliError> {
     let (began, body) = (Instant::now(), json!({"name": name, "role": "admin"}));
     loop {
         let error = match client.create(&TOKENS, &body).await {
-            Ok(mut made) => return Ok(made.body["token"].take()),
+            Ok(made) => return Ok(decode::<TokenView>(&made.body)?.token.unwrap_or_default()),
             Err(error) => error,
         };
         let is_early = match &error {
@@ -84,12 +86,13 @@ async fn first_token(name: &str, client: &Client) -> Result<Value, CliError> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::cli::rows::fixture;
 
     #[test]
     fn people_read_what_was_founded_and_the_token_if_there_is_one() {
-        let founded = json!({"name": "home", "node": "n1", "shards": 16, "token": "bw_a_b"});
+        let founded = fixture(&json!({"name": "home", "node": "n1", "shards": 16}));
         let text = described(&founded, None);
         assert_eq!(text, "cluster home is founded with 16 shards; n1 is its first node\n");
-        assert!(described(&founded, Some("ann")).ends_with(":\nbw_a_b\n"));
+        assert!(described(&founded, Some(("ann", "bw_a_b".to_owned()))).ends_with(":\nbw_a_b\n"));
     }
 }

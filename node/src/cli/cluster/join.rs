@@ -10,7 +10,7 @@ use crate::cli::{
     client::Client,
     error::{CliError, Verdict},
     output::note,
-    rows::shown,
+    rows::dash,
 };
 
 const LOOK: Duration = Duration::from_secs(1);
@@ -19,8 +19,8 @@ pub(super) async fn wait(client: &Client) -> Result<Verdict, CliError> {
     let mut told = String::new();
     loop {
         match ask(client).await {
-            Ok(cluster) => {
-                let (node, name) = (shown(&cluster["node_id"]), shown(&cluster["name"]));
+            Ok((cluster, _)) => {
+                let (node, name) = (cluster.node_id, dash(&cluster.name));
                 note(&format!("it is node {node} of cluster {name}"));
                 return Ok(Verdict::Good);
             }

@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use serde_json::Value;
+use api::response::{ClusterNodeView, ClusterView};
+use model::NodeId;
 use tokio::time::sleep;
 
 use super::ask;
@@ -11,7 +12,7 @@ use crate::cli::{
     error::{CliError, Verdict},
     output::{Output, note},
     quantity::size,
-    rows::{items, shown, text},
+    rows::{dash, names, or_dash},
     table::TableView,
     text::{grouped, now},
 };
@@ -21,8 +22,12 @@ const LOOK: Duration = Duration::from_secs(1);
 
 /// Shows it once.
 pub(super) async fn show(client: &Client, output: &Output) -> Result<Verdict, CliError> {
-    let cluster = ask(client).await?;
-    print(&cluster, output)?;
+    let (cluster, json) = ask(client).await?;
+    output.show(
+        &json,
+        |_| names(&cluster.nodes, |node| &node.name),
+        |output| human(&cluster, output),
+    )?;
     Ok(if is_well(&cluster) { Verdict::Good } else { Verdict::Bad })
 }
 
@@ -31,11 +36,11 @@ pub(super) async fn watch(client: &Client, output: &Output) -> Result<Verdict, C
     let mut shown = String::new();
     loop {
         match ask(client).await {
-            Ok(cluster) => {
+            Ok((cluster, json)) => {
                 let seen = human(&cluster, output);
                 if seen != shown {
                     note(&format!("\n{}", now()));
-                    output.show_one(&cluster, text(&cluster, "name"), |_| seen.clone())?;
+                    output.show_one(&json, &cluster.name, |_| seen.clone())?;
                     shown = seen;
                 }
             }
@@ -52,21 +57,15 @@ pub(super) async fn watch(client: &Client, output: &Output) -> Result<Verdict, C
     }
 }
 
-fn print(cluster: &Value, output: &Output) -> Result<(), CliError> {
-    let names =
-        |cluster: &Value| items(&cluster["nodes"]).iter().map(|n| shown(&n["name"])).collect();
-    output.show(cluster, names, |output| human(cluster, output))
-}
-
 /// Whether every node answers and every shard has a leader.
-fn is_well(cluster: &Value) -> bool {
-    let answers = items(&cluster["nodes"]).iter().all(|node| node["error"].is_null());
-    let led = items(&cluster["shards"]).iter().all(|shard| !shard["leader"].is_null());
-    answers && led && !cluster["meta"]["leader"].is_null()
+fn is_well(cluster: &ClusterView) -> bool {
+    let answers = cluster.nodes.iter().all(|node| node.error.is_none());
+    let led = cluster.shards.iter().all(|shard| shard.group.leader.is_some());
+    answers && led && cluster.meta.leader.is_some()
 }
 
-fn human(cluster: &Value, output: &Output) -> String {
-    let mut told = format!("Cluster {} ({})\n\n", shown(&cluster["name"]), shown(&cluster["id"]));
+fn human(cluster: &ClusterView, output: &Output) -> String {
+    let mut told = format!("Cluster {} ({})\n\n", dash(&cluster.name), dash(&cluster.id));
     told.push_str(&output.table(&nodes(cluster)));
     told.push('\n');
     told.push_str(&output.table(&shards(cluster)));
@@ -82,14 +81,14 @@ fn human(cluster: &Value, output: &Output) -> String {
 }
 
 /// Who may be away for a restart, and who waits for that.
-fn turns(cluster: &Value) -> String {
-    let turns = &cluster["turns"];
+fn turns(cluster: &ClusterView) -> String {
+    let turns = &cluster.turns;
     let mut told = String::new();
-    if let Some(node) = turns["node_id"].as_u64() {
-        let since = shown(&turns["since"]);
+    if let Some(node) = turns.node_id {
+        let since = or_dash(turns.since.as_ref());
         told += &format!("\n{} may be restarted since {since}\n", name_of(cluster, node));
     }
-    let waiting = list(cluster, &turns["waiting"]);
+    let waiting = list(cluster, &turns.waiting);
     if waiting != "-" {
         told += &format!("\nWaiting to be restarted: {waiting}\n");
     }
@@ -97,9 +96,9 @@ fn turns(cluster: &Value) -> String {
 }
 
 /// What is being done to replicas, and to those of which groups: of many, it is often the same.
-fn moves(cluster: &Value) -> Vec<(Vec<String>, String)> {
+fn moves(cluster: &ClusterView) -> Vec<(Vec<String>, String)> {
     let mut told: Vec<(Vec<String>, String)> = Vec::new();
-    for line in items(&cluster["moves"]).iter().map(shown) {
+    for line in cluster.moves.iter().map(|line| dash(line)) {
         let (group, what) = line.split_once(": ").unwrap_or((&line, ""));
         match told.iter_mut().find(|(_, known)| known == what) {
             Some((groups, _)) => groups.push(group.to_owned()),
@@ -121,7 +120,7 @@ fn together(groups: &[String]) -> String {
     others.chain(shards).collect::<Vec<_>>().join(", ")
 }
 
-fn nodes(cluster: &Value) -> TableView {
+fn nodes(cluster: &ClusterView) -> TableView {
     let headings = &[
         "NODE",
         "NAME",
@@ -137,56 +136,49 @@ fn nodes(cluster: &Value) -> TableView {
         "ERROR",
     ];
     let mut table = TableView::new(headings);
-    for node in items(&cluster["nodes"]) {
-        let state = match (text(node, "standing"), node["error"].is_null()) {
+    for node in &cluster.nodes {
+        let state = match (node.standing.as_str(), node.error.is_none()) {
             ("active", true) => "up",
             ("active", false) => "away",
             (standing, _) => standing,
         };
         table.row([
-            &node["node_id"].to_string(),
-            text(node, "name"),
+            &node.node_id.to_string(),
+            &node.name,
             state,
-            or_dash(text(node, "region")),
-            or_dash(text(node, "zone")),
-            text(node, "version"),
-            &node["leads"].to_string(),
-            &node["replicas"].to_string(),
-            &node["lag"].as_u64().map_or_else(|| "-".to_owned(), grouped),
+            &dash(&node.region),
+            &dash(&node.zone),
+            &node.version,
+            &node.leads.to_string(),
+            &node.replicas.to_string(),
+            &or_dash(node.lag.map(grouped)),
             &disk(node),
-            or_dash(text(node, "address")),
-            text(node, "error"),
+            &dash(&node.address),
+            node.error.as_deref().unwrap_or_default(),
         ]);
     }
     table
 }
 
-fn or_dash(text: &str) -> &str {
-    if text.is_empty() { "-" } else { text }
-}
-
-fn disk(node: &Value) -> String {
-    let full = if node["disk_full"] == Value::Bool(true) { " (full)" } else { "" };
-    node["disk_free"].as_u64().map_or_else(|| "-".to_owned(), |free| size(free) + full)
+fn disk(node: &ClusterNodeView) -> String {
+    let full = if node.disk_full { " (full)" } else { "" };
+    or_dash(node.disk_free.map(|free| size(free) + full))
 }
 
 /// `meta` and the shards; those alike in everything but their number share a line.
-fn shards(cluster: &Value) -> TableView {
+fn shards(cluster: &ClusterView) -> TableView {
     let mut table =
         TableView::new(&["SHARDS", "LEADER", "VOTERS", "LEARNERS", "TERM", "RESOURCES"]);
     let mut rows: Vec<(Vec<String>, [String; 4], u64)> = Vec::new();
-    let groups = std::iter::once(("meta".to_owned(), &cluster["meta"]));
-    let shards = items(&cluster["shards"]).iter();
-    for (name, group) in groups.chain(shards.map(|shard| (shard["shard"].to_string(), shard))) {
-        let voters = list(cluster, &group["voters"]);
-        let changing = if group["changing"] == Value::Bool(true) { " (changing)" } else { "" };
-        let leader = match group["leader"].as_u64() {
-            Some(leader) => name_of(cluster, leader),
-            None => "nobody".to_owned(),
-        };
-        let learners = list(cluster, &group["learners"]);
-        let told = [leader, voters + changing, learners, group["term"].to_string()];
-        let resources = group["resources"].as_u64().unwrap_or(0);
+    let meta = std::iter::once(("meta".to_owned(), &cluster.meta, 0));
+    let shards =
+        cluster.shards.iter().map(|shard| (shard.shard.to_string(), &shard.group, shard.resources));
+    for (name, group, resources) in meta.chain(shards) {
+        let voters = list(cluster, &group.voters);
+        let changing = if group.changing { " (changing)" } else { "" };
+        let leader = group.leader.map_or_else(|| "nobody".to_owned(), |id| name_of(cluster, id));
+        let told =
+            [leader, voters + changing, list(cluster, &group.learners), group.term.to_string()];
         match rows.iter_mut().find(|(names, known, _)| *known == told && names[0] != "meta") {
             Some((names, _, count)) => {
                 names.push(name);
@@ -202,21 +194,14 @@ fn shards(cluster: &Value) -> TableView {
     table
 }
 
-fn list(cluster: &Value, nodes: &Value) -> String {
-    let names: Vec<String> = nodes
-        .as_array()
-        .into_iter()
-        .flatten()
-        .filter_map(Value::as_u64)
-        .map(|id| name_of(cluster, id))
-        .collect();
+fn list(cluster: &ClusterView, nodes: &[NodeId]) -> String {
+    let names: Vec<String> = nodes.iter().map(|id| name_of(cluster, *id)).collect();
     if names.is_empty() { "-".to_owned() } else { names.join(" ") }
 }
 
-fn name_of(cluster: &Value, id: u64) -> String {
-    let nodes = items(&cluster["nodes"]).iter();
-    let mut known = nodes.filter(|node| node["node_id"].as_u64() == Some(id));
-    known.next().map_or_else(|| format!("node {id}"), |node| text(node, "name").to_owned())
+fn name_of(cluster: &ClusterView, id: NodeId) -> String {
+    let known = cluster.nodes.iter().find(|node| node.node_id == id);
+    known.map_or_else(|| format!("node {id}"), |node| node.name.clone())
 }
 
 #[cfg(test)]
@@ -224,8 +209,9 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+    use crate::cli::rows::fixture;
 
-    fn cluster() -> Value {
+    fn cluster() -> ClusterView {
         let node = |id, name, error: Option<&str>| {
             json!({"node_id": id, "name": name, "standing": "active", "error": error,
                 "region": "", "zone": "a", "version": "0.1.0", "leads": 2, "replicas": 3,
@@ -236,12 +222,12 @@ mod tests {
             json!({"shard": shard, "leader": leader, "voters": [1, 2], "learners": [],
                 "term": 4, "changing": false, "resources": 10})
         };
-        json!({"id": "u", "name": "home", "meta": shard(0, Some(1)),
+        fixture(&json!({"id": "u", "name": "home", "meta": shard(0, Some(1)),
             "nodes": [node(1, "n1", None), node(2, "n2", Some("it cannot be reached"))],
             "shards": [shard(0, Some(1)), shard(1, None), shard(2, Some(1))],
             "turns": {"node_id": 2, "since": "2026-01-01T00:00:00Z", "waiting": [1]},
             "moves": ["shard 1: add a learner", "meta: blocked: full", "shard 0: blocked: full",
-                "shard 2: blocked: full"]})
+                "shard 2: blocked: full"]}))
     }
 
     #[test]
@@ -262,9 +248,9 @@ mod tests {
     fn a_cluster_is_well_where_all_answer_and_lead() {
         let mut cluster = cluster();
         assert!(!is_well(&cluster));
-        cluster["nodes"][1]["error"] = Value::Null;
+        cluster.nodes[1].error = None;
         assert!(!is_well(&cluster), "shard 1 has no leader");
-        cluster["shards"][1]["leader"] = json!(2);
+        cluster.shards[1].group.leader = Some(NodeId(2));
         assert!(is_well(&cluster));
     }
 }

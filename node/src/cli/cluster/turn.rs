@@ -2,9 +2,9 @@
 
 use std::time::{Duration, Instant};
 
+use api::response::{ClusterView, TurnView};
 use clap::Args;
 use model::Millis;
-use serde_json::Value;
 use tokio::time::sleep;
 
 use super::{NODES, ask};
@@ -12,7 +12,7 @@ use crate::cli::{
     client::{Client, Query},
     error::{CliError, Verdict},
     output::note,
-    rows::{items, shown, text},
+    rows::decode,
 };
 
 /// Between two looks; each keeps the node's place in the queue.
@@ -35,7 +35,7 @@ pub(crate) struct TurnArgs {
 pub(super) async fn run(args: &TurnArgs, client: &Client) -> Result<Verdict, CliError> {
     let node = match &args.node {
         Some(node) => node.clone(),
-        None => own_name(&ask(client).await?),
+        None => own_name(&ask(client).await?.0),
     };
     if args.release {
         client.delete(&NODES, &[&node, "turn"]).await?;
@@ -45,14 +45,14 @@ pub(super) async fn run(args: &TurnArgs, client: &Client) -> Result<Verdict, Cli
     let (began, mut told) = (Instant::now(), String::new());
     loop {
         let answer = client.post(&NODES, &[&node, "turn"], &Query::new()).await?.body;
-        let reason = text(&answer, "reason");
-        if answer["may_go"] == Value::Bool(true) {
+        let TurnView { may_go, reason } = decode(&answer)?;
+        if may_go {
             note(&format!("{node} may be stopped: {reason}"));
             return Ok(Verdict::Good);
         }
         if reason != told {
             note(&format!("{node} waits for its turn: {reason}"));
-            told = reason.to_owned();
+            told.clone_from(&reason);
         }
         if let Some(most) =
             args.wait.filter(|most| began.elapsed() >= Duration::from_millis(most.0))
@@ -67,9 +67,8 @@ pub(super) async fn run(args: &TurnArgs, client: &Client) -> Result<Verdict, Cli
 }
 
 /// The name of the node that has answered; its id if it has none yet.
-fn own_name(cluster: &Value) -> String {
-    let id = &cluster["node_id"];
-    let own = items(&cluster["nodes"]).iter().find(|node| node["node_id"] == *id);
-    let name = own.map(|node| text(node, "name")).filter(|name| !name.is_empty());
-    name.map_or_else(|| shown(id), str::to_owned)
+fn own_name(cluster: &ClusterView) -> String {
+    let own = cluster.nodes.iter().find(|node| node.node_id == cluster.node_id);
+    let name = own.map(|node| node.name.clone()).filter(|name| !name.is_empty());
+    name.unwrap_or_else(|| cluster.node_id.to_string())
 }

@@ -2,22 +2,23 @@
 
 use std::io::Read;
 
+use api::response::{AppliedView, VersionView};
 use reqwest::Method;
 use serde_json::Value;
 
 use super::{
-    PATH, SHOWN,
+    PATH,
     args::{ApplyArgs, HowToApply},
-    changes,
+    changes, first_ids,
 };
 use crate::{
     cli::{
         client::{Client, Query},
         error::{CliError, Verdict},
         output::{Output, note},
-        rows::{items, shown, text},
+        rows::{dash, decode},
         table::TableView,
-        text::{age_of, grouped, now},
+        text::{age, grouped, now},
     },
     config::Draft,
 };
@@ -68,30 +69,19 @@ fn as_query(how: HowToApply) -> Query {
 }
 
 /// What has changed, or would.
-fn told(applied: &Value, output: &Output) -> Result<Verdict, CliError> {
-    output.show(
-        applied,
-        |applied| vec![shown(&applied["version"])],
-        |_| {
-            let unchanged = applied["unchanged"].as_u64().unwrap_or_default();
-            let mut page = changes(applied);
-            if unchanged > 0 {
-                page.push_str(&format!("{:10}{}\n", "Unchanged", grouped(unchanged)));
-            }
-            page
-        },
-    )?;
-    let skipped = items(&applied["skipped"]["resource_ids"]);
-    if !skipped.is_empty() {
-        let ids: Vec<String> = skipped.iter().take(SHOWN).map(shown).collect();
-        let count = &applied["skipped"]["count"];
-        note(&format!(
-            "{count} stay as they are, because somebody else has declared them: {}",
-            ids.join(", ")
-        ));
+fn told(json: &Value, output: &Output) -> Result<Verdict, CliError> {
+    let AppliedView { version, dry_run, added, changed, removed, unchanged, skipped } =
+        decode(json)?;
+    let mut page = changes(&added, &changed, &removed);
+    if unchanged > 0 {
+        page.push_str(&format!("{:10}{}\n", "Unchanged", grouped(unchanged as u64)));
     }
-    let version = &applied["version"];
-    if applied["dry_run"] == true {
+    output.show(json, |_| vec![version.to_string()], |_| page)?;
+    if !skipped.first().is_empty() {
+        let (count, ids) = (skipped.count(), first_ids(&skipped).join(", "));
+        note(&format!("{count} stay as they are, because somebody else has declared them: {ids}"));
+    }
+    if dry_run {
         note(&format!("nothing was changed; version {version} is in force"));
     } else {
         note(&format!("version {version} is in force in every shard"));
@@ -101,26 +91,16 @@ fn told(applied: &Value, output: &Output) -> Result<Verdict, CliError> {
 
 /// Lists the versions that are kept.
 pub(crate) async fn history(client: &Client, output: &Output) -> Result<Verdict, CliError> {
-    let kept = client.get(&PATH, &["history"], &Query::new()).await?.body;
-    let names = |kept: &Value| items(kept).iter().map(|one| shown(&one["version"])).collect();
-    output.show(&kept, names, |output| {
-        let mut table = TableView::new(&["VERSION", "AGE", "BY", "FROM"]);
-        for one in items(&kept) {
-            let by = match &one["applied_by"] {
-                Value::Null => "a node's file".to_owned(),
-                by if by == "" => "-".to_owned(),
-                by => shown(by),
-            };
-            table.row([
-                &shown(&one["version"]),
-                &age_of(text(one, "loaded_at"), now()),
-                &by,
-                &shown(&one["file"]),
-            ]);
-        }
-        output.table(&table)
-    })?;
-    if items(&kept).is_empty() {
+    let json = client.get(&PATH, &["history"], &Query::new()).await?.body;
+    let kept: Vec<VersionView> = decode(&json)?;
+    let mut table = TableView::new(&["VERSION", "AGE", "BY", "FROM"]);
+    for one in &kept {
+        let by = dash(one.applied_by.as_deref().unwrap_or("a node's file"));
+        table.row([&one.version.to_string(), &age(one.loaded_at, now()), &by, &dash(&one.file)]);
+    }
+    let versions = kept.iter().map(|one| one.version.to_string());
+    output.show(&json, |_| versions.collect(), |output| output.table(&table))?;
+    if kept.is_empty() {
         note("nothing was applied yet");
     }
     Ok(Verdict::Good)

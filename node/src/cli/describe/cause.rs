@@ -2,13 +2,14 @@
 
 use model::WallTime;
 use reqwest::StatusCode;
+use serde::Deserialize;
 use serde_json::{Value, json};
 
 use crate::cli::{
     client::{Client, Query, RESOURCES},
     error::{CliError, Refusal},
     output::Output,
-    rows::{items, shown, text},
+    rows::{Resource, dash, decode, decode_each},
     text::{age, cut, grouped, now, printable},
 };
 
@@ -19,24 +20,36 @@ const MOST: usize = 20_000;
 /// So many of those that follow are shown.
 const SHOWN: usize = 10;
 
+/// The resources that one resource suppresses: their number, and the first of them.
+#[derive(Deserialize)]
+pub(super) struct Consequences {
+    count: u64,
+    resources: Vec<Resource>,
+}
+
 /// The causes, the root last. One that cannot be read is the last, with the reason.
-pub(super) async fn causes(resource: &Value, client: &Client) -> Result<Vec<Value>, CliError> {
+pub(super) async fn causes(resource: &Resource, client: &Client) -> Result<Vec<Value>, CliError> {
     let mut causes = Vec::new();
-    let mut seen = vec![text(resource, "resource_id").to_owned()];
-    let mut last = resource.clone();
-    while let Some(id) = last["suppressed_by"]["resource_id"].as_str().map(str::to_owned) {
+    let mut seen = vec![resource.resource_id.to_string()];
+    let mut next = cause_of(resource).map(str::to_owned);
+    while let Some(id) = next {
         if seen.contains(&id) || seen.len() > DEEPEST {
             break;
         }
-        last = match client.get(&RESOURCES, &[&id], &Query::new()).await {
+        let cause = match client.get(&RESOURCES, &[&id], &Query::new()).await {
             Ok(answer) => answer.body,
             Err(CliError::Refused(refusal)) => json!({"resource_id": id, "reason": told(refusal)}),
             Err(error) => return Err(error),
         };
-        causes.push(last.clone());
+        next = cause_of(&decode(&cause)?).map(str::to_owned);
+        causes.push(cause);
         seen.push(id);
     }
     Ok(causes)
+}
+
+fn cause_of(resource: &Resource) -> Option<&str> {
+    resource.suppressed_by.as_ref().map(|cause| &*cause.resource_id)
 }
 
 fn told(refusal: Refusal) -> String {
@@ -45,9 +58,9 @@ fn told(refusal: Refusal) -> String {
 }
 
 /// How many resources follow from this one, and the first of them. What is well is no cause.
-pub(super) async fn consequences(resource: &Value, client: &Client) -> Result<Value, CliError> {
+pub(super) async fn consequences(resource: &Resource, client: &Client) -> Result<Value, CliError> {
     let mut found = Vec::new();
-    if text(resource, "health_status") != "HEALTHY" {
+    if resource.health_status != "HEALTHY" {
         for status in ["CRITICAL", "WARNING", "UNKNOWN"] {
             found.extend(suppressed(resource, status, client).await?);
         }
@@ -58,43 +71,44 @@ pub(super) async fn consequences(resource: &Value, client: &Client) -> Result<Va
 }
 
 async fn suppressed(
-    resource: &Value,
+    resource: &Resource,
     status: &str,
     client: &Client,
 ) -> Result<Vec<Value>, CliError> {
     let query: Query = [("health_status", status), ("limit", "5000"), ("partial", "allow")]
         .map(|(name, value)| (name, value.to_owned()))
         .into();
-    let mut rows = match client.list(&RESOURCES, &[], &query, MOST).await {
+    let rows = match client.list(&RESOURCES, &[], &query, MOST).await {
         Ok(rows) => rows,
         // The rest of the page is worth showing.
         Err(CliError::Refused(_)) => Vec::new(),
         Err(error) => return Err(error),
     };
-    rows.retain(|row| row["suppressed_by"]["resource_id"] == resource["resource_id"]);
-    Ok(rows)
+    let rows = decode_each(rows)?.into_iter();
+    let own = rows.filter(|(row, _)| cause_of(row) == Some(&*resource.resource_id));
+    Ok(own.map(|(_, json)| json).collect())
 }
 
 /// A resource in a line, such as `node:prod:n7 CRITICAL for 5m: silent since 10:02`.
-pub(super) fn line(output: &Output, row: &Value) -> String {
-    let (id, reason) = (shown(&row["resource_id"]), printable(text(row, "reason")));
-    let status = text(row, "health_status");
+pub(super) fn line(output: &Output, row: &Resource) -> String {
+    let (id, reason) = (dash(&row.resource_id), printable(&row.reason));
+    let status = &row.health_status;
     if status.is_empty() {
         return format!("{id} {reason}");
     }
-    let since = WallTime::parse_rfc3339(text(row, "health_since"));
+    let since = Some(row.health_since).filter(|since| *since != WallTime::default());
     let lasted = since.map(|since| format!(" for {}", age(since, now()))).unwrap_or_default();
     let reason = if reason.is_empty() { reason } else { format!(": {reason}") };
     format!("{id} {}{lasted}{reason}", output.status(status, 0))
 }
 
 /// The section of what follows; empty if nothing does.
-pub(super) fn page(output: &Output, consequences: &Value) -> String {
-    let count = consequences["count"].as_u64().unwrap_or(0);
+pub(super) fn page(output: &Output, consequences: &Consequences) -> String {
+    let count = consequences.count;
     if count == 0 {
         return String::new();
     }
-    let rows = items(&consequences["resources"]);
+    let rows = &consequences.resources;
     let room = output.width.map_or(usize::MAX, |width| width.saturating_sub(2));
     let plain = Output { colour: false, ..*output };
     let lines: String =
@@ -114,7 +128,10 @@ mod tests {
     };
 
     use super::*;
-    use crate::cli::args::Format;
+    use crate::cli::{
+        args::Format,
+        rows::{fixture, text},
+    };
 
     const OUTPUT: Output = Output { format: Format::Table, colour: false, width: None };
 
@@ -167,12 +184,12 @@ mod tests {
         ];
         let client = node(rows.clone()).await;
         let lines = |causes: &[Value]| -> Vec<String> {
-            causes.iter().map(|cause| line(&OUTPUT, cause)).collect()
+            causes.iter().map(|cause| line(&OUTPUT, &fixture(cause))).collect()
         };
-        let found = causes(&deployment, &client).await.unwrap();
+        let found = causes(&fixture(&deployment), &client).await.unwrap();
         assert_eq!(lines(&found), ["pod:a UNKNOWN: pod:a fails", "node:a CRITICAL: node:a fails"]);
-        assert_eq!(causes(&rows[2], &client).await.unwrap().len(), 1, "a circle ends");
-        let gone = causes(&row("z", "WARNING", Some("none")), &client).await.unwrap();
+        assert_eq!(causes(&fixture(&rows[2]), &client).await.unwrap().len(), 1, "a circle ends");
+        let gone = causes(&fixture(&row("z", "WARNING", Some("none"))), &client).await.unwrap();
         assert_eq!(lines(&gone), ["none is gone"]);
     }
 
@@ -181,11 +198,12 @@ mod tests {
         let pods = (0..12).map(|n| row(&format!("pod:{n}"), "UNKNOWN", Some("node:a")));
         let other = row("pod:other", "UNKNOWN", Some("node:b"));
         let client = node(pods.chain([other]).collect()).await;
-        let found = consequences(&row("node:a", "CRITICAL", None), &client).await.unwrap();
-        let text = page(&OUTPUT, &found);
+        let found =
+            consequences(&fixture(&row("node:a", "CRITICAL", None)), &client).await.unwrap();
+        let text = page(&OUTPUT, &fixture(&found));
         assert!(text.starts_with("\nCause of 12 others\n  pod:0 UNKNOWN: pod:0 fails\n"), "{text}");
         assert!(text.ends_with("  pod:9 UNKNOWN: pod:9 fails\n  and 2 more\n"), "{text}");
-        let well = consequences(&row("node:a", "HEALTHY", None), &client).await.unwrap();
-        assert_eq!(page(&OUTPUT, &well), "");
+        let well = consequences(&fixture(&row("node:a", "HEALTHY", None)), &client).await.unwrap();
+        assert_eq!(page(&OUTPUT, &fixture(&well)), "");
     }
 }

@@ -3,10 +3,7 @@
 use model::{Severity, threshold::Threshold};
 
 use super::{
-    super::{
-        rows::{items, shown},
-        text::printable,
-    },
+    super::{rows::dash, text::printable},
     metrics::Reader,
 };
 
@@ -20,8 +17,8 @@ pub(super) fn page(reader: &Reader<'_>) -> String {
     for [name, value, stand, limit] in &lines {
         page.push_str(&format!("  {name:names$}  {value:values$}  {stand:stands$}  {limit}\n"));
     }
-    for concern in items(&reader.policy["concerns"]) {
-        page.push_str(&format!("  {}\n", shown(concern)));
+    for concern in &reader.policy.concerns {
+        page.push_str(&format!("  {}\n", dash(concern)));
     }
     if page.is_empty() { "  none\n".to_owned() } else { page }
 }
@@ -84,6 +81,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+    use crate::cli::rows::fixture;
 
     #[test]
     fn each_limit_is_shown_with_where_its_metric_stands() {
@@ -97,13 +95,13 @@ mod tests {
             "pod_count": null, "extra": {"disk_usage_percent:_": 95.0, "disk_usage_percent:_var": 40.0,
             "free_bytes": 1_288_490_189.0_f64}}});
         assert_eq!(
-            page(&Reader::of(&resource, &policy)),
+            page(&Reader::of(&fixture(&resource), &fixture(&policy))),
             "  cpu_usage_percent     95.04 %  beyond critical  warning above 85 %, critical above 95 %, for 30s\n\
              \x20 disk_usage_percent:*  95 %     beyond critical  critical above 90 %\n\
              \x20 free_bytes            1.2 GiB  fine             warning below 1 GiB\n\
              \x20 gone                  -        not measured     warning above 1\n\
              \x20 thresholds.gone: never fires\n"
         );
-        assert_eq!(page(&Reader::of(&json!({}), &json!(null))), "  none\n");
+        assert_eq!(page(&Reader::of(&fixture(&json!({})), &fixture(&json!(null)))), "  none\n");
     }
 }

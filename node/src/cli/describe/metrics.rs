@@ -1,10 +1,11 @@
 //! What was measured, with units, and what each value says.
 
+use api::response::PolicyView;
 use model::{kind::Metric, threshold::Threshold};
-use serde_json::Value;
 
 use super::super::{
     quantity::Unit,
+    rows::Resource,
     text::{cut, printable},
 };
 use crate::kinds::KINDS;
@@ -21,17 +22,25 @@ pub(super) struct Reader<'a> {
     /// What its kind of check declares; empty if nobody knows before.
     declared: &'static [Metric],
     /// The thresholds by metric or family, and what of the declaration does nothing.
-    pub(super) policy: &'a Value,
+    pub(super) policy: &'a PolicyView,
     /// Numbers of the check: any can be the limit of a metric, as `min_days` is.
     in_check: Vec<f64>,
 }
 
 impl<'a> Reader<'a> {
-    pub(super) fn of(resource: &'a Value, policy: &'a Value) -> Self {
-        let metrics = &resource["metrics"];
-        let all = metrics.as_object().into_iter().chain(metrics["extra"].as_object()).flatten();
-        let measured = all.filter_map(|(name, value)| Some((name.as_str(), value.as_f64()?)));
-        let check = resource["check"].as_object().and_then(|check| check.iter().next());
+    pub(super) fn of(resource: &'a Resource, policy: &'a PolicyView) -> Self {
+        let metrics = &resource.metrics;
+        let standard = [
+            ("cpu_usage_percent", metrics.cpu_usage_percent),
+            ("disk_usage_percent", metrics.disk_usage_percent),
+            ("memory_usage_percent", metrics.memory_usage_percent),
+            ("network_io_bytes_per_sec", metrics.network_io_bytes_per_sec),
+            ("pod_count", metrics.pod_count.map(|count| count as f64)),
+            ("ready_replicas", metrics.ready_replicas.map(|count| count as f64)),
+        ];
+        let standard = standard.into_iter().filter_map(|(name, value)| Some((name, value?)));
+        let measured = standard.chain(metrics.extra.iter().map(|(name, value)| (name, *value)));
+        let check = resource.check.as_object().and_then(|check| check.iter().next());
         let kind = check.and_then(|(name, _)| KINDS.iter().find(|kind| kind.name == name));
         let keys = check.and_then(|(_, check)| check.as_object()).into_iter().flatten();
         Self {
@@ -72,7 +81,7 @@ impl<'a> Reader<'a> {
 
     /// The thresholds that this version can read.
     pub(super) fn thresholds(&self) -> impl Iterator<Item = (&'a str, Threshold)> {
-        let all = self.policy["thresholds"].as_object().into_iter().flatten();
+        let all = self.policy.thresholds.as_object().into_iter().flatten();
         all.filter_map(|(name, limit)| {
             Some((name.as_str(), serde_json::from_value(limit.clone()).ok()?))
         })
@@ -113,14 +122,16 @@ fn meets(meant: &str, metric: &str) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
+    use serde_json::{Value, json};
 
     use super::*;
+    use crate::cli::rows::fixture;
 
     fn page(check: &Value, metrics: &Value, width: Option<usize>) -> String {
         let policy = json!({"thresholds": {"cpu_usage_percent": {"warning": 85.0, "critical": 95.0,
             "direction": "above", "hysteresis": 5.0, "for": "30s"}}});
-        Reader::of(&json!({"check": check, "metrics": metrics}), &policy).page(width)
+        Reader::of(&fixture(&json!({"check": check, "metrics": metrics})), &fixture(&policy))
+            .page(width)
     }
 
     #[test]

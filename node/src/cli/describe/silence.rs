@@ -1,40 +1,39 @@
 //! Why a resource has no result.
 
-use serde_json::Value;
+use api::response::CoverageView;
 
 use super::{
-    super::{rows::shown, text::printable},
+    super::{
+        rows::{Resource, shown},
+        text::printable,
+    },
     is_fed,
 };
 
 /// A sentence where no check of the last hour had a result; none where one had.
-pub(super) fn why(resource: &Value, coverage: &Value) -> Option<String> {
-    let count = |key: &str| coverage[key].as_u64().unwrap_or(0);
+pub(super) fn why(resource: &Resource, coverage: &CoverageView) -> Option<String> {
     // The reason of what a source feeds says why it has not seen it.
-    if is_fed(resource)
-        || resource["health_status"] != "UNKNOWN"
-        || count("ok") + count("failed") > 0
+    if is_fed(resource) || resource.health_status != "UNKNOWN" || coverage.ok + coverage.failed > 0
     {
         return None;
     }
-    if let Some(push) = resource["check"].get("push") {
+    if let Some(push) = resource.check.get("push") {
         let ttl = shown(&push["ttl"]);
         let path = "POST /api/v1/infrastructure/resources/ID/observations";
-        let has_reported = shown(&resource["reason"]).contains("; the last report was ");
+        let has_reported = resource.reason.contains("; the last report was ");
         let state = if has_reported { "the report is overdue" } else { "nobody has reported" };
         return Some(format!("{state}; a report is due every {ttl}, by {path}"));
     }
-    let missed = coverage["missed"].as_object().into_iter().flatten();
-    let most = missed.filter_map(|(reason, n)| Some((reason, n.as_u64()?))).max_by_key(|(_, n)| *n);
-    Some(match most.filter(|(_, n)| *n > 0) {
+    let most = coverage.missed.iter().max_by_key(|(_, n)| **n);
+    Some(match most.filter(|(_, n)| **n > 0) {
         None => {
-            format!("no check has ended yet; one is due every {}", shown(&resource["interval"]))
+            format!("no check has ended yet; one is due every {}", resource.interval)
         }
         Some((reason, _)) => reason_in_words(reason, resource),
     })
 }
 
-fn reason_in_words(reason: &str, resource: &Value) -> String {
+fn reason_in_words(reason: &str, resource: &Resource) -> String {
     let because = match reason {
         "resolver" => "the resolver of the monitor's host does not answer",
         "no_route" => "the monitor's host has no route to the target",
@@ -45,8 +44,8 @@ fn reason_in_words(reason: &str, resource: &Value) -> String {
         "overload" => "the node was overloaded; see `bellwether coverage`",
         "takeover" | "restart" => "the node was down, or another node had not taken over yet",
         "changed" => "its declaration changed while it was checked",
-        "no_prober" if resource["check"]["host"].is_object() => {
-            let node = shown(&resource["check"]["host"]["node"]);
+        "no_prober" if resource.check["host"].is_object() => {
+            let node = shown(&resource.check["host"]["node"]);
             return format!("the node `{node}`, which checks its own host, is away");
         }
         "no_prober" => "the node that leads its shard cannot make this check; the reason says why",
@@ -57,9 +56,10 @@ fn reason_in_words(reason: &str, resource: &Value) -> String {
 
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
+    use serde_json::{Value, json};
 
     use super::*;
+    use crate::cli::rows::fixture;
 
     #[test]
     fn silence_has_a_reason() {
@@ -67,6 +67,7 @@ mod tests {
             |check: Value| json!({"health_status": "UNKNOWN", "interval": "10s", "check": check});
         let tcp = row(json!({"tcp": {"address": "h:1"}}));
         let none = json!({"expected": 0, "ok": 0, "failed": 0, "missed": {}});
+        let why = |row: &Value, coverage: &Value| why(&fixture(row), &fixture(coverage));
         let told = |row: &Value, coverage: &Value| why(row, coverage).unwrap_or_default();
         assert!(told(&tcp, &none).starts_with("no check has ended yet"));
         let missed = json!({"expected": 3, "missed": {"restart": 1, "no_prober": 2}});

@@ -1,5 +1,6 @@
 //! `bellwether events list` without a resource: what happened to all of them, the newest last.
 
+use api::response::EventView;
 use clap::ValueEnum;
 use serde_json::Value;
 
@@ -8,7 +9,7 @@ use super::super::{
     client::{Client, Query},
     error::{CliError, Verdict},
     output::{Output, note},
-    rows::{EventView, items, shown, text},
+    rows::{decode, names, or_dash},
     table::TableView,
 };
 
@@ -56,13 +57,17 @@ pub(super) async fn list(
     events.truncate(most);
     // The node begins with the newest, which people read last.
     events.reverse();
-    let events = Value::Array(events);
-    let names = |events: &Value| items(events).iter().map(|event| shown(&event["id"])).collect();
-    output.show(&events, names, |output| match items(&events) {
-        [] => String::new(),
-        events => output.table(&table(events)),
-    })?;
-    if items(&events).is_empty() {
+    let json = Value::Array(events);
+    let events: Vec<EventView> = decode(&json)?;
+    output.show(
+        &json,
+        |_| names(&events, |event| &event.id),
+        |output| match &events[..] {
+            [] => String::new(),
+            events => output.table(&table(events)),
+        },
+    )?;
+    if events.is_empty() {
         note("no stored event matches");
         if args.selector.is_some() {
             note(
@@ -75,18 +80,20 @@ pub(super) async fn list(
     Ok(Verdict::Good)
 }
 
-fn table(events: &[Value]) -> TableView {
+fn table(events: &[EventView]) -> TableView {
     let mut table =
         TableView::new(&["TIME", "RESOURCE", "EVENT", "OWNER", "BEFORE", "STATUS", "REASON"]);
     for event in events {
-        let view = EventView::of(event);
-        let before = if view.previous().is_empty() { "-" } else { view.previous() };
-        let owner = shown(&event["data"]["managed_by"]);
-        let id = match view.resource_id() {
-            "" => text(event, "subject"),
-            id => id,
-        };
-        table.row([view.time(), id, view.kind(), &owner, before, view.status(), view.reason()]);
+        let status = &event.data.infrastructure_status;
+        table.row([
+            &event.time,
+            if status.resource_id.is_empty() { &event.subject } else { &status.resource_id },
+            super::kind(event),
+            &or_dash(event.data.managed_by.as_ref()),
+            &or_dash(status.previous_status.as_ref()),
+            &status.health_status,
+            &status.reason,
+        ]);
     }
     table
 }

@@ -3,31 +3,30 @@
 use std::collections::BTreeSet;
 
 use model::WallTime;
-use serde_json::Value;
 
 use super::super::{
     pending::soon,
-    rows::text,
+    rows::Resource,
     table::TableView,
-    text::{age_of, now},
+    text::{age, now},
 };
 
 /// Resources with their ids, and with their names if a cloud has given them ids such as `i-0a1b`.
-pub(super) fn table(rows: &[Value]) -> TableView {
+pub(super) fn table(rows: &[Resource]) -> TableView {
     let now = now();
     let mut table = TableView::new(&["ID", "NAME", "TYPE", "STATUS", "SINCE", "REASON"]);
     for row in rows {
         table.row([
-            text(row, "resource_id"),
-            text(row, "name"),
-            text(row, "resource_type"),
-            text(row, "health_status"),
-            &age_of(text(row, "health_since"), now),
+            &row.resource_id,
+            &row.name,
+            &row.resource_type,
+            &row.health_status,
+            &age(row.health_since, now),
             &reason(row, now),
         ]);
     }
     let is_of_cloud =
-        |row: &Value| row["labels"]["cloud"].is_string() && row["check"]["source"].is_object();
+        |row: &Resource| row.labels.contains_key("cloud") && row.check["source"].is_object();
     if !rows.iter().any(is_of_cloud) {
         table.leave_out("NAME");
     }
@@ -35,9 +34,9 @@ pub(super) fn table(rows: &[Value]) -> TableView {
 }
 
 /// Resources of one type as kubectl shows them, if there are parts of clusters among them. Others have their ids.
-pub(super) fn of_type(rows: &[Value]) -> TableView {
+pub(super) fn of_type(rows: &[Resource]) -> TableView {
     let clusters: BTreeSet<&str> =
-        rows.iter().filter_map(|row| row["cluster_id"].as_str()).collect();
+        rows.iter().filter_map(|row| row.cluster_id.as_deref()).collect();
     if clusters.is_empty() {
         return table(rows);
     }
@@ -45,38 +44,38 @@ pub(super) fn of_type(rows: &[Value]) -> TableView {
     let headings = ["CLUSTER", "NAMESPACE", "NAME", "STATUS", "SINCE", "REASON"];
     let mut table = TableView::new(&headings);
     for row in rows {
-        let is_part = row["cluster_id"].is_string();
         table.row([
-            text(row, "cluster_id"),
-            text(row, "namespace"),
-            text(row, if is_part { "name" } else { "resource_id" }),
-            text(row, "health_status"),
-            &age_of(text(row, "health_since"), now),
+            row.cluster_id.as_deref().unwrap_or_default(),
+            row.namespace.as_deref().unwrap_or_default(),
+            if row.cluster_id.is_some() { &row.name } else { &row.resource_id },
+            &row.health_status,
+            &age(row.health_since, now),
             &reason(row, now),
         ]);
     }
     if clusters.len() == 1 {
         table.leave_out("CLUSTER");
     }
-    if rows.iter().all(|row| row["namespace"].is_null()) {
+    if rows.iter().all(|row| row.namespace.is_none()) {
         table.leave_out("NAMESPACE");
     }
     table
 }
 
 /// Why it is so, or what will soon be wrong with what is well.
-fn reason(row: &Value, now: WallTime) -> String {
-    match row["pending"].get(0).filter(|_| row["health_status"] == "HEALTHY") {
-        Some(pending) => format!("{} ({})", text(pending, "reason"), soon(pending, now)),
-        None => text(row, "reason").to_owned(),
+fn reason(row: &Resource, now: WallTime) -> String {
+    match row.pending.first().filter(|_| row.health_status == "HEALTHY") {
+        Some(pending) => format!("{} ({})", pending.reason, soon(pending, now)),
+        None => row.reason.clone(),
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
+    use serde_json::{Value, json};
 
     use super::*;
+    use crate::cli::rows::fixture;
 
     #[test]
     fn parts_of_clusters_have_a_namespace_and_a_name() {
@@ -85,7 +84,7 @@ mod tests {
                 "namespace": namespace, "name": "shop-1", "health_status": "HEALTHY"})
         };
         let headings = |rows: &[Value]| {
-            let text = of_type(rows).render(false, None);
+            let text = of_type(&fixture::<Vec<_>>(&json!(rows))).render(false, None);
             text.lines().next().unwrap().split_whitespace().collect::<Vec<_>>().join(" ")
         };
         let (one, other) = (pod(json!("a"), json!("web")), pod(json!("b"), json!("web")));
@@ -94,7 +93,7 @@ mod tests {
         assert_eq!(headings(&[pod(json!("a"), Value::Null)]), "NAME STATUS SINCE REASON");
         let declared = pod(Value::Null, json!("web"));
         assert_eq!(headings(std::slice::from_ref(&declared)), "ID TYPE STATUS SINCE REASON");
-        let both = of_type(&[one, declared]).render(false, None);
+        let both = of_type(&[fixture(&one), fixture(&declared)]).render(false, None);
         let names: Vec<_> = both.lines().map(|line| line.split_whitespace().nth(1)).collect();
         assert_eq!(names, [Some("NAME"), Some("shop-1"), Some("pod:a")]);
     }
@@ -106,14 +105,14 @@ mod tests {
                     0 => ("WARNING", "cannot pull registry.example/shop/frontend:v2.14.3-rc1: not found"),
                     _ => ("HEALTHY", ""),
                 };
-                let pending = json!([{"health_status": "WARNING", "at": "-", "reason": "exit 1"}]);
+                let pending = json!([{"health_status": "WARNING", "reason": "exit 1"}]);
                 json!({"cluster_id": "prod", "namespace": "shop-production", "health_status": status,
                     "name": format!("frontend-7d9f8b6c5d-{n:05}"), "reason": reason,
                     "health_since": "2026-01-01T00:00:00.000Z",
                     "pending": if n % 50 == 1 { pending } else { Value::Null }})
             })
             .collect();
-        let text = of_type(&pods).render(false, Some(120));
+        let text = of_type(&fixture::<Vec<_>>(&pods.into())).render(false, Some(120));
         let lines: Vec<&str> = text.lines().collect();
         assert_eq!(lines.len(), 501);
         assert!(lines.iter().all(|line| line.chars().count() <= 120), "{text}");

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::super::{args::GetArgs, client::Client, error::CliError, rows::text, text::grouped};
+use super::super::{args::GetArgs, client::Client, error::CliError, text::grouped};
 use super::{What, list};
 
 /// A sentence for people.
@@ -14,8 +14,8 @@ pub(super) async fn told(args: &GetArgs, what: &What, client: &Client) -> Result
         Err(error) => return Err(error),
     };
     let mut counts: BTreeMap<&str, usize> = BTreeMap::new();
-    for row in &rows {
-        *counts.entry(text(row, "health_status")).or_default() += 1;
+    for (row, _) in &rows {
+        *counts.entry(&row.health_status).or_default() += 1;
     }
     let all = rows.len();
     Ok(match (all, counts.get("HEALTHY").copied().unwrap_or(0)) {

@@ -2,14 +2,13 @@
 
 use std::collections::BTreeMap;
 
+use api::response::EventView;
 use model::{
     Policy,
     replay::{Decision, Inputs},
     threshold::Threshold,
 };
 use serde_json::{Value, json};
-
-use crate::cli::rows::{EventView, text};
 
 /// Thresholds by metric.
 pub(super) type Thresholds = BTreeMap<String, Threshold>;
@@ -48,31 +47,33 @@ impl Rules {
     }
 
     /// Decides one stored transition again.
-    pub(super) fn judge(&self, event: &Value) -> Outcome {
-        let inputs = serde_json::from_value::<Inputs>(event["data"]["decided_from"].clone());
-        let Ok(inputs) = inputs else { return Outcome::Unreadable };
+    pub(super) fn judge(&self, event: &EventView) -> Outcome {
+        let inputs = event.data.decided_from.clone().map(serde_json::from_value::<Inputs>);
+        let Some(Ok(inputs)) = inputs else { return Outcome::Unreadable };
         if !self.candidate && inputs.generation.0 != self.generation {
             return Outcome::Earlier;
         }
         let decision = inputs.decide(&self.policy);
-        let view = EventView::of(event);
-        let same_reason = self.candidate || view.reason() == decision.reason;
-        if view.status() == decision.status.as_str() && same_reason {
+        let status = &event.data.infrastructure_status;
+        let same_reason = self.candidate || status.reason == decision.reason;
+        if status.health_status == decision.status.as_str() && same_reason {
             return Outcome::Same;
         }
-        Outcome::Differs(difference(event, &view, &decision))
+        Outcome::Differs(difference(event, &decision))
     }
 }
 
-fn difference(event: &Value, view: &EventView<'_>, decision: &Decision) -> Value {
-    let is_change = view.previous() != decision.status.as_str();
+fn difference(event: &EventView, decision: &Decision) -> Value {
+    let status = &event.data.infrastructure_status;
+    let previous = status.previous_status.as_deref().unwrap_or_default();
+    let is_change = previous != decision.status.as_str();
     json!({
-        "resource_id": text(event, "subject"),
-        "event_id": event["id"],
-        "sequence": event["sequence"],
-        "time": view.time(),
-        "previous_status": view.previous(),
-        "decided": {"health_status": view.status(), "reason": view.reason()},
+        "resource_id": event.subject,
+        "event_id": event.id,
+        "sequence": event.sequence,
+        "time": event.time,
+        "previous_status": previous,
+        "decided": {"health_status": status.health_status, "reason": status.reason},
         "would_be": {"health_status": decision.status.as_str(), "reason": decision.reason,
             "transition": is_change},
     })
@@ -85,9 +86,10 @@ mod tests {
     };
 
     use super::*;
+    use crate::cli::rows::fixture;
 
     /// A transition of `host:a` from HEALTHY to WARNING, as the node sends it.
-    fn warned(generation: u64) -> Value {
+    fn warned(generation: u64) -> EventView {
         let cpu = |value| Metrics { cpu_usage_percent: Some(value), ..Metrics::default() };
         let rules = Rules::of(&sent(85.0), None).unwrap().policy;
         let mut prior = Health::default();
@@ -96,11 +98,13 @@ mod tests {
         let input = Input::Observed(Seen::passed(), cpu(91.2));
         let generation = Generation(generation);
         let from = DecidedFrom { input, prior, generation, config_version: 0 };
-        json!({"id": "e2", "subject": "host:a", "sequence": "2", "time": "2026-11-21T10:00:00.000Z",
+        fixture(
+            &json!({"id": "e2", "subject": "host:a", "sequence": "2", "time": "2026-11-21T10:00:00.000Z",
             "type": "io.bellwether.infrastructure.status.updated.v1",
             "data": {"decided_from": Inputs::of(ShardTime(2_000), &from), "infrastructure_status": {
                 "resource_id": "host:a", "previous_status": "HEALTHY", "health_status": "WARNING",
-                "reason": "cpu_usage_percent 91.2 above 85"}}})
+                "reason": "cpu_usage_percent 91.2 above 85"}}}),
+        )
     }
 
     /// A policy of generation 7 as the node sends it.
@@ -116,7 +120,7 @@ mod tests {
         assert_eq!(rules.judge(&warned(7)), Outcome::Same);
         assert_eq!(rules.judge(&warned(6)), Outcome::Earlier);
         let mut other = warned(7);
-        other["data"]["infrastructure_status"]["reason"] = json!("because");
+        other.data.infrastructure_status.reason = "because".to_owned();
         assert!(matches!(rules.judge(&other), Outcome::Differs(_)), "a reason counts, too");
     }
 
@@ -142,9 +146,9 @@ mod tests {
     fn what_is_not_known_is_not_guessed() {
         let rules = Rules::of(&sent(85.0), None).unwrap();
         let mut newer = warned(7);
-        newer["data"]["decided_from"]["prior"]["mood"] = json!("good");
+        newer.data.decided_from.as_mut().unwrap()["prior"]["mood"] = json!("good");
         assert_eq!(rules.judge(&newer), Outcome::Unreadable);
-        newer["data"]["decided_from"] = Value::Null;
+        newer.data.decided_from = None;
         assert_eq!(rules.judge(&newer), Outcome::Unreadable);
         assert!(Rules::of(&json!({"generation": 7}), None).is_none());
     }

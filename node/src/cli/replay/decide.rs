@@ -17,7 +17,7 @@ use crate::{
         client::Client,
         error::{CliError, Verdict},
         output::{Output, note},
-        rows::{items, shown},
+        rows::{Resource, items, shown},
         text::grouped,
     },
     config::load_thresholds,
@@ -58,7 +58,7 @@ fn load(file: &Path) -> Result<Thresholds, CliError> {
 
 async fn judge(
     args: &ReplayArgs,
-    rows: &[Value],
+    rows: &[Resource],
     candidate: Option<&Thresholds>,
     client: &Client,
 ) -> Result<(Sum, Vec<Value>), CliError> {

@@ -2,7 +2,8 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-use serde_json::Value;
+use api::response::{SinkResetView, SinkShardView, SinkView};
+use model::ShardId;
 use tokio::{
     signal::ctrl_c,
     time::{Instant, sleep},
@@ -12,7 +13,7 @@ use crate::cli::{
     client::Client,
     error::{CliError, Verdict},
     output::note,
-    rows::{items, shown, text},
+    rows::or_dash,
     sinks::look,
     text::{grouped, percent, printable},
 };
@@ -26,7 +27,7 @@ const STANDSTILL: Duration = Duration::from_secs(60);
 struct Goal {
     /// The last event of each shard. Those that come later are no part of the replay, so that it ends
     /// on a busy cluster, too.
-    heads: BTreeMap<u64, u64>,
+    heads: BTreeMap<ShardId, u64>,
     /// Events to be acknowledged, all shards together.
     total: u64,
 }
@@ -34,7 +35,7 @@ struct Goal {
 /// Says how far the sink is until it has all, or gives up. It goes on without this command.
 pub(super) async fn follow(
     name: &str,
-    changed: &[Value],
+    changed: &[SinkResetView],
     client: &Client,
 ) -> Result<Verdict, CliError> {
     let on_its_own = || {
@@ -53,7 +54,11 @@ pub(super) async fn follow(
     verdict
 }
 
-async fn until_level(name: &str, changed: &[Value], client: &Client) -> Result<Verdict, CliError> {
+async fn until_level(
+    name: &str,
+    changed: &[SinkResetView],
+    client: &Client,
+) -> Result<Verdict, CliError> {
     let (mut goal, mut told, mut trouble) = (None, None, None);
     let (mut moved, mut was_level) = (Instant::now(), false);
     loop {
@@ -84,9 +89,9 @@ async fn until_level(name: &str, changed: &[Value], client: &Client) -> Result<V
 }
 
 /// What is wrong with the sink, and what went wrong last.
-fn trouble_of(name: &str, sink: &Value) -> Option<String> {
-    let state = text(sink, "state");
-    let (name, error) = (printable(name), shown(&sink["last_error"]));
+fn trouble_of(name: &str, sink: &SinkView) -> Option<String> {
+    let state = sink.state.as_deref().unwrap_or_default();
+    let (name, error) = (printable(name), or_dash(sink.last_error.as_ref()));
     match state {
         "ok" => None,
         "" => Some(format!("no node that answers has the sink {name}")),
@@ -96,29 +101,23 @@ fn trouble_of(name: &str, sink: &Value) -> Option<String> {
 
 impl Goal {
     /// All that the shards hold; `changed` says after which events the sink begins.
-    fn of(sink: &Value, changed: &[Value]) -> Self {
-        let number = |value: &Value, key: &str| value[key].as_u64().unwrap_or(0);
-        let begins: BTreeMap<u64, u64> = changed
-            .iter()
-            .map(|one| (number(one, "shard"), number(one, "cursor_offset")))
-            .collect();
+    fn of(sink: &SinkView, changed: &[SinkResetView]) -> Self {
         let (mut heads, mut total) = (BTreeMap::new(), 0);
-        for one in items(&sink["shards"]) {
-            let (shard, head) = (number(one, "shard"), number(one, "head_offset"));
-            let begin = begins.get(&shard).copied().unwrap_or(number(one, "cursor_offset"));
-            heads.insert(shard, head);
-            total += head.saturating_sub(begin);
+        for one in &sink.shards {
+            let reset = changed.iter().rfind(|reset| reset.shard == one.shard);
+            let begin = reset.map_or(one.cursor_offset, |reset| reset.cursor_offset);
+            heads.insert(one.shard, one.head_offset);
+            total += one.head_offset.saturating_sub(begin);
         }
         Self { heads, total }
     }
 
     /// Events that the sink has yet to acknowledge.
-    fn left(&self, sink: &Value) -> u64 {
-        let of = |one: &Value| {
-            let head = self.heads.get(&one["shard"].as_u64()?)?;
-            Some(head.saturating_sub(one["cursor_offset"].as_u64()?))
+    fn left(&self, sink: &SinkView) -> u64 {
+        let of = |one: &SinkShardView| {
+            Some(self.heads.get(&one.shard)?.saturating_sub(one.cursor_offset))
         };
-        items(&sink["shards"]).iter().filter_map(of).sum()
+        sink.shards.iter().filter_map(of).sum()
     }
 
     fn line(&self, left: u64) -> String {
@@ -133,18 +132,19 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+    use crate::cli::rows::fixture;
 
-    fn sink(shards: &[(u64, u64, u64)]) -> Value {
+    fn sink(shards: &[(u64, u64, u64)]) -> SinkView {
         let shards = shards.iter().map(|(shard, cursor, head)| {
             json!({"shard": shard, "cursor_offset": cursor, "head_offset": head})
         });
-        json!({"name": "pulsar", "state": "retrying", "last_error": "no broker",
-            "shards": shards.collect::<Vec<_>>()})
+        fixture(&json!({"name": "pulsar", "state": "retrying", "last_error": "no broker",
+            "shards": shards.collect::<Vec<_>>()}))
     }
 
     #[test]
     fn what_is_decided_meanwhile_is_no_part_of_the_replay() {
-        let changed = [json!({"shard": 0, "cursor_offset": 10})];
+        let changed = [SinkResetView { shard: ShardId(0), cursor_offset: 10 }];
         let goal = Goal::of(&sink(&[(0, 12, 30), (1, 5, 7)]), &changed);
         assert_eq!((goal.total, goal.left(&sink(&[(0, 12, 30), (1, 5, 7)]))), (22, 20));
         assert_eq!(goal.line(20), "2 of 22 events are acknowledged (9 %)");
@@ -156,9 +156,9 @@ mod tests {
     fn a_sink_in_trouble_is_named_with_its_last_error() {
         let mut sink = sink(&[]);
         assert_eq!(trouble_of("pulsar", &sink).unwrap(), "pulsar is retrying: no broker");
-        sink["state"] = json!("ok");
+        sink.state = Some("ok".to_owned());
         assert_eq!(trouble_of("pulsar", &sink), None);
-        sink["state"] = Value::Null;
+        sink.state = None;
         assert_eq!(
             trouble_of("pulsar", &sink).unwrap(),
             "no node that answers has the sink pulsar"

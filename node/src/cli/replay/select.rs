@@ -1,5 +1,6 @@
 //! Which resources are meant, and the transitions of each.
 
+use api::response::EventView;
 use model::WallTime;
 use reqwest::StatusCode;
 use serde_json::Value;
@@ -8,8 +9,9 @@ use super::ReplayArgs;
 use crate::cli::{
     client::{Client, Query, RESOURCES},
     error::CliError,
+    events::kind,
     get::one,
-    rows::{EventView, text},
+    rows::{Resource, decode},
 };
 
 /// The most events of a page.
@@ -19,19 +21,27 @@ const PAGE: u64 = 1_000;
 ///
 /// # Errors
 /// One that is named is not there, or the node does not answer.
-pub(super) async fn resources(args: &ReplayArgs, client: &Client) -> Result<Vec<Value>, CliError> {
+pub(super) async fn resources(
+    args: &ReplayArgs,
+    client: &Client,
+) -> Result<Vec<Resource>, CliError> {
     if args.resources.is_empty() {
         let flags = [("labels", args.selector.clone()), ("namespace", args.namespace.clone())];
         let given = flags.into_iter().filter_map(|(name, value)| Some((name, value?)));
         let query: Query = given.chain([("limit", "5000".to_owned())]).collect();
-        return client.list(&RESOURCES, &[], &query, usize::MAX).await;
+        return client
+            .list(&RESOURCES, &[], &query, usize::MAX)
+            .await?
+            .iter()
+            .map(decode)
+            .collect();
     }
     let mut ids = args.resources.clone();
     ids.sort_unstable();
     ids.dedup();
     let mut rows = Vec::with_capacity(ids.len());
     for id in &ids {
-        rows.push(one(id, client).await?);
+        rows.push(decode(&one(id, client).await?)?);
     }
     Ok(rows)
 }
@@ -41,13 +51,13 @@ pub(super) async fn resources(args: &ReplayArgs, client: &Client) -> Result<Vec<
 /// # Errors
 /// The node does not answer, or refuses.
 pub(super) async fn history(
-    row: &Value,
+    row: &Resource,
     limit: Option<u32>,
     since: Option<WallTime>,
     client: &Client,
-) -> Result<Option<(Vec<Value>, Value)>, CliError> {
-    let id = text(row, "resource_id");
-    let last = row["sequence"].as_u64().unwrap_or(0);
+) -> Result<Option<(Vec<EventView>, Value)>, CliError> {
+    let id = &*row.resource_id;
+    let last = row.sequence.0;
     // The first event tells of the declaration, and decides nothing.
     let after = limit.map_or(1, |limit| last.saturating_sub(limit.into()).max(1));
     if last <= 1 {
@@ -59,20 +69,19 @@ pub(super) async fn history(
         ("decided_from", "true".to_owned()),
     ];
     let most = limit.map_or(usize::MAX, |limit| usize::try_from(limit).unwrap_or(usize::MAX));
-    let Some(mut events) = found(client.list(&RESOURCES, &[id, "events"], &query, most).await)?
-    else {
+    let Some(events) = found(client.list(&RESOURCES, &[id, "events"], &query, most).await)? else {
         return Ok(None);
     };
     // Asked for last, so that no transition is of a later declaration than the policy.
     let policy = found(client.get(&RESOURCES, &[id, "policy"], &Query::new()).await)?;
+    let mut events: Vec<EventView> = decode(&events.into())?;
     events.retain(|event| is_wanted(event, since));
     Ok(policy.map(|policy| (events, policy.body)))
 }
 
-fn is_wanted(event: &Value, since: Option<WallTime>) -> bool {
-    let view = EventView::of(event);
-    let time = WallTime::parse_rfc3339(view.time());
-    view.kind() == "transition" && since.is_none_or(|since| time.is_none_or(|time| time >= since))
+fn is_wanted(event: &EventView, since: Option<WallTime>) -> bool {
+    let time = WallTime::parse_rfc3339(&event.time);
+    kind(event) == "transition" && since.is_none_or(|since| time.is_none_or(|time| time >= since))
 }
 
 /// None where there is no such resource any more.

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
+use api::response::SinkView;
 use model::delivery::ResetTo;
-use serde_json::Value;
 
 use super::follow::follow;
 use crate::cli::{
@@ -57,7 +57,7 @@ fn places(from: &[ResetTo]) -> Result<Vec<ResetTo>, CliError> {
 }
 
 /// A beginning behind what the sink has would lose what lies between.
-fn passes_over_none(name: &str, places: &[ResetTo], sink: &Value) -> Result<(), CliError> {
+fn passes_over_none(name: &str, places: &[ResetTo], sink: &SinkView) -> Result<(), CliError> {
     for place in places {
         let ResetTo::Next(shard, next) = place else { continue };
         let last = acknowledged(sink, *shard);
@@ -79,6 +79,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+    use crate::cli::rows::fixture;
 
     fn read(from: &[&str]) -> Result<Vec<ResetTo>, String> {
         let from: Vec<ResetTo> = from.iter().map(|place| place.parse().unwrap()).collect();
@@ -101,7 +102,8 @@ mod tests {
     #[test]
     fn a_replay_passes_over_nothing() {
         let sink = json!({"name": "pulsar", "shards": [{"shard": 3, "cursor_offset": 1_200}]});
-        let check = |from: &str| passes_over_none("pulsar", &[from.parse().unwrap()], &sink);
+        let check =
+            |from: &str| passes_over_none("pulsar", &[from.parse().unwrap()], &fixture(&sink));
         assert!(check("oldest").is_ok() && check("3:7").is_ok() && check("3:1201").is_ok());
         let refused = check("3:1202").unwrap_err().to_string();
         assert!(refused.contains("shard 3 up to 1,200 only"), "{refused}");

@@ -1,5 +1,6 @@
 //! `bellwether sinks reset`, and what `events replay --sink` does of it.
 
+use api::response::{SinkResetView, SinkView};
 use model::{ShardId, delivery::ResetTo};
 use serde_json::Value;
 
@@ -9,7 +10,7 @@ use crate::cli::{
     client::{Client, Query},
     error::{CliError, Verdict},
     output::{Output, note},
-    rows::{items, shown, text},
+    rows::{decode, decode_each},
     table::TableView,
     text::{grouped, printable},
 };
@@ -34,9 +35,12 @@ pub(super) async fn run(
 ///
 /// # Errors
 /// The node does not answer.
-pub(in crate::cli) async fn look(name: &str, client: &Client) -> Result<Option<Value>, CliError> {
-    let sinks = client.get(&SINKS, &[], &Query::new()).await?.body;
-    Ok(items(&sinks).iter().find(|sink| text(sink, "name") == name).cloned())
+pub(in crate::cli) async fn look(
+    name: &str,
+    client: &Client,
+) -> Result<Option<SinkView>, CliError> {
+    let sinks: Vec<SinkView> = decode(&client.get(&SINKS, &[], &Query::new()).await?.body)?;
+    Ok(sinks.into_iter().find(|sink| sink.name == name))
 }
 
 /// Has a sink go on at these places and shows where that is. Where `asked` is given, which is the
@@ -48,10 +52,10 @@ pub(in crate::cli) async fn look(name: &str, client: &Client) -> Result<Option<V
 pub(in crate::cli) async fn reset(
     name: &str,
     places: &[ResetTo],
-    asked: Option<&Value>,
+    asked: Option<&SinkView>,
     client: &Client,
     output: &Output,
-) -> Result<Option<Vec<Value>>, CliError> {
+) -> Result<Option<Vec<SinkResetView>>, CliError> {
     if let Some(sink) = asked {
         let all: Vec<String> = places.iter().map(|to| consequence(name, *to, sink)).collect();
         if !is_meant(&all.join("; "))? {
@@ -59,37 +63,37 @@ pub(in crate::cli) async fn reset(
             return Ok(None);
         }
     }
-    let mut changed = Vec::new();
+    let mut all: (Vec<SinkResetView>, Vec<Value>) = Default::default();
     for to in places {
         match client.post(&SINKS, &[name, "reset"], &vec![("to", to.to_string())]).await {
-            Ok(answer) => changed.extend_from_slice(items(&answer.body)),
+            Ok(answer) => all.extend(decode_each(decode(&answer.body)?)?),
             Err(error) => {
-                if !changed.is_empty() {
-                    note(&format!("{} already; the other shards were not reset", done(&changed)));
+                if !all.0.is_empty() {
+                    let shards = numbers(&all.0).join(", ");
+                    note(&format!(
+                        "shard {shards} was reset already; the other shards were not reset"
+                    ));
                 }
                 return Err(error);
             }
         }
     }
-    let changed = Value::Array(changed);
-    let names = |shards: &Value| items(shards).iter().map(|shard| shown(&shard["shard"])).collect();
-    output.show(&changed, names, |output| output.table(&table(&changed)))?;
-    Ok(Some(items(&changed).to_vec()))
+    let (changed, json) = all;
+    output.show(&json.into(), |_| numbers(&changed), |output| output.table(&table(&changed)))?;
+    Ok(Some(changed))
 }
 
-fn done(changed: &[Value]) -> String {
-    let shards: Vec<String> = changed.iter().map(|one| shown(&one["shard"])).collect();
-    format!("shard {} was reset", shards.join(", "))
+fn numbers(changed: &[SinkResetView]) -> Vec<String> {
+    changed.iter().map(|one| one.shard.to_string()).collect()
 }
 
 /// What will come of it, in one sentence.
-fn consequence(name: &str, to: ResetTo, sink: &Value) -> String {
+fn consequence(name: &str, to: ResetTo, sink: &SinkView) -> String {
     let name = printable(name);
     match to {
         ResetTo::Oldest => format!("all stored events will be sent to {name} again"),
         ResetTo::Latest => {
-            let behind = sink["lag_events"].as_u64().unwrap_or(0);
-            format!("{} events will never be sent to {name}", grouped(behind))
+            format!("{} events will never be sent to {name}", grouped(sink.lag_events))
         }
         ResetTo::Next(shard, next) => {
             let (next, acknowledged) = (next.0, acknowledged(sink, shard));
@@ -109,17 +113,15 @@ fn consequence(name: &str, to: ResetTo, sink: &Value) -> String {
 }
 
 /// Up to which event of a shard the sink has all.
-pub(in crate::cli) fn acknowledged(sink: &Value, shard: ShardId) -> u64 {
-    let mut shards = items(&sink["shards"]).iter();
-    let named = shards.find(|one| one["shard"].as_u64() == Some(shard.0.into()));
-    named.and_then(|one| one["cursor_offset"].as_u64()).unwrap_or(0)
+pub(in crate::cli) fn acknowledged(sink: &SinkView, shard: ShardId) -> u64 {
+    sink.shards.iter().find(|one| one.shard == shard).map_or(0, |one| one.cursor_offset)
 }
 
-fn table(shards: &Value) -> TableView {
+fn table(shards: &[SinkResetView]) -> TableView {
     let mut table = TableView::new(&["SHARD", "CONTINUES WITH"]);
-    for shard in items(shards) {
-        let next = shard["cursor_offset"].as_u64().unwrap_or(0).saturating_add(1);
-        table.row([shown(&shard["shard"]).as_str(), &grouped(next)]);
+    for shard in shards {
+        let next = shard.cursor_offset.saturating_add(1);
+        table.row([&shard.shard.to_string(), &grouped(next)]);
     }
     table
 }
@@ -129,12 +131,13 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+    use crate::cli::rows::fixture;
 
     fn said(to: &str) -> String {
         let shard = |shard, cursor| json!({"shard": shard, "cursor_offset": cursor});
         let sink =
             json!({"name": "pulsar", "lag_events": 1_234, "shards": [shard(0, 3), shard(1, 7)]});
-        consequence("pulsar", to.parse().unwrap(), &sink)
+        consequence("pulsar", to.parse().unwrap(), &fixture(&sink))
     }
 
     #[test]

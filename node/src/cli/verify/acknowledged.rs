@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use serde_json::Value;
+use api::response::{ClusterView, SinkView};
 use uuid::Uuid;
 
 use super::{
@@ -15,7 +15,7 @@ use crate::cli::{
     cluster::CLUSTER,
     error::CliError,
     output::note,
-    rows::{items, text},
+    rows::decode,
     sinks::SINKS,
 };
 
@@ -32,23 +32,27 @@ impl Acknowledged {
     /// # Errors
     /// The node does not answer, or no node runs such a sink.
     pub(super) async fn of(
-        is_meant: impl Fn(&Value) -> bool,
+        is_meant: impl Fn(&SinkView) -> bool,
         client: &Client,
     ) -> Result<Self, CliError> {
-        let cluster = client.get(&CLUSTER, &[], &Query::new()).await?.body;
-        let sinks = client.get(&SINKS, &[], &Query::new()).await?.body;
+        let cluster = decode(&client.get(&CLUSTER, &[], &Query::new()).await?.body)?;
+        let sinks: Vec<_> = decode(&client.get(&SINKS, &[], &Query::new()).await?.body)?;
         Self::read(is_meant, &cluster, &sinks)
             .ok_or_else(|| CliError::Failed(format!("no sink of {} writes there", client.shown())))
     }
 
-    fn read(is_meant: impl Fn(&Value) -> bool, cluster: &Value, sinks: &Value) -> Option<Self> {
-        let id = Uuid::parse_str(text(cluster, "id")).ok()?;
-        let cluster = ClusterLife { id, incarnation: cluster["incarnation"].as_u64()? };
-        let mut sinks = items(sinks).iter().filter(|sink| is_meant(sink)).peekable();
+    fn read(
+        is_meant: impl Fn(&SinkView) -> bool,
+        cluster: &ClusterView,
+        sinks: &[SinkView],
+    ) -> Option<Self> {
+        let id = Uuid::parse_str(&cluster.id).ok()?;
+        let cluster = ClusterLife { id, incarnation: cluster.incarnation };
+        let mut sinks = sinks.iter().filter(|sink| is_meant(sink)).peekable();
         sinks.peek()?;
         let mut shards = BTreeMap::new();
-        for shard in sinks.flat_map(|sink| items(&sink["shards"])) {
-            let (number, offset) = (shard["shard"].as_u64()?, shard["cursor_offset"].as_u64()?);
+        for shard in sinks.flat_map(|sink| &sink.shards) {
+            let (number, offset) = (u64::from(shard.shard.0), shard.cursor_offset);
             let least = shards.entry(number).or_insert(offset);
             *least = offset.min(*least);
         }
@@ -91,10 +95,10 @@ impl Acknowledged {
 
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
+    use serde_json::{Value, json};
 
     use super::*;
-    use crate::cli::verify::findings::At;
+    use crate::cli::{rows::fixture, verify::findings::At};
 
     fn found(incarnation: u64, ends: &[(u64, u64)]) -> Vec<String> {
         let cluster = json!({"id": Uuid::from_u128(7).to_string(), "incarnation": 2});
@@ -107,6 +111,7 @@ mod tests {
             {"kind": "pulsar", "shards": shards([9, 9, 0])},
             {"kind": "pulsar", "shards": shards([12, 5, 0])},
         ]);
+        let (cluster, sinks): (_, Vec<_>) = (fixture(&cluster), fixture(&sinks));
         assert!(Acknowledged::read(|_| false, &cluster, &sinks).is_none());
         let mut report = Report::default();
         let life = ClusterLife { id: Uuid::from_u128(7), incarnation };
@@ -114,7 +119,7 @@ mod tests {
             let at = At { file: 0, line: *last };
             report.ends.insert(StreamId { cluster: life, shard: *shard }, (*last, at));
         }
-        let is_meant = |sink: &Value| text(sink, "kind") == "pulsar";
+        let is_meant = |sink: &SinkView| sink.kind.as_deref() == Some("pulsar");
         Acknowledged::read(is_meant, &cluster, &sinks).unwrap().judge(&mut report);
         report.findings.first.into_iter().map(|(_, detail)| detail).collect()
     }

@@ -10,7 +10,6 @@ use crate::cli::{
     client::Client,
     error::{CliError, Verdict},
     output::{Output, note},
-    rows::text,
 };
 
 /// Verifies what a topic holds, where an event may be more than once.
@@ -21,7 +20,8 @@ pub(in crate::cli) async fn run(
 ) -> Result<Verdict, CliError> {
     let reader = &args.reader()?;
     let topic = reader.topic();
-    let acknowledged = Acknowledged::of(|sink| text(sink, "place") == topic, client).await;
+    let acknowledged =
+        Acknowledged::of(|sink| sink.place.as_deref() == Some(&*topic), client).await;
     let mut kept = keep(reader).await?;
     let files = kept
         .runs

@@ -1,0 +1,35 @@
+//! Response bodies of the REST API, for clients such as the command line. Read them with [`decode`].
+//!
+//! Invariant: they decode from the responses of older and newer nodes. They therefore hold strings instead of enums,
+//! and a struct with `#[serde(flatten)]` marks its fields `#[serde(default)]`.
+
+mod decode;
+
+pub use decode::decode;
+
+pub use crate::{
+    access::me::CallerView,
+    access::tokens::TokenView,
+    alerting::alertmanager::{AlertStatusView, AlertView, ReceiverView},
+    alerting::view::{ExplanationView, IncidentView, MemberView, MomentView, ShiftView, WhyView},
+    cluster::state::{ClusterNodeView, ClusterShardView, ClusterView, GroupView},
+    cluster::turn::{TurnView, TurnsView},
+    config::apply::AppliedView,
+    config::history::VersionView,
+    config::{ConfigShardView, ConfigView},
+    cost::view::{AmountView, BillView, CostView, WasteListView, WasteView},
+    coverage::CoverageView,
+    coverage::missed::MissedView,
+    error::problem::{FieldView, ProblemView},
+    events::view::{EventDataView, EventMetricsView, EventStatusView, EventView},
+    maintenance::view::WindowView,
+    resources::policy::PolicyView,
+    sinks::list::{SinkNodeView, SinkShardView, SinkView},
+    sinks::reset::SinkResetView,
+    sinks::subscriptions::SubscriptionView,
+    sources::SourceView,
+    uptime::view::{ObjectiveView, SpanView, SummaryView, TimelineView, UptimeView},
+    view::metrics::MetricsView,
+    view::policy::{FlappingView, ThresholdView},
+    view::{PendingView, ResourceView, SuppressedBy},
+};
