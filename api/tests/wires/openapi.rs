@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use crate::support::App;
 
@@ -123,6 +123,21 @@ async fn every_route_is_described() {
     assert_eq!(described, expected);
 }
 
+/// The dashboard's types are generated from this file, because the dashboard is built before the node.
+#[tokio::test]
+async fn the_schemas_in_the_repository_are_those_that_are_served() {
+    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/schemas.json");
+    let mut schemas = description().await["components"]["schemas"].take();
+    // The kinds of check depend on the build.
+    schemas["Check"] = json!({"type": "object", "additionalProperties": true});
+    let served = format!("{:#}\n", json!({"components": {"schemas": schemas}}));
+    if std::env::var_os("BELLWETHER_UPDATE").is_some() {
+        std::fs::write(path, &served).unwrap();
+    }
+    let stored = std::fs::read_to_string(path).unwrap();
+    assert!(stored == served, "api/schemas.json is out of date; run `make fix`");
+}
+
 #[tokio::test]
 async fn every_reference_leads_somewhere() {
     let description = description().await;
@@ -167,7 +182,7 @@ async fn every_call_is_named_and_says_how_it_fails() {
 #[tokio::test]
 async fn a_rows_description_names_the_fields_that_a_row_has() {
     let app = App::start().await;
-    app.declare("svc:a", serde_json::json!({})).await;
+    app.declare("svc:a", json!({})).await;
     let row = app.get("/api/v1/infrastructure/resources/svc:a").await.json();
     let description = app.get("/openapi.json").await.json();
     let schema = &description["components"]["schemas"]["InfrastructureResource"];
@@ -183,7 +198,7 @@ async fn a_rows_description_names_the_fields_that_a_row_has() {
 #[tokio::test]
 async fn an_events_description_names_the_fields_that_an_event_has() {
     let app = App::start().await;
-    app.declare("svc:a", serde_json::json!({})).await;
+    app.declare("svc:a", json!({})).await;
     let events = app.get("/api/v1/infrastructure/resources/svc:a/events").await.json();
     let description = app.get("/openapi.json").await.json();
     let fields = |schema: &str| -> BTreeSet<String> {

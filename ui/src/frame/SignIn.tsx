@@ -1,5 +1,6 @@
 import { useEffect } from "react";
 import { ROOT, send } from "../api/client";
+import type { SignInMethods } from "../api/schemas";
 import { useAsk } from "../api/useAsk";
 import { address } from "../base/address";
 import { setting } from "../base/store";
@@ -31,7 +32,7 @@ async function withToken(field: (name: string) => string): Promise<void> {
 }
 
 export function SignIn() {
-  const hasProvider = useAsk<{ provider: boolean }>("/auth/methods", 60).data?.provider;
+  const hasProvider = useAsk<SignInMethods>("/auth/methods", 60).data?.provider;
   useEffect(() => {
     // The tab must not go on saying that all is well.
     document.title = "Sign in · Bellwether";

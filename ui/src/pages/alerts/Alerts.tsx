@@ -1,5 +1,6 @@
 import { Link } from "wouter";
 import { INFRASTRUCTURE, write } from "../../api/client";
+import type { Shift } from "../../api/schemas";
 import { useRights } from "../../api/session";
 import type { Incident, Labels, Window } from "../../api/types";
 import { useAsk } from "../../api/useAsk";
@@ -21,13 +22,6 @@ interface Silence {
   createdBy: string;
   comment: string;
   status: { state: string };
-}
-
-interface Shift {
-  schedule: string;
-  receiver: string;
-  until_local: string;
-  next: string;
 }
 
 const WHAT: Column<Incident> = {

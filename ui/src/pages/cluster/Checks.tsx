@@ -1,15 +1,10 @@
 import { useState } from "react";
+import type { MissedChecks as Missed } from "../../api/schemas";
 import type { Coverage } from "../../api/types";
 import { useAsk } from "../../api/useAsk";
 import { count, number, percent } from "../../base/words";
 import { ResourceLink } from "../../parts/health";
 import { Answer, Card, Table } from "../../parts/layout";
-
-interface Missed {
-  resource_id: string;
-  expected: number;
-  missed: Record<string, number>;
-}
 
 /** How much of the schedule was kept, and who went unwatched for each reason. */
 export function Checks() {

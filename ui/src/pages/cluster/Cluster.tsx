@@ -1,55 +1,11 @@
 import { INFRASTRUCTURE } from "../../api/client";
-import { type Counts, type Health, noCounts, total } from "../../api/types";
+import type { ClusterGroup as Group, Cluster as Members, ClusterNode as Node, Sink, Source } from "../../api/schemas";
+import { type Health, noCounts, total } from "../../api/types";
 import { useAsk } from "../../api/useAsk";
 import { count, measure, number } from "../../base/words";
 import { Mark, ResourceLink, Tally } from "../../parts/health";
 import { Answer, Card, Heading, Quiet, Table } from "../../parts/layout";
 import { Checks } from "./Checks";
-
-interface Node {
-  node_id: number;
-  name: string;
-  standing: string;
-  error: string | null;
-  region: string;
-  zone: string;
-  version: string;
-  leads: number;
-  replicas: number;
-  lag: number | null;
-  disk_free: number | null;
-  disk_full: boolean;
-}
-
-interface Group {
-  leader: number | null;
-  voters: number[];
-}
-
-interface Members {
-  name: string;
-  node_id: number;
-  nodes: Node[];
-  meta: Group;
-  shards: (Group & { shard: number; resources: number })[];
-  moves: string[];
-}
-
-interface Sink {
-  name: string;
-  place: string | null;
-  state: string | null;
-  lag_events: number;
-  last_error: string | null;
-}
-
-interface Source {
-  resource_id: string;
-  kind: string;
-  health_status: Health;
-  reason: string;
-  resources: Partial<Counts>;
-}
 
 function Named({ health, name }: { health: Health; name: string }) {
   return (

@@ -1,32 +1,10 @@
+import type { Amount, Cost as Spent, WasteList as Waste } from "../../api/schemas";
 import { useAsk } from "../../api/useAsk";
 import { address, useParameters } from "../../base/address";
 import { now } from "../../base/clock";
 import { capital, count } from "../../base/words";
 import { ResourceLink } from "../../parts/health";
 import { Answer, Card, Choice, Facts, Heading, Quiet, Table, Trouble } from "../../parts/layout";
-
-interface Amount {
-  key: string | null;
-  currency: string;
-  billed_cost: number;
-  effective_cost: number;
-}
-
-interface Spent {
-  from: string;
-  to: string;
-  provisional: boolean;
-  truncated: boolean;
-  rows: Amount[];
-  totals: Amount[];
-  sources: { name: string; last_day: string | null; error: string | null }[];
-}
-
-interface Waste {
-  sources: Spent["sources"];
-  cost_per_day: Record<string, number>;
-  resources: { resource_id: string; finding: string; reason: string; cost_per_day: Record<string, number> }[];
-}
 
 const GROUPS = { owner: "By owner", service: "By service", account: "By account", resource: "By resource" };
 const SPANS = { "": "This month", 7: "Last 7 days", 30: "Last 30 days", 90: "Last 90 days" };

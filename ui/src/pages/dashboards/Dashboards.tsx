@@ -1,6 +1,7 @@
 import { useState } from "react";
 import { Link, useLocation } from "wouter";
 import { why } from "../../api/client";
+import type { ListedDashboard } from "../../api/schemas";
 import { useRights } from "../../api/session";
 import { useAsk } from "../../api/useAsk";
 import { part } from "../../base/address";
@@ -49,7 +50,7 @@ function Tile({ name, title, about }: { name: string; title: string; about?: str
 }
 
 export default function Dashboards() {
-  const asked = useAsk<{ name: string; title: string }[]>("/api/v1/dashboards", 30);
+  const asked = useAsk<ListedDashboard[]>("/api/v1/dashboards", 30);
   const [{ mayChangeAll }, [, navigate], [open, setOpen]] = [useRights(), useLocation(), useState<"new" | "import">()];
   const create = async (board: Board) => {
     const name = freeName(board.title, [...Object.keys(TEMPLATES), ...(asked.data ?? []).map((one) => one.name)]);

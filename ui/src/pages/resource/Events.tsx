@@ -1,23 +1,17 @@
 import { useState } from "react";
 import { get, INFRASTRUCTURE } from "../../api/client";
-import type { Health, Resource } from "../../api/types";
+import type { Event } from "../../api/schemas";
+import type { Resource } from "../../api/types";
 import { useAsk } from "../../api/useAsk";
 import { part } from "../../base/address";
 import { capital, moment } from "../../base/words";
 import { State } from "../../parts/health";
 import { Answer, Card, Dialog, Facts, Table } from "../../parts/layout";
 
-const SHOWN = 20;
+/** The document leaves `decided_from` open, because it changes with the health rules. */
+type Happened = Event & { data: { decided_from?: { generation: number; input: { kind: string }; prior: object } } };
 
-interface Happened {
-  id: string;
-  type: string;
-  time: string;
-  data: {
-    infrastructure_status: { health_status: Health; previous_status: Health | null; reason: string };
-    decided_from?: { generation: number; config_version: number; input: { kind: string }; prior: object };
-  };
-}
+const SHOWN = 20;
 
 function what({ type, data: { infrastructure_status: status } }: Happened): string {
   if (type.endsWith("declared.v1")) return "It was declared.";

@@ -1,7 +1,8 @@
 import { Link } from "wouter";
 import { INFRASTRUCTURE } from "../../api/client";
+import type { WhyNot } from "../../api/schemas";
 import { useRights } from "../../api/session";
-import type { Coverage, Resource as Found, Incident, Window } from "../../api/types";
+import type { Coverage, Resource as Found, Window } from "../../api/types";
 import { useAsk } from "../../api/useAsk";
 import { address, part } from "../../base/address";
 import { now } from "../../base/clock";
@@ -16,12 +17,6 @@ import { Windows } from "../../parts/Windows";
 import { Events } from "./Events";
 import { History } from "./History";
 import { Relations } from "./Relations";
-
-interface Told {
-  remarks: string[];
-  alerts: { fingerprint: string; state: string; reasons: string[] }[];
-  incidents: Incident[];
-}
 
 function Checked({ resource }: { resource: Found }) {
   const path = address("/api/v1/coverage", { since: "1h", resource_id: resource.resource_id });
@@ -49,7 +44,9 @@ function Summary({ resource }: { resource: Found }) {
   const { seesAll } = useRights();
   // Who is told of a cause is told of what follows from it.
   const about = (health !== "HEALTHY" && cause?.resource_id) || id;
-  const { data: told, failure } = useAsk<Told>(seesAll ? `/api/v1/why-not/${part(about)}` : null, 5, { news: health });
+  const { data: told, failure } = useAsk<WhyNot>(seesAll ? `/api/v1/why-not/${part(about)}` : null, 5, {
+    news: health,
+  });
   const incident = told?.incidents.find(({ state }) => state !== "resolved");
   const receivers = incident?.notified.length ? `${incident.notified.join(", ")} told` : "Nobody was told";
   const who = incident?.acknowledged_by ? `${incident.acknowledged_by} is on it` : receivers;

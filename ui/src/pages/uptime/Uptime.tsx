@@ -1,29 +1,12 @@
 import { INFRASTRUCTURE, ROOT } from "../../api/client";
-import type { Brief, Span, Uptime as Sums } from "../../api/types";
+import type { Objective } from "../../api/schemas";
+import type { Brief, Summary } from "../../api/types";
 import { useAsk } from "../../api/useAsk";
 import { address, useParameters } from "../../base/address";
 import { capital, count, duration, moment, number, percent, typeName } from "../../base/words";
 import { Bar, Mark, ResourceLink } from "../../parts/health";
 import { Answer, Card, Choice, Facts, Heading, Table } from "../../parts/layout";
 import { DayRows } from "./DayRows";
-
-interface Objective {
-  name: string;
-  target_percent: number;
-  resources: number;
-  budget_seconds: number;
-  budget_left_seconds: number;
-  uptime: Sums;
-}
-
-interface Summary {
-  overall: Sums;
-  by_type: Record<string, Sums>;
-  sla_compliance_percent: number | null;
-  incident_count: number;
-  incidents: Span[];
-  objectives: Objective[];
-}
 
 const ROWS = 8;
 const SPANS = { "1d": "Last day", "7d": "Last 7 days", "30d": "Last 30 days", "90d": "Last 90 days" };
