@@ -15,7 +15,7 @@ use model::{
 use serde_json::Value;
 
 use super::{
-    MAX_VALUES,
+    MAX_VALUES, Omitted,
     document::digest,
     files::Reader,
     merge::merge,
@@ -46,12 +46,14 @@ pub struct Applied {
 pub fn read(
     document: &Value,
     kinds: Kinds,
+    omitted: Omitted<'_>,
     local: &[&'static str],
     secrets: &BTreeSet<String>,
 ) -> Result<Applied, Vec<Problem>> {
     let (problems, (document, faults)) = (Problems::default(), completed(document, kinds));
     faults.into_iter().for_each(|fault| problems.report(fault.pointer, fault.detail));
-    let resources = decode(&document, kinds, local, secrets, &problems).unwrap_or_default();
+    let resources =
+        decode(&document, kinds, omitted, local, secrets, &problems).unwrap_or_default();
     if !problems.is_empty() {
         return Err(problems.into_vec());
     }
@@ -86,6 +88,7 @@ fn forget_short_forms(document: &mut Value, kinds: Kinds) {
 fn decode(
     document: &Value,
     kinds: Kinds,
+    omitted: Omitted<'_>,
     local: &[&'static str],
     secrets: &BTreeSet<String>,
     problems: &Problems,
@@ -111,7 +114,7 @@ fn decode(
         secrets,
     };
     let (place, show) = (|_: &str, written: &str| PathBuf::from(written), str::to_owned);
-    let found = resources::decode(&mut root, &decoder, &place, &show, problems);
+    let found = resources::decode(&mut root, &decoder, omitted, &place, &show, problems);
     for (pointer, _) in found.iter().filter(|(_, spec)| spec.check.node() == Some("")) {
         let detail = "say whose host: such as `host: { node: n1 }`";
         problems.report(child(&format!("{pointer}/check"), "host"), detail);
@@ -198,8 +201,8 @@ mod tests {
     use crate::tests::KINDS;
 
     fn problems(document: &Value) -> Vec<String> {
-        let found =
-            read(document, KINDS, &["listen"], &BTreeSet::from(["key".to_owned()])).unwrap_err();
+        let found = read(document, KINDS, &[], &["listen"], &BTreeSet::from(["key".to_owned()]))
+            .unwrap_err();
         found.into_iter().map(|p| format!("{}: {}", p.pointer, p.detail)).collect()
     }
 
@@ -213,14 +216,14 @@ mod tests {
                 {"type": "HOST", "name": "n1", "check": {"host": {"node": "n1"}}},
             ],
         });
-        let read = read(&document, KINDS, &[], &BTreeSet::new()).unwrap();
+        let read = read(&document, KINDS, &[], &[], &BTreeSet::new()).unwrap();
         let ids: Vec<&str> = read.resources.iter().map(|spec| spec.id.as_str()).collect();
         assert_eq!(ids, ["endpoint:shop", "host:n1"]);
         assert_eq!(read.resources[0].interval.0, 30_000);
         assert_eq!(read.resources[0].labels.len(), 1);
         // What is stored is read again after a rollback.
         let stored = serde_json::from_str(&read.document).unwrap();
-        let again = super::read(&stored, KINDS, &[], &BTreeSet::new()).unwrap();
+        let again = super::read(&stored, KINDS, &[], &[], &BTreeSet::new()).unwrap();
         assert_eq!((again.resources, again.digest), (read.resources, read.digest));
     }
 

@@ -16,7 +16,7 @@ use model::{
 use serde_json::{Map, Value};
 
 use crate::{
-    Secret, Sink, expanded,
+    Omitted, Secret, Sink, expanded,
     place::{Place, Source, Sources},
     remarks, resources, secrets, sinks,
 };
@@ -48,6 +48,8 @@ pub struct Scope<'a> {
     pub defaults: &'a Defaults,
     /// The result of [`Context::secrets`].
     pub secrets: &'a BTreeMap<String, Secret>,
+    /// The kinds that this build leaves out.
+    pub omitted: Omitted<'a>,
     /// Also looks for remarks, such as two checks of one target. That is slow for large configurations.
     pub lint: bool,
 }
@@ -83,12 +85,12 @@ impl Context<'_> {
         secrets::decode(root, &|pointer, written| self.path(pointer, written))
     }
 
-    /// Decodes `sinks`. `omitted` has the name and the error message of each kind that this build leaves out.
+    /// Decodes `sinks`.
     pub fn sinks(
         &self,
         root: &mut Fields<'_>,
         kinds: &[SinkKind],
-        omitted: &[(&'static str, &str)],
+        omitted: Omitted<'_>,
     ) -> Vec<Sink> {
         sinks::decode(
             root,
@@ -114,7 +116,7 @@ impl Context<'_> {
         let show = |pointer: &str| self.sources.show(self.place.find(pointer).spot);
         // Templates are already expanded; this marks the key as known.
         root.raw("templates");
-        let specs = resources::decode(root, &decoder, &path, &show, problems);
+        let specs = resources::decode(root, &decoder, scope.omitted, &path, &show, problems);
         let read = |section: &'static Section| {
             let value = root.raw(section.name);
             (section.name, value.map(|value| section.read(value, problems)).unwrap_or_default())

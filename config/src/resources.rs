@@ -14,7 +14,12 @@ use model::{
 };
 use serde_json::Value;
 
-use super::{cycles, secrets::NamedFiles, sources};
+use super::{
+    cycles,
+    omitted::{self, Omitted},
+    secrets::NamedFiles,
+    sources,
+};
 
 /// The most resources of one configuration.
 pub(crate) const MAX_RESOURCES: usize = 250_000;
@@ -29,6 +34,7 @@ pub(crate) type Shower<'a> = &'a dyn Fn(&str) -> String;
 pub(crate) fn decode(
     root: &mut Fields<'_>,
     decoder: &SpecDecoder<'_>,
+    omitted: Omitted<'_>,
     place: &dyn Fn(&str, &str) -> PathBuf,
     show: Shower<'_>,
     problems: &Problems,
@@ -38,10 +44,14 @@ pub(crate) fn decode(
     let mut files = NamedFiles::of(decoder.kinds);
     let written = root.list("resources", MAX_RESOURCES).into_iter();
     let written = written.map(|(pointer, value)| (pointer, Cow::Borrowed(value)));
-    let sources = sources::as_resources(root, decoder.kinds, show, problems).into_iter();
+    let sources = sources::as_resources(root, decoder.kinds, omitted, show, problems).into_iter();
     let sources = sources.map(|(pointer, value)| (pointer, Cow::Owned(value)));
     for (pointer, value) in written.chain(sources) {
-        let spec = decoder.decode(&value, &pointer, None, problems);
+        let is_omitted = value.get("check").is_some_and(|check| {
+            !omitted.is_empty()
+                && omitted::reject(omitted, check, &format!("{pointer}/check"), problems)
+        });
+        let spec = if is_omitted { None } else { decoder.decode(&value, &pointer, None, problems) };
         let id = spec.as_ref().map(|spec| spec.id.clone()).or_else(|| written_id(&value));
         if let Some(first) = id.as_ref().and_then(|id| pointers.get(id)) {
             let id = id.expect("it was found by its id");

@@ -11,6 +11,7 @@ use model::{
 use serde_json::{Value, json};
 
 use super::{
+    omitted::{self, Omitted},
     place::{Inner, Place, Tree},
     places::Places,
     secrets::{PEM_CERTIFICATE, PEM_KEY, readable},
@@ -58,7 +59,7 @@ pub(crate) fn put_default(tree: &mut Tree) {
 pub(crate) fn decode(
     root: &mut Fields<'_>,
     kinds: &[SinkKind],
-    omitted: &[(&'static str, &str)],
+    omitted: Omitted<'_>,
     place: &dyn Fn(&str, &str) -> PathBuf,
     problems: &Problems,
 ) -> Vec<Sink> {
@@ -89,15 +90,14 @@ fn sink(
     value: &Value,
     pointer: &str,
     kinds: &[SinkKind],
-    omitted: &[(&'static str, &str)],
+    omitted: Omitted<'_>,
     place: &dyn Fn(&str, &str) -> PathBuf,
     problems: &Problems,
 ) -> Option<Sink> {
     let mut fields = Fields::new(value, pointer, problems)?;
     let name = fields.optional("name", text(63));
     fields.later(&LATER);
-    if let Some((kind, detail)) = omitted.iter().find(|(kind, _)| fields.raw(kind).is_some()) {
-        fields.problem(kind, *detail);
+    if omitted::reject(omitted, value, pointer, problems) {
         return None;
     }
     let set: Vec<_> =

@@ -9,7 +9,10 @@ use model::{
 };
 use serde_json::{Map, Value, json};
 
-use super::resources::Shower;
+use super::{
+    omitted::{self, Omitted},
+    resources::Shower,
+};
 
 /// The most sources of one configuration.
 pub(crate) const MAX_SOURCES: usize = 1_000;
@@ -32,10 +35,12 @@ pub(crate) const BESIDE: [&str; 11] = [
 pub(crate) fn as_resources(
     root: &mut Fields<'_>,
     kinds: Kinds,
+    omitted: Omitted<'_>,
     show: Shower<'_>,
     problems: &Problems,
 ) -> Vec<(String, Value)> {
-    let items = root.list("sources", MAX_SOURCES);
+    let mut items = root.list("sources", MAX_SOURCES);
+    items.retain(|(pointer, value)| !omitted::reject(omitted, value, pointer, problems));
     if !items.is_empty() && kinds.sources().next().is_none() {
         let detail = "this build knows none; use one that has the usual cargo features";
         root.problem("sources", detail);

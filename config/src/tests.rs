@@ -50,8 +50,9 @@ fn decode(root: &mut Fields<'_>, context: &Context<'_>) -> Agent {
     let (node, region) = own.unwrap_or_default();
     let (node, region) = (node.as_deref().unwrap_or("n1"), region.as_deref());
     let (defaults, secrets) = (context.defaults(root), context.secrets(root));
-    let sinks = context.sinks(root, &[sink_file::KIND], &[("pulsar", "is not in the agent")]);
-    let scope = Scope { node, region, defaults: &defaults, secrets: &secrets, lint: true };
+    let omitted = &["pulsar", "postgres"].map(|kind| (kind, "is not in the agent".to_owned()));
+    let sinks = context.sinks(root, &[sink_file::KIND], omitted);
+    let scope = Scope { node, region, defaults: &defaults, secrets: &secrets, omitted, lint: true };
     let Resources { specs: resources, sections } = context.resources(root, &scope);
     Agent { secrets, sinks, resources, sections }
 }
@@ -117,7 +118,8 @@ fn an_agent_loads_checks_from_files_and_the_environment() {
 
 #[test]
 fn an_agent_rejects_sections_and_kinds_that_it_does_not_have() {
-    let text = "history: {}\nsinks: [{pulsar: {}}]\nsources: [{aws: {}}]\n";
+    let text = "history: {}\nsinks: [{pulsar: {}}]\nsources: [{aws: {}}]\n\
+                resources: [{type: DATABASE, name: d, check: {postgres: {}}}]\n";
     assert_eq!(
         Files::new(&[("b.yaml", text)]).problems(),
         [
@@ -125,6 +127,7 @@ fn an_agent_rejects_sections_and_kinds_that_it_does_not_have() {
              resources, sources, commands",
             "b.yaml:2: sinks[0].pulsar: is not in the agent",
             "b.yaml:3: sources: this build knows none; use one that has the usual cargo features",
+            "b.yaml:4: resources[0].check.postgres: is not in the agent",
         ]
     );
 }

@@ -33,7 +33,7 @@ use model::{
 };
 use serde_json::Value;
 
-use crate::kinds::{KINDS, OMITTED_SINKS, SINKS};
+use crate::kinds::{KINDS, SINKS, omitted};
 pub(crate) use auth::Auth;
 pub(crate) use peers::Peers;
 pub(crate) use sections::{Cluster, Grpc, Listen, ListenTls, Node};
@@ -184,12 +184,14 @@ fn decode(root: &mut Fields<'_>, context: &Context<'_>, lint: bool) -> Config {
     let peers = peers::decode(&table, &place);
     let secrets = context.secrets(root);
     let targets = targets::decode(&table);
-    let sinks = context.sinks(root, SINKS, OMITTED_SINKS);
+    let omitted = &omitted();
+    let sinks = context.sinks(root, SINKS, omitted);
     let reading = history::Reading { place: &place, parse_yaml: config::prometheus::parse_yaml };
     let history = history::Settings::decode(&table.section("history"), &reading);
     let (alerts, warnings) = alerts::decode(&table.section("alerts"), &listen, &place, problems);
     let region = node.region.as_deref();
-    let scope = Scope { node: &node.name, region, defaults: &defaults, secrets: &secrets, lint };
+    let scope =
+        Scope { node: &node.name, region, defaults: &defaults, secrets: &secrets, omitted, lint };
     let Resources { specs: resources, sections } = context.resources(root, &scope);
     if lint && !peers.addresses.is_empty() {
         secrets::unsendable(&secrets, context.remarks);

@@ -30,15 +30,34 @@ pub(crate) const SINKS: &[SinkKind] = &[
     sink_pulsar::KIND,
 ];
 
-/// The error of a build without Pulsar.
-#[cfg(not(feature = "pulsar"))]
-pub(crate) const NO_PULSAR: &str = "this build has no support for Pulsar; use one that was built with the cargo feature `pulsar`, as builds usually are";
-
-/// The kinds of sink that this build leaves out, each with its error message.
-pub(crate) const OMITTED_SINKS: &[(&str, &str)] = &[
-    #[cfg(not(feature = "pulsar"))]
-    ("pulsar", NO_PULSAR),
+/// The cargo features that a build may leave out, each with true if this one has it. A kind's feature has its name.
+const FEATURES: [(&str, bool); 6] = [
+    ("pulsar", cfg!(feature = "pulsar")),
+    ("kubernetes", cfg!(feature = "kubernetes")),
+    ("aws", cfg!(feature = "aws")),
+    ("google", cfg!(feature = "google")),
+    ("azure", cfg!(feature = "azure")),
+    ("s3", cfg!(feature = "s3")),
 ];
+/// The features that `make run` always builds.
+const CORE: [&str; 2] = ["pulsar", "kubernetes"];
+
+/// The error for a feature that this build leaves out. The command retains the features that it has.
+pub(crate) fn missing_feature(missing: &str) -> String {
+    let wanted = FEATURES.iter().filter(|(name, is_built)| *is_built || *name == missing);
+    let wanted: Vec<_> =
+        wanted.map(|(name, _)| *name).filter(|name| !CORE.contains(name)).collect();
+    let features =
+        if wanted.is_empty() { String::new() } else { format!(" FEATURES={}", wanted.join(",")) };
+    let profile = if cfg!(debug_assertions) { "" } else { " PROFILE=release" };
+    format!("this build does not include `{missing}`; rebuild with: make run{profile}{features}")
+}
+
+/// The features that this build leaves out, each with its error.
+pub(crate) fn omitted() -> Vec<(&'static str, String)> {
+    let missing = FEATURES.iter().filter(|(_, is_built)| !is_built);
+    missing.map(|(name, _)| (*name, missing_feature(name))).collect()
+}
 
 const DESCRIPTIONS: [Kind; CHECKS.len()] = descriptions(CHECKS);
 

@@ -27,8 +27,14 @@ const KINDS: Kinds = Kinds::new(&[Kind::of::<Flock>()]);
 /// What a text declares, and what is wrong with it.
 fn read(text: &str) -> (Vec<ResourceSpec>, Vec<String>) {
     let (mut specs, defaults, secrets) = (Vec::new(), Default::default(), BTreeMap::new());
-    let scope =
-        Scope { node: "n1", region: None, defaults: &defaults, secrets: &secrets, lint: false };
+    let scope = Scope {
+        node: "n1",
+        region: None,
+        defaults: &defaults,
+        secrets: &secrets,
+        omitted: &[],
+        lint: false,
+    };
     let document = Document::parse("b.yaml", text).unwrap();
     let loaded =
         document.decode(KINDS, |root, context| specs = context.resources(root, &scope).specs);

@@ -128,6 +128,9 @@ fn kind_rows() -> Vec<Row> {
 
 /// Suggests a sibling if the parent of a key exists, and a topic otherwise.
 fn unknown(name: &str) -> CliError {
+    if let Some((_, error)) = crate::kinds::omitted().into_iter().find(|(kind, _)| *kind == name) {
+        return CliError::Failed(error);
+    }
     if let Some((parent, key)) = name.rsplit_once('.') {
         let mut rows = sections::select(sections::configuration(), parent);
         rows.extend(sections::select_alertmanager(parent));
@@ -173,7 +176,15 @@ fn alertmanager_topic() -> Value {
 
 fn key_table(rows: &[Row], output: &Output) -> String {
     let mut table = TableView::new(&["KEY", "TYPE", "DEFAULT", "MEANING"]);
-    rows.iter().for_each(|row| table.row([&row.path, &row.value_type, &row.default, &row.help]));
+    for row in rows {
+        // A long list of choices would widen the column for every row.
+        if row.value_type.len() > 40 && row.value_type.starts_with("one of") {
+            let help = format!("{} It is {}.", row.help, row.value_type);
+            table.row([&row.path, &"string".to_owned(), &row.default, &help]);
+        } else {
+            table.row([&row.path, &row.value_type, &row.default, &row.help]);
+        }
+    }
     whole(&table, output)
 }
 

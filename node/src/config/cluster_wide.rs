@@ -7,7 +7,7 @@ use config::applied::{self, Applied};
 use model::decode::Problem;
 use serde_json::Value;
 
-use crate::kinds::KINDS;
+use crate::kinds::{KINDS, omitted};
 
 /// Sections that each node has for itself, beside those of kinds.
 const OWN: [&str; 11] = [
@@ -23,6 +23,7 @@ pub(crate) fn read(
     document: &Value,
     secrets: &BTreeSet<String>,
 ) -> Result<AppliedConfig, Vec<Problem>> {
-    let Applied { digest, document, resources } = applied::read(document, KINDS, &OWN, secrets)?;
+    let Applied { digest, document, resources } =
+        applied::read(document, KINDS, &omitted(), &OWN, secrets)?;
     Ok(AppliedConfig { digest, document, resources })
 }

@@ -196,13 +196,40 @@ fn first_file(config: &Config) -> &Path {
     Path::new(config.sinks[0].document["path"].as_str().unwrap())
 }
 
+#[cfg(not(any(feature = "aws", feature = "google", feature = "azure", feature = "s3")))]
+#[test]
+fn a_source_that_is_not_in_the_build_gets_the_command_that_adds_it() {
+    let sources = "sources:\n- aws: {regions: [eu-west-1]}\n- azure:\n";
+    assert_eq!(
+        Files::new(&[("b.yaml", sources)]).problems(),
+        [
+            "b.yaml:2: sources[0].aws: this build does not include `aws`; rebuild with: make run FEATURES=aws",
+            "b.yaml:3: sources[1].azure: this build does not include `azure`; rebuild with: make run FEATURES=azure",
+        ]
+    );
+}
+
+#[test]
+fn sizes_and_durations_have_the_same_units_in_every_section() {
+    let text = "node: {memory_limit: 2GiB}\nhistory: {memory: 2GiB, retention: 1y}\n";
+    assert_eq!(Files::new(&[("b.yaml", text)]).load().node.memory_limit, Some(2 << 30));
+    let text = "node:\n  memory_limit: 8MiB\n  disk_reserve: 1.5GB\n";
+    assert_eq!(
+        Files::new(&[("b.yaml", text)]).problems(),
+        [
+            "b.yaml:2: node.memory_limit: 8MiB is outside 64MiB to 1024TiB",
+            "b.yaml:3: node.disk_reserve: expected a size in whole units, such as 1536MiB or 20GiB, found \"1.5GB\"",
+        ]
+    );
+}
+
 #[cfg(not(feature = "pulsar"))]
 #[test]
 fn a_pulsar_sink_is_refused_by_a_build_without_pulsar() {
     let sinks = "sinks:\n- pulsar: {url: \"pulsar://b\", topic: \"persistent://a/b/c\"}\n";
     let problems = Files::new(&[("b.yaml", sinks)]).problems().join("\n");
     assert!(
-        problems.contains("b.yaml:2: sinks[0].pulsar: this build has no support for Pulsar"),
+        problems.contains("b.yaml:2: sinks[0].pulsar: this build does not include `pulsar`"),
         "{problems}"
     );
 }

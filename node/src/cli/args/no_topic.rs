@@ -4,7 +4,7 @@ use std::convert::Infallible;
 
 use clap::Args;
 
-use crate::kinds::NO_PULSAR;
+use crate::kinds::missing_feature;
 
 /// See the module.
 #[derive(Debug, Clone, Args)]
@@ -13,6 +13,6 @@ pub(crate) struct TopicArgs {
     pulsar: Option<Infallible>,
 }
 
-fn refuse(_: &str) -> Result<Infallible, &'static str> {
-    Err(NO_PULSAR)
+fn refuse(_: &str) -> Result<Infallible, String> {
+    Err(missing_feature("pulsar"))
 }

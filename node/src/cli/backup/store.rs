@@ -62,9 +62,7 @@ fn bucket(place: &str) -> Result<Box<dyn Store>, CliError> {
 
 #[cfg(not(feature = "s3"))]
 fn bucket(_: &str) -> Result<Box<dyn Store>, CliError> {
-    Err(CliError::Failed(
-        "this build has no S3; name a directory, or build with the feature `s3`".to_owned(),
-    ))
+    Err(CliError::Failed(crate::kinds::missing_feature("s3")))
 }
 
 /// A path from a folder, which may be none, and a file.
