@@ -372,11 +372,11 @@ pub fn duration(min: Millis, max: Millis) -> impl Fn(&Value) -> Result<Millis, S
 pub fn size(min: u64, max: u64) -> impl Fn(&Value) -> Result<u64, String> {
     move |value| {
         let bytes = whole(value).or_else(|| crate::size::parse(value.as_str()?));
-        let bytes = bytes.ok_or_else(|| {
-            format!("expected a size such as 512MiB or 20GiB, of {min} bytes or more")
-        })?;
+        let bytes = bytes
+            .ok_or_else(|| expected("a size in whole units, such as 1536MiB or 20GiB", value))?;
         if bytes < min || bytes > max {
-            return Err(format!("{bytes} is outside {min} to {max} bytes"));
+            let [bytes, min, max] = [bytes, min, max].map(crate::size::format);
+            return Err(format!("{bytes} is outside {min} to {max}"));
         }
         Ok(bytes)
     }

@@ -13,6 +13,13 @@ pub fn parse(text: &str) -> Option<u64> {
     count.parse::<u64>().ok()?.checked_mul(1 << (10 * power))
 }
 
+/// Formats a size in the largest unit that divides it, so that [`parse`] reads it back.
+#[must_use]
+pub fn format(bytes: u64) -> String {
+    let power = if bytes == 0 { 0 } else { (bytes.trailing_zeros() as usize / 10).min(4) };
+    format!("{}{}", bytes >> (10 * power), ["", "KiB", "MiB", "GiB", "TiB"][power])
+}
+
 #[cfg(test)]
 mod tests {
     use rand::{RngExt, SeedableRng, rngs::StdRng};
@@ -35,6 +42,7 @@ mod tests {
             ("1TiB ", 1_099_511_627_776),
         ] {
             assert_eq!(parse(text), Some(bytes), "{text}");
+            assert_eq!(parse(&format(bytes)), Some(bytes), "{text}");
         }
         for text in ["", "GiB", " 1", "-1", "1.5GiB", "1PiB", "1 G B", "1GiB1MiB", "16777216TiB"] {
             assert_eq!(parse(text), None, "{text}");
@@ -47,10 +55,13 @@ mod tests {
         for value in [json!(2_048), json!(2_048.0), json!("2048"), json!("2KiB")] {
             assert_eq!(decode(&value), Ok(2_048), "{value}");
         }
-        assert_eq!(decode(&json!("5k")).unwrap_err(), "5120 is outside 1024 to 4096 bytes");
-        assert_eq!(decode(&json!(1_023)).unwrap_err(), "1023 is outside 1024 to 4096 bytes");
+        assert_eq!(decode(&json!("5k")).unwrap_err(), "5KiB is outside 1KiB to 4KiB");
+        assert_eq!(decode(&json!(1_023)).unwrap_err(), "1023 is outside 1KiB to 4KiB");
         for value in [json!("much"), json!(-1), json!(1.5), json!(true)] {
-            assert!(decode(&value).unwrap_err().starts_with("expected a size such as"), "{value}");
+            assert!(
+                decode(&value).unwrap_err().starts_with("expected a size in whole units"),
+                "{value}"
+            );
         }
     }
 

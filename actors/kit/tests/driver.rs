@@ -39,8 +39,9 @@ struct LoginCheck {
 impl Check for LoginCheck {
     const NAME: &'static str = "login";
     const ABOUT: &'static str = "Sends the secret `db` over TLS.";
-    // Without `keys::CA_FILE`: a check that names a file is rejected over the API before the policy applies.
-    const KEYS: &'static [Key] = &[keys::ADDRESS];
+    // Not `keys::CA_FILE`: a check that names a file is rejected over the API before the policy applies.
+    const KEYS: &'static [Key] =
+        &[keys::ADDRESS, Key::new("ca_file", model::kind::Takes::Text(4_096), "CA certificates.")];
     const METRICS: Option<&'static [Metric]> = Some(&[timings::CONNECT, timings::TLS]);
 
     fn concerns(&self, found: &mut Findings) {

@@ -129,6 +129,7 @@ async fn the_schemas_in_the_repository_are_those_that_are_served() {
     let path = concat!(env!("CARGO_MANIFEST_DIR"), "/schemas.json");
     let mut schemas = description().await["components"]["schemas"].take();
     // The kinds of check depend on the build.
+    schemas.as_object_mut().unwrap().retain(|name, _| !name.ends_with("Check"));
     schemas["Check"] = json!({"type": "object", "additionalProperties": true});
     let served = format!("{:#}\n", json!({"components": {"schemas": schemas}}));
     if std::env::var_os("BELLWETHER_UPDATE").is_some() {

@@ -227,11 +227,18 @@ fn within(value: &Value, from: f64, below: f64) -> Result<Value, String> {
 
 /// In any case, as people type it.
 fn one_of(what: &str, known: &[&str], value: &Value) -> Result<Value, String> {
+    const MAX_LISTED: usize = 5;
     let word = value.as_str().unwrap_or_default();
     let found = known.iter().find(|known| value.is_string() && known.eq_ignore_ascii_case(word));
-    found
-        .map(|known| (*known).into())
-        .ok_or_else(|| format!("unknown {what}{}", nearest(word, known)))
+    found.map(|known| (*known).into()).ok_or_else(|| {
+        // A short list says more than a guess: the value may be a real one that is not supported.
+        if known.len() > MAX_LISTED {
+            return format!("unknown {what}{}", nearest(word, known));
+        }
+        let listed: Vec<_> =
+            known.iter().map(|word| if word.is_empty() { "\"\"" } else { word }).collect();
+        format!("unknown {what}; allowed are {}", listed.join(", "))
+    })
 }
 
 /// An IPv6 address stands in brackets.

@@ -13,7 +13,7 @@ use super::{
     events::line,
     offsets::Offsets,
     output::{Output, note},
-    rows::{decode, text},
+    rows::text,
 };
 
 /// How long to wait before a partition that has ended is read again.
@@ -91,13 +91,16 @@ fn is_wanted(args: &TailArgs, event: &Value) -> bool {
 
 fn show(event: &Value, output: &Output) -> Result<(), CliError> {
     let subject = text(event, "subject");
-    let view = decode(event)?;
     output.show_one(event, subject, |output| {
         if text(event, "type").ends_with(".gap.v1") {
             let (from, to) = (&event["data"]["from"], &event["data"]["to"]);
             return format!("events {from} to {to} of shard {} are lost\n", event["shard"]);
         }
-        line(output, &view, subject)
+        // Another producer may write to the topic, and must not end the tail.
+        match api::response::decode(event) {
+            Ok(view) => line(output, &view, subject),
+            Err(error) => format!("cannot decode event {}: {error}\n", event["id"]),
+        }
     })
 }
 

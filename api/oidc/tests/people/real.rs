@@ -81,7 +81,7 @@ impl Scene {
 }
 
 #[tokio::test]
-async fn somebody_signs_in() {
+async fn integration_oidc_somebody_signs_in() {
     let Some(scene) = begin("oidc::somebody_signs_in").await else { return };
     let provider = scene.provider();
     let begun = provider.begin(&scene.back).await.unwrap();
@@ -102,7 +102,7 @@ async fn somebody_signs_in() {
 }
 
 #[tokio::test]
-async fn tokens_count_while_keys_change_and_while_the_provider_is_down() {
+async fn integration_oidc_tokens_count_while_keys_change_and_while_the_provider_is_down() {
     let Some(mut scene) = begin("oidc::tokens_count_while_keys_change").await else { return };
     let provider = scene.provider();
     let former = scene.id_token("viewer").await;

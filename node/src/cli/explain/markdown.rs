@@ -122,9 +122,9 @@ mod tests {
 
     use super::{super::topic, *};
 
-    #[cfg(feature = "pulsar")]
+    #[cfg(all(feature = "core", feature = "aws", feature = "google", feature = "azure"))]
     #[test]
-    fn the_documentation_has_the_tables_of_the_kinds() {
+    fn integration_clouds_the_documentation_has_the_tables_of_the_kinds() {
         let written = include_str!("../../../../docs/checks.md");
         assert_eq!(page(), written, "`make fix` makes docs/checks.md anew");
     }

@@ -133,7 +133,9 @@ fn from_schema(object: &Value, prefix: &str) -> Vec<Row> {
 
 fn type_name(takes: &Takes) -> String {
     match takes {
-        Takes::Size(min, max) => format!("size, {} to {}", size(*min), size(*max)),
+        Takes::Size(min, max) => {
+            format!("size, {} to {}", model::size::format(*min), model::size::format(*max))
+        }
         Takes::Span(min, max) => format!("duration, {min} to {max}"),
         Takes::File(_) => "path".to_owned(),
         Takes::Template(_) => "template".to_owned(),
@@ -165,12 +167,6 @@ fn schema_type(schema: &Value) -> String {
             .and_then(|all| all.last())
             .map_or("any".to_owned(), schema_type),
     }
-}
-
-/// In the largest unit that the parser reads and that divides it.
-fn size(bytes: u64) -> String {
-    let power = if bytes == 0 { 0 } else { (bytes.trailing_zeros() as usize / 10).min(4) };
-    format!("{}{}", bytes >> (10 * power), ["", "KiB", "MiB", "GiB", "TiB"][power])
 }
 
 /// The row at `path` and those below it. `[]` and `.*` may be left out.
@@ -255,9 +251,9 @@ mod tests {
         rows.iter().map(|row| row.path.as_str()).collect()
     }
 
-    #[cfg(feature = "pulsar")]
+    #[cfg(all(feature = "core", feature = "aws", feature = "google", feature = "azure"))]
     #[test]
-    fn the_reference_page_is_up_to_date() {
+    fn integration_clouds_the_reference_page_is_up_to_date() {
         let written = include_str!("../../../../docs/configuration.md");
         assert_eq!(page(), written, "`make fix` regenerates docs/configuration.md");
     }
