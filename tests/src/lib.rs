@@ -13,6 +13,7 @@ pub mod config;
 pub mod consumer;
 pub mod control;
 pub mod faketime;
+pub mod flood;
 pub mod history;
 pub mod identity;
 pub mod kubernetes;

@@ -184,6 +184,16 @@ impl Node {
         Ok(String::from_utf8(done.stdout)?)
     }
 
+    /// Creates an API token with these arguments of `bellwether token create`.
+    ///
+    /// # Errors
+    /// The command fails.
+    pub fn token(&self, arguments: &[&str]) -> Result<String> {
+        let output = self.locally(&[&["token", "create", "-o", "json"], arguments].concat())?;
+        let created: serde_json::Value = serde_json::from_str(&output)?;
+        Ok(created["token"].as_str().context("no token")?.to_owned())
+    }
+
     /// The command line as a process that goes on, its standard output in the file `name`.
     ///
     /// # Errors

@@ -8,6 +8,7 @@ mod checks;
 mod clouds;
 mod events;
 mod failover;
+mod flood;
 mod http;
 mod idle;
 mod ingest;
@@ -65,5 +66,6 @@ pub fn all() -> Vec<Bench> {
         clouds::BENCH,
         rules::BENCH,
         idle::BENCH,
+        flood::BENCH,
     ]
 }

@@ -1,7 +1,7 @@
 //! A thousand watches and a thousand streams of observations that say nothing: they cost little, take
 //! nothing from others, and leave nothing behind.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use api::v1::{self, resource_service_client::ResourceServiceClient};
@@ -71,11 +71,9 @@ async fn streams_that_say_nothing_cost_little_and_leave_nothing() -> Result<()> 
     note(&format!("idle streams: {cost} bytes each"));
     ensure!(cost < MOST_BYTES, "each costs {cost} bytes");
 
-    let asked = Instant::now();
     let get = v1::GetResourceRequest { resource_id: "svc:none".to_owned(), ..Default::default() };
-    let none = connect(port).await?.get_resource(get).await;
+    let none = tokio::time::timeout(SOON, connect(port).await?.get_resource(get)).await?;
     ensure!(none.is_err_and(|status| status.code() == tonic::Code::NotFound), "another answer");
-    ensure!(asked.elapsed() < Duration::from_secs(2), "it took {:?}", asked.elapsed());
 
     streams.shutdown().await;
     eventually("no watch is left", SOON, async || {

@@ -1,7 +1,6 @@
 //! End-to-end tests that measure, or that hurt nodes: others beside them would make a node late.
 
 mod cluster_kill;
-mod flood;
 mod idle_streams;
 mod kill;
 mod planned;

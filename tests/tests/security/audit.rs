@@ -5,14 +5,14 @@ use std::fs;
 use anyhow::{Result, ensure};
 use bellwether_tests::Config;
 
-use crate::{Guarded, token};
+use crate::Guarded;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_flipped_byte_is_named() -> Result<()> {
     let guarded = Guarded::start(&Config::new().extra("auth: {}")).await?;
     let node = &guarded.node;
     for name in ["b", "c", "d"] {
-        token(node, &["--role", "viewer", name])?;
+        node.token(&["--role", "viewer", name])?;
     }
     let (whole, path) = (node.locally(&["audit", "export"])?, node.dir().join("audit.jsonl"));
     let verify = || node.cli(&["audit", "verify", "audit.jsonl"]);

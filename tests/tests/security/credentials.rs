@@ -7,7 +7,7 @@ use base64::{Engine, prelude::BASE64_URL_SAFE_NO_PAD};
 use bellwether_tests::{Client, Config, Method, eventually};
 use serde_json::json;
 
-use crate::{Guarded, token};
+use crate::Guarded;
 
 const RESOURCES: &str = "/api/v1/infrastructure/resources";
 /// People are known by a provider, too, which nobody needs to ask about these.
@@ -20,11 +20,11 @@ async fn what_is_not_in_force_opens_nothing_and_is_told_why() -> Result<()> {
     let (guarded, other) = (Guarded::start(&config).await?, Guarded::start(&config).await?);
     let (node, client) = (&guarded.node, guarded.node.client());
     let admin = &guarded.admin;
-    let revoked = token(node, &["--role", "admin", "b"])?;
+    let revoked = node.token(&["--role", "admin", "b"])?;
     let id = revoked.split('_').nth(1).unwrap_or_default();
     node.locally(&["token", "revoke", id])?;
     // Created last, because creating another token purges the expired ones.
-    let expired = token(node, &["--role", "admin", "--expires-in", "1s", "a"])?;
+    let expired = node.token(&["--role", "admin", "--expires-in", "1s", "a"])?;
     let last = if admin.ends_with('0') { '1' } else { '0' };
     let changed = format!("{}{last}", &admin[..admin.len() - 1]);
     let unsigned = unsigned(&json!({"iss": "http://127.0.0.1:1", "aud": "bellwether", "sub": "1",

@@ -2,6 +2,7 @@
 
 mod audit;
 mod credentials;
+mod flood;
 mod requests;
 mod resets;
 mod secrets;
@@ -11,9 +12,8 @@ mod sign_in;
 mod slow;
 mod tls;
 
-use anyhow::{Context, Result};
+use anyhow::Result;
 use bellwether_tests::{Client, Config, Node};
-use serde_json::Value;
 
 /// A node that asks everybody for credentials.
 struct Guarded {
@@ -25,18 +25,11 @@ struct Guarded {
 impl Guarded {
     async fn start(config: &Config) -> Result<Self> {
         let node = Node::start(config).await?;
-        let admin = token(&node, &["--role", "admin", "ann"])?;
+        let admin = node.token(&["--role", "admin", "ann"])?;
         Ok(Self { node, admin })
     }
 
     fn admin(&self) -> Result<Client> {
         self.node.client().with_token(&self.admin)
     }
-}
-
-/// Has a node make a token.
-fn token(node: &Node, wanted: &[&str]) -> Result<String> {
-    let made = node.locally(&[&["token", "create", "-o", "json"], wanted].concat())?;
-    let made: Value = serde_json::from_str(&made)?;
-    Ok(made["token"].as_str().context("no token")?.to_owned())
 }

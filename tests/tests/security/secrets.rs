@@ -11,8 +11,6 @@ use tokio::{
     net::TcpListener,
 };
 
-use crate::token;
-
 const RESOURCES: &str = "/api/v1/infrastructure/resources";
 const SOON: Duration = Duration::from_secs(30);
 /// What the files hold, by their names.
@@ -33,7 +31,7 @@ async fn nothing_that_leaves_a_node_has_a_secret_in_it() -> Result<()> {
     }
     node.launcher().set("RUST_LOG", "debug,h2=trace,hyper=trace");
     node.launch().await?;
-    let admin = token(&node, &["--role", "admin", "ann"])?;
+    let admin = node.token(&["--role", "admin", "ann"])?;
     let client = node.client().with_token(&admin)?;
     eventually("all checks have an answer", SOON, async || {
         let rows = client.list("").await?;
@@ -78,7 +76,9 @@ fn config(echo: &str, broker: u16) -> Config {
         json!({"type": "ENDPOINT", "name": name, "check": {"http": http}})
     };
     let key = json!({"X-Api-Key": {"secret": "key"}});
+    // Every group adds to the debug log, which is slow to write.
     Config::new()
+        .shards(1)
         .timing("1s", "900ms")
         .resource(web("status", json!({"headers": key, "status": [204]})))
         .resource(web("json", json!({"headers": key, "json_path": "$.sent", "equals": "else"})))

@@ -11,8 +11,6 @@ use bellwether_tests::{
 use reqwest::Url;
 use serde_json::{Value, json};
 
-use crate::token;
-
 const RESOURCES: &str = "/api/v1/infrastructure/resources";
 
 fn config(issuer: &str) -> Config {
@@ -26,7 +24,7 @@ fn config(issuer: &str) -> Config {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn people_sign_in_and_see_what_their_groups_may() -> Result<()> {
+async fn integration_oidc_people_sign_in_and_see_what_their_groups_may() -> Result<()> {
     let program = match IdentityProvider::available().await {
         Ok(program) => program,
         Err(why) => {
@@ -72,7 +70,7 @@ async fn people_sign_in_and_see_what_their_groups_may() -> Result<()> {
             "a session ends with the provider"
         );
     }
-    let admin = token(&node, &["--role", "admin", "ann"])?;
+    let admin = node.token(&["--role", "admin", "ann"])?;
     node.client().with_token(&admin)?.get(RESOURCES).await?.success()?;
     Ok(())
 }

@@ -11,8 +11,6 @@ use reqwest::{
 };
 use serde_json::json;
 
-use crate::token;
-
 const READY: Duration = Duration::from_secs(60);
 /// Files are looked at every 10 s.
 const RENEWED: Duration = Duration::from_secs(30);
@@ -31,7 +29,7 @@ async fn a_renewed_certificate_ends_no_connection() -> Result<()> {
     let plain = node.client().get("/readyz").await?;
     ensure!(plain.status == 400 && plain.text.contains("https://"), "{}", plain.text);
 
-    let client = Client::by(believing(&node, &token(&node, &["--role", "admin", "ann"])?)?, &url);
+    let client = Client::by(believing(&node, &node.token(&["--role", "admin", "ann"])?)?, &url);
     let mut watch = client.watch(None, "").await?;
     watch.snapshot(READY).await?;
     let former = shown(&node, &url).await?;
