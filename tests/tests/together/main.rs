@@ -5,6 +5,7 @@ mod bad_input;
 mod clients;
 mod cluster;
 mod configured;
+mod crate_graph;
 mod grpcurl;
 mod lifecycle;
 mod maintenance;

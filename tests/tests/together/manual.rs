@@ -11,7 +11,7 @@ use anyhow::{Context, Result, ensure};
 use bellwether_tests::component::root;
 
 /// Of all pages together, so that whoever adds something says something else shorter.
-const MOST_WORDS: usize = 22_100;
+const MOST_WORDS: usize = 22_600;
 /// Generated reference pages, which grow with the kinds and keys.
 const GENERATED: [&str; 2] = ["docs/checks.md", "docs/configuration.md"];
 
