@@ -1,9 +1,9 @@
-.PHONY: help run cluster pulsar-demo kubernetes-demo clouds-demo deploy-demo regions-demo package image test verify fix chaos chaos-mutants soak coverage fuzz bench profile
+.PHONY: help run cluster pulsar-demo kubernetes-demo clouds-demo deploy-demo regions-demo package image test test-integration verify fix chaos chaos-mutants soak coverage fuzz bench profile
 
 help: ## Say what there is to make (the default)
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-15s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
 
-run: ## Install what is missing, build, and watch this host; ARGS='…' goes to `bellwether run`
+run: ## Install what is missing, build, and watch this host; ARGS='…' goes to `bellwether run`, FEATURES=aws adds an SDK
 	@scripts/run $(ARGS)
 
 cluster: ## Start three nodes on this machine, and say how to look at them and how to hurt one
@@ -30,8 +30,11 @@ package: ## Build a Debian package with a systemd unit, and say where it lies
 image: ## Build a container image, without a daemon, and say where it lies
 	@scripts/image
 
-test: ## Run all tests, or with CRATE=model those of one crate
+test: ## Run the tests that need no other server, or with CRATE=model those of one crate
 	@scripts/test $(CRATE)
+
+test-integration: ## Run the tests against real components, or with AREA=pulsar those of one area
+	@scripts/test-integration $(AREA)
 
 verify: ## Check formatting, lints, licences and documentation; changes nothing
 	@scripts/verify

@@ -56,10 +56,18 @@ cache=${BELLWETHER_CACHE:-${XDG_CACHE_HOME:-${HOME:?is not set; set BELLWETHER_C
 case $cache in /*) ;; *) cache=$root/$cache ;; esac
 export CARGO_TARGET_DIR=${CARGO_TARGET_DIR:-$cache/target}
 
-# Every profile, flag and toolchain links the one library that scripts/rocksdb has built. The number after
-# its version grows with each change of how it is built.
-ROCKSDB_LIB_DIR=$cache/rocksdb/$(locked_version librocksdb-sys)-2
-export ROCKSDB_LIB_DIR ROCKSDB_STATIC=1
+# The RocksDB libraries that scripts/rocksdb provides. The number after the version grows with each change of how
+# they are built.
+rocksdb_release=$cache/rocksdb/$(locked_version librocksdb-sys)-2
+rocksdb_dev=$rocksdb_release-dev
+
+# Selects the library that cargo links: the optimised one if it has been built, or else the one for development.
+select_rocksdb() {
+    export ROCKSDB_LIB_DIR=$rocksdb_dev ROCKSDB_STATIC=1
+    [ ! -f "$rocksdb_release/librocksdb.a" ] || ROCKSDB_LIB_DIR=$rocksdb_release
+    [ ! -f "$ROCKSDB_LIB_DIR/librocksdb.so" ] || unset ROCKSDB_STATIC
+}
+select_rocksdb
 
 # The folder of a profile's outputs: cargo calls that of `dev` and `test` "debug".
 profile_dir() {
@@ -69,19 +77,34 @@ profile_dir() {
     esac
 }
 
-# Builds programs in a profile: selected from the whole workspace, and for development with what tests need of
-# tokio, so that dependencies are compiled once for programs and tests.
+# The node's cargo features whose SDKs are slow to compile. `make run` and `make test` leave them out.
+# shellcheck disable=SC2034 # used by the scripts that source this one
+optional_features=(aws google azure s3)
+
+# Prints cargo's arguments for a profile and a comma-separated list of optional features, or `all`. Features are resolved
+# for the whole workspace and include what tests need, so that all builds and tests share the compiled dependencies.
+cargo_arguments() {
+    local profile=$1 feature
+    printf -- '--profile %s --workspace' "$profile"
+    case $profile in dev | test) printf ' --features bellwether-node/test-util' ;; esac
+    [ "$2" != all ] || return 0
+    printf ' --no-default-features'
+    for feature in core ${2//,/ }; do printf ' --features bellwether-node/%s' "$feature"; done
+}
+
+# Builds binaries: the profile, then cargo's arguments. $features limits the optional features.
 build() {
-    local profile=$1 features=()
+    local profile=$1
     shift
-    case $profile in dev | test) features=(--features bellwether-node/test-util) ;; esac
-    cargo build --profile "$profile" --workspace "${features[@]}" "$@"
+    # shellcheck disable=SC2046 # several words
+    cargo build $(cargo_arguments "$profile" "${features-all}") "$@"
 }
 
 # Before every build. cargo tells outputs of two clones apart by nothing but the age of the
 # sources: when another clone has built here before, what it built of ours is forgotten.
 prepare_build() {
     local claim=$CARGO_TARGET_DIR/.bellwether-clone
+    select_rocksdb
     # Once, however many scripts call each other.
     [ -n "${BELLWETHER_PAGES_TRIED:-}" ] || scripts/ui
     export BELLWETHER_PAGES_TRIED=1

@@ -17,7 +17,6 @@ concurrency:
 env:
   BELLWETHER_STRICT: "1"
   BELLWETHER_YES: "1"
-  CARGO_INCREMENTAL: "0"
 
 jobs:
   make:

@@ -8,7 +8,7 @@ use bellwether_chaos::{
 };
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_short_run_holds_and_its_record_is_judged_alike_until_it_is_doctored() {
+async fn integration_chaos_a_short_run_holds_and_its_record_is_judged_alike_until_it_is_doctored() {
     let scenario = scenarios::select(&["kill".to_owned()]).unwrap()[0];
     let options =
         Options { rounds: 2, seed: 7, verbose: false, binary: None, points: String::new() };

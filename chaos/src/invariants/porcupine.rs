@@ -183,7 +183,8 @@ mod tests {
     }
 
     #[test]
-    fn a_stale_read_after_a_newer_acknowledged_write_is_found_by_the_real_checker() {
+    fn integration_chaos_a_stale_read_after_a_newer_acknowledged_write_is_found_by_the_real_checker()
+     {
         if !is_here() {
             return;
         }
@@ -197,7 +198,7 @@ mod tests {
     }
 
     #[test]
-    fn resources_with_one_writer_are_given_to_it_too() {
+    fn integration_chaos_resources_with_one_writer_are_given_to_it_too() {
         if !is_here() {
             return;
         }
@@ -208,7 +209,7 @@ mod tests {
     }
 
     #[test]
-    fn what_the_look_at_the_end_shows_is_a_read_like_any_other() {
+    fn integration_chaos_what_the_look_at_the_end_shows_is_a_read_like_any_other() {
         if !is_here() {
             return;
         }
@@ -222,7 +223,7 @@ mod tests {
     }
 
     #[test]
-    fn what_it_has_no_time_for_is_not_judged() {
+    fn integration_chaos_what_it_has_no_time_for_is_not_judged() {
         if !is_here() {
             return;
         }

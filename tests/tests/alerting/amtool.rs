@@ -42,7 +42,8 @@ fn route(random: &mut StdRng, depth: u32) -> Value {
 }
 
 #[tokio::test]
-async fn two_hundred_trees_route_as_they_do_in_alertmanager() -> Result<()> {
+async fn integration_alertmanager_two_hundred_trees_route_as_they_do_in_alertmanager() -> Result<()>
+{
     let Some(amtool) = program("amtool").await else { return Ok(()) };
     let (ours, (seed, mut random), mut several) = (binary::path()?, control::seeded("trees"), 0);
     for _ in 0..200 {
@@ -82,7 +83,8 @@ async fn two_hundred_trees_route_as_they_do_in_alertmanager() -> Result<()> {
 }
 
 #[tokio::test]
-async fn a_file_that_amtool_refuses_is_refused_with_its_line() -> Result<()> {
+async fn integration_alertmanager_a_file_that_amtool_refuses_is_refused_with_its_line() -> Result<()>
+{
     let Some(amtool) = program("amtool").await else { return Ok(()) };
     let (ours, files) = (binary::path()?, Files(tempfile::tempdir()?));
     files.write("broken.tmpl", "{{ define \"a\" }}{{ nope }}{{ end }}")?;
@@ -169,7 +171,8 @@ async fn a_file_that_amtool_refuses_is_refused_with_its_line() -> Result<()> {
 }
 
 #[tokio::test]
-async fn amtool_adds_and_lists_alerts_and_sets_changes_and_ends_a_silence() -> Result<()> {
+async fn integration_alertmanager_amtool_adds_and_lists_alerts_and_sets_changes_and_ends_a_silence()
+-> Result<()> {
     let Some(amtool) = program("amtool").await else { return Ok(()) };
     let to = willing()?;
     let files = Files::new(

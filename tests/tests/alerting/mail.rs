@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use crate::support::*;
 
 #[tokio::test]
-async fn mail_arrives_as_one_thread_and_each_refusal_has_its_outcome() -> Result<()> {
+async fn integration_mail_arrives_as_one_thread_and_each_refusal_has_its_outcome() -> Result<()> {
     let Some(server) = program("aiosmtpd").await else { return Ok(()) };
     let mail = |name: &str, own: Value| json!({"name": name, "email_configs": [own]});
     let mut routes = to_all(&[

@@ -43,7 +43,8 @@ async fn a_rule_reads_what_the_one_before_records_and_its_timer_outlasts_a_kill(
 }
 
 #[tokio::test]
-async fn rule_files_and_their_unit_tests_pass_and_fail_as_with_promtool() -> Result<()> {
+async fn integration_prometheus_rule_files_and_their_unit_tests_pass_and_fail_as_with_promtool()
+-> Result<()> {
     let Some(programs) = program("prometheus").await else { return Ok(()) };
     let (promtool, ours, files) =
         (programs.join("promtool"), binary::path()?, Files(tempfile::tempdir()?));

@@ -191,7 +191,8 @@ fn promtool_agrees(programs: &Path, both: [&Api; 2], from: i64) -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn queries_promtool_and_grafanas_calls_get_what_prometheus_answers() -> Result<()> {
+async fn integration_prometheus_queries_promtool_and_grafanas_calls_get_what_prometheus_answers()
+-> Result<()> {
     let Some(programs) = Prometheus::available().await else { return Ok(()) };
     let ((_node, ours), prometheus) =
         (start(&json!({})).await?, Prometheus::start(&programs, free_port()?, &json!({})).await?);

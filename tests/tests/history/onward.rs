@@ -13,7 +13,8 @@ use serde_json::json;
 use crate::support::{HOUR, PATIENCE, api, body, config, start, until};
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_day_of_samples_waits_for_its_receiver_through_restarts_and_failovers() -> Result<()> {
+async fn integration_prometheus_a_day_of_samples_waits_for_its_receiver_through_restarts_and_failovers()
+-> Result<()> {
     let Some(programs) = Prometheus::available().await else { return Ok(()) };
     let port = free_port()?;
     let history = json!({"late": "26h", "remote_write": [{"url": format!("http://127.0.0.1:{port}/api/v1/write")}]});
@@ -59,8 +60,8 @@ async fn a_day_of_samples_waits_for_its_receiver_through_restarts_and_failovers(
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn queries_go_to_the_engine_and_a_sample_that_it_refuses_takes_no_other_along() -> Result<()>
-{
+async fn integration_prometheus_queries_go_to_the_engine_and_a_sample_that_it_refuses_takes_no_other_along()
+-> Result<()> {
     let Some(programs) = Prometheus::available().await else { return Ok(()) };
     let prometheus = Prometheus::start(&programs, free_port()?, &json!({})).await?;
     let private = json!({"source_labels": ["id"], "regex": "private", "action": "drop"});

@@ -72,7 +72,7 @@ async fn targets_are_found_relabelled_and_scraped_and_what_is_gone_ends_at_once(
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_prometheus_is_scraped_and_federates_from_the_node() -> Result<()> {
+async fn integration_prometheus_is_scraped_and_federates_from_the_node() -> Result<()> {
     let Some(programs) = Prometheus::available().await else { return Ok(()) };
     let port = free_port()?;
     let job = json!({"job_name": "real", "scrape_interval": "2s", "static_configs": [{"targets": [format!("127.0.0.1:{port}")]}]});

@@ -233,7 +233,7 @@ async fn bucket(directory: &Path) -> Result<Result<(Process, String), Missing>> 
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_backup_in_a_bucket_brings_the_configuration_back() -> Result<()> {
+async fn integration_clouds_a_backup_in_a_bucket_brings_the_configuration_back() -> Result<()> {
     let mut node = alone().await?;
     let (_server, url) = match bucket(node.dir()).await? {
         Ok(started) => started,

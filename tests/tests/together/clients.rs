@@ -58,7 +58,8 @@ async fn uses(python: &Path, script: &str, client: &Path, node: &Node) -> Result
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_client_of_openapi_generator_does_all_that_a_client_does() -> Result<()> {
+async fn integration_clients_a_client_of_openapi_generator_does_all_that_a_client_does()
+-> Result<()> {
     let test = "openapi-generator";
     let (Some(generator), Some(python)) =
         (program(test, "openapi-generator").await, program(test, "python-clients").await)
@@ -78,7 +79,8 @@ async fn a_client_of_openapi_generator_does_all_that_a_client_does() -> Result<(
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_client_of_openapi_python_client_does_all_that_a_client_does() -> Result<()> {
+async fn integration_clients_a_client_of_openapi_python_client_does_all_that_a_client_does()
+-> Result<()> {
     let Some(python) = program("openapi-python-client", "python-clients").await else {
         return Ok(());
     };

@@ -101,7 +101,7 @@ impl Grpcurl {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn grpcurl_finds_every_method_by_reflection_and_calls_it() -> Result<()> {
+async fn integration_clients_grpcurl_finds_every_method_by_reflection_and_calls_it() -> Result<()> {
     let program = match component::find("grpcurl").await {
         Ok(program) => program,
         Err(why) => {

@@ -28,7 +28,7 @@ const INSTALLATION: Duration = Duration::from_secs(180);
 const UNAVAILABLE: i32 = 3;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn schemathesis_finds_nothing() -> Result<()> {
+async fn integration_clients_schemathesis_finds_nothing() -> Result<()> {
     let Some(program) = program().await? else { return Ok(()) };
     // Two resources, so that there is a second page, whose token requests can carry.
     let config = ["shop", "api"].into_iter().fold(Config::new(), |config, name| {

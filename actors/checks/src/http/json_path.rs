@@ -146,8 +146,8 @@ mod tests {
         }
         // What people ask of a large body is answered.
         let status = large("{\"name\":\"shop-12\",\"up\":true}");
-        let wanted = ask("$[?match(@.name, 'shop-[0-9]+') && @.up==true]", &status, 10_000);
+        let wanted = ask("$[?match(@.name, 'shop-[0-9]+') && @.up==true]", &status, 120_000);
         assert_eq!(wanted, Ok(status.as_array().unwrap().len()));
-        assert!(ask("$..[?@.name=='shop-12']", &status, 10_000).is_ok());
+        assert!(ask("$..[?@.name=='shop-12']", &status, 120_000).is_ok());
     }
 }

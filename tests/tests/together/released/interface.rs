@@ -181,7 +181,8 @@ fn grpc_keeps_the_services_and_fields_of_0_2_0() -> Result<()> {
 }
 
 #[test]
-fn the_binary_keeps_the_commands_flags_and_configuration_keys_of_0_2_0() -> Result<()> {
+fn integration_clouds_the_binary_keeps_the_commands_flags_and_configuration_keys_of_0_2_0()
+-> Result<()> {
     let node = Node::prepare(&Config::new())?;
     let schema = serde_json::from_str(&stdout(&node, &["check", "config", "--schema"])?)?;
     let old = serde_json::from_str(&read("config.schema.json")?)?;
@@ -206,7 +207,8 @@ fn the_binary_keeps_the_commands_flags_and_configuration_keys_of_0_2_0() -> Resu
 }
 
 #[tokio::test]
-async fn a_node_keeps_the_routes_graphql_schema_and_metrics_of_0_2_0() -> Result<()> {
+async fn integration_clouds_a_node_keeps_the_routes_graphql_schema_and_metrics_of_0_2_0()
+-> Result<()> {
     let webhook = Receiver::listen(Ipv4Addr::LOCALHOST.into(), |_| Reply::of(200, ""))?;
     let dir = tempfile::tempdir()?;
     let node = busy_node(&webhook, dir.path()).await?;

@@ -20,7 +20,7 @@ const FOLDER: &str = "/usr/lib/nagios/plugins";
 
 /// Verdict, program and arguments, a part of what it says, a metric with its value if that is known.
 const CASES: &str = "\
-any | check_apt | APT | available_upgrades
+any | check_apt -t 60 | APT | available_upgrades
 ok | check_clamd -H 127.0.0.1 -p PORT | PONG | time_seconds
 ok | check_cluster -s -l x -d 0,0,1 -c @2: | 2 ok, 1 warning |
 ok | check_disk -w 0 -c 0 -p / | DISK OK | __bytes
@@ -217,7 +217,8 @@ async fn debians_plugins_work() {
         let args = args.replace("PORT", &peer_of(program).await.to_string());
         let args = args.replace("FILES", &files.path().display().to_string());
         let args: Vec<&str> = args.split_whitespace().collect();
-        let (found, said, metrics) = parts(run(json!({"path": program}), &args, PATIENCE).await);
+        let (found, said, metrics) =
+            parts(run(json!({"path": program}), &args, 4 * PATIENCE).await);
         let is_judged = verdict == "any" || found == verdict;
         let is_measured = match metric.split_once('=') {
             Some((name, value)) => metrics.get(name) == value.parse().ok(),

@@ -1,0 +1,98 @@
+# Sourced by scripts/test and scripts/test-integration: compiles test binaries, runs them side by side, and reports.
+#
+# A test that cannot run on a machine writes "skipped: NAME: why" to standard error. With BELLWETHER_STRICT=1 that
+# is a failure.
+# shellcheck shell=bash
+
+# Test binaries of which every test is an integration test, with their area. In other binaries such a test is named
+# `integration_AREA_…`.
+area_of() {
+    case $1 in
+        pulsar | kubernetes | clouds) echo "$1" ;;
+        bellwether_source_aws | bellwether_source_google | bellwether_source_azure) echo clouds ;;
+    esac
+}
+
+work=$(mktemp -d)
+log=$work/all.log
+touch "$log"
+status=0
+trap 'rm -rf "$work"' EXIT
+# Background jobs of a script ignore Ctrl-C.
+trap 'jobs -p | xargs kill 2>/dev/null; exit 130' INT TERM
+
+# Compiles with these arguments of `cargo test`, and writes "NAME<TAB>EXECUTABLE<TAB>DIRECTORY" for each test binary to
+# $work/binaries.
+compile_tests() {
+    cargo test --no-run --message-format json-render-diagnostics "$@" |
+        sed -nE 's|.*"manifest_path":"([^"]*)/Cargo.toml".*"test":true\},"features".*"executable":"([^"]*/([^"/]*)-[0-9a-f]+)".*|\3\t\2\t\1|p' \
+            >"$work/binaries"
+    [ -s "$work/binaries" ] || die "test: cargo built no test binary"
+}
+
+# Runs one binary, and prints its output in one piece. The arguments are a line of $work/binaries, then libtest's.
+run_binary() {
+    local name=$1 executable=$2 directory=$3 output=$work/${2##*/}.out code=0 limit=()
+    shift 3
+    command -v timeout >/dev/null && limit=(timeout --kill-after 10s 30m)
+    printf '\n     Running %s (%s)\n' "$name" "${directory#"$root/"}" >"$output"
+    (cd "$directory" && CARGO_MANIFEST_DIR=$directory exec ${limit[@]+"${limit[@]}"} "$executable" "$@") >>"$output" 2>&1 </dev/null &
+    trap 'kill $! 2>/dev/null' TERM
+    wait $! || code=$?
+    trap - TERM
+    [ "$code" = 0 ] || echo "$name (exit status $code)" >>"$work/failed"
+    tee -a "$log" <"$output"
+}
+
+# Runs a number of binaries at once: those that match the patterns and have not run yet, in that order. The caller
+# defines `filter_of NAME`, which prints libtest's arguments, or fails for a binary that is not to run.
+run_binaries() {
+    local parallel=$1 pattern name executable directory filter
+    shift
+    # shellcheck disable=SC2053,SC2086 # the pattern is a glob, and the filter is several words
+    for pattern in "$@"; do
+        while IFS=$'\t' read -r name executable directory; do
+            [[ $name = $pattern && ! -e $work/${executable##*/}.started ]] || continue
+            touch "$work/${executable##*/}.started"
+            filter=$(filter_of "$name") || continue
+            # A binary that cannot list its tests is run, so that its error shows.
+            "$executable" --list $filter 2>&1 | grep '^0 tests' >/dev/null && continue
+            while [ "$(jobs -rp | wc -l)" -ge "$parallel" ]; do sleep 0.2; done
+            run_binary "$name" "$executable" "$directory" $filter &
+        done <"$work/binaries"
+    done
+    wait
+}
+
+# Runs a command whose output counts for the summary.
+run_logged() { "$@" 2>&1 | tee -a "$log" || echo "$*" >>"$work/failed"; }
+
+# Adds up a number in the last lines of libtest, Vitest and Playwright.
+count() {
+    { grep -aE '^test result:|^ +Tests |^ +[0-9]+ (passed|failed)' "$log" | grep -aoE "[0-9]+ $1" || true; } |
+        awk '{ n += $1 } END { print n + 0 }'
+}
+
+# Prints skips, failures, a closing remark and the totals, and exits.
+finish() {
+    local skips totals
+    # libtest may have begun the line already.
+    skips=$(grep -aoE 'skipped: [A-Za-z0-9_.:-]+: .*' "$log" | sort -u || true)
+    totals="$(count passed) passed, $(count failed) failed"
+    say ""
+    if [ -n "$skips" ]; then
+        say "$skips"
+        totals+=", $(grep -c . <<<"$skips") skipped"
+        [ "${BELLWETHER_STRICT:-}" != 1 ] || { say "test: BELLWETHER_STRICT=1 allows no skipped test" && status=1; }
+    fi
+    if [ -s "$work/failed" ]; then
+        say "test: failed: $(paste -sd, "$work/failed")"
+        grep -aE '^test .* FAILED$' "$log" >&2 || true
+        status=1
+    fi
+    [ "$(count passed)" != 0 ] || { say "test: no test passed" && status=1; }
+    say "test: $(count ignored) ignored, $((SECONDS / 60)) min $((SECONDS % 60)) s"
+    echo "$totals"
+    [ $# = 0 ] || say "$1"
+    exit "$status"
+}
