@@ -10,6 +10,8 @@ const PROTO: &str = "proto";
 const SERVICES: [&str; 5] = ["resource", "source", "cluster", "coverage", "maintenance"];
 
 fn main() -> io::Result<()> {
+    // Otherwise a change of any file in this package, a test included, recompiles the library.
+    println!("cargo::rerun-if-changed={PROTO}");
     let out = env::var_os("OUT_DIR").map(PathBuf::from).unwrap_or_default();
     let files: Vec<String> =
         SERVICES.iter().map(|name| format!("{PROTO}/bellwether/v1/{name}_service.proto")).collect();

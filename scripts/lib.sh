@@ -86,7 +86,7 @@ optional_features=(aws google azure s3)
 cargo_arguments() {
     local profile=$1 feature
     printf -- '--profile %s --workspace' "$profile"
-    case $profile in dev | test) printf ' --features bellwether-node/test-util' ;; esac
+    case $profile in dev | test) printf ' --features bellwether-node/test-util,bellwether-cloud/testing' ;; esac
     [ "$2" != all ] || return 0
     printf ' --no-default-features'
     for feature in core ${2//,/ }; do printf ' --features bellwether-node/%s' "$feature"; done
