@@ -72,7 +72,11 @@ fn field_breaks(old: &Value, now: &Value, key: &str, path: &str) -> Vec<String> 
         "description" | "summary" | "title" | "version" => was.is_string(),
         "example" | "examples" => true,
         // Durations have gained two units.
-        "pattern" => was.as_str().is_some_and(|was| *is == was.replace("(d|h|", "(y|w|d|h|")),
+        "pattern" => was.as_str().is_some_and(|was| {
+            ["(d|h|m|s|ms)", "(ms|s|m|h|d)"]
+                .iter()
+                .any(|old| *is == was.replace(old, "(y|w|d|h|m|s|ms)"))
+        }),
         // 0.2.0 showed defaults for these required keys, but never applied them.
         "default" => path.contains("/rollups/items/"),
         "required" if was.is_array() => old["additionalProperties"] == false,
