@@ -180,7 +180,7 @@ fn key_table(rows: &[Row], output: &Output) -> String {
         // A long list of choices would widen the column for every row.
         if row.value_type.len() > 40 && row.value_type.starts_with("one of") {
             let help = format!("{} It is {}.", row.help, row.value_type);
-            table.row([&row.path, &"string".to_owned(), &row.default, &help]);
+            table.row([row.path.as_str(), "string", &row.default, &help]);
         } else {
             table.row([&row.path, &row.value_type, &row.default, &row.help]);
         }

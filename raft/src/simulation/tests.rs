@@ -256,12 +256,12 @@ fn one_seed_gives_one_history() {
     }
 }
 
-/// A hundred, or as many as `BELLWETHER_HISTORIES` says.
+/// 300, or as many as `BELLWETHER_HISTORIES` says.
 #[test]
 #[expect(clippy::print_stderr, reason = "the seed repeats a failure")]
 fn nothing_acknowledged_is_lost_in_any_history() {
     let given = std::env::var("BELLWETHER_HISTORIES").ok().and_then(|text| text.parse().ok());
-    let (first, count): (u64, u64) = (seed(), given.unwrap_or(100));
+    let (first, count): (u64, u64) = (seed(), given.unwrap_or(300));
     let threads = thread::available_parallelism().map_or(1, |n| n.get() as u64);
     let share = |thread: u64| {
         for seed in (thread..count).step_by(threads as usize).map(|n| first.wrapping_add(n)) {
