@@ -14,7 +14,7 @@ use crate::{
     url,
 };
 
-/// The type of a key that [`url`] parses.
+/// The type of a key that [`url()`] parses.
 pub const URL: Takes = Takes::Own(&Form {
     read: |value| Ok(url(value)?.as_str().into()),
     schema: || json!({"title": "URL", "type": "string"}),
