@@ -22,8 +22,14 @@ fn document(bytes: &[u8]) {
     config::fuzzing::document(bytes, Kinds::new(&DESCRIPTIONS), |root, context| {
         let (defaults, secrets) = (context.defaults(root), context.secrets(root));
         let sinks = context.sinks(root, &[sink_file::KIND], &[]);
-        let scope =
-            Scope { node: "n1", region: None, defaults: &defaults, secrets: &secrets, lint: true };
+        let scope = Scope {
+            node: "n1",
+            region: None,
+            defaults: &defaults,
+            secrets: &secrets,
+            omitted: &[],
+            lint: true,
+        };
         let resources = context.resources(root, &scope);
         // The corpus has sections of the node, which would otherwise reject most inputs.
         root.ignore_rest();
