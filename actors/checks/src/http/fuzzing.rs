@@ -174,7 +174,7 @@ mod tests {
     #[test]
     fn any_answer_is_judged_in_time_and_cleanly() {
         mutate::short("http_answer", 10_000, |bytes| {
-            super::answer(bytes, |runtime| runtime.start_paused(true))
+            super::answer(bytes, |runtime| runtime.start_paused(true));
         });
     }
 }
