@@ -5,7 +5,7 @@ use serde_json::{Map, Value};
 use url::Host;
 
 /// A number of days that is more than any certificate lasts.
-pub const MOST_DAYS: u64 = 3_650;
+pub const MAX_DAYS: u64 = 3_650;
 /// What `min_days` says.
 pub const MIN_DAYS: &str = "WARNING if a certificate of the chain expires in fewer days.";
 

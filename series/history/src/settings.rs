@@ -20,7 +20,7 @@ use crate::{
 
 pub(crate) const LEAST_MEMORY: u64 = 16 << 20;
 const MAX_SIZE: u64 = 1 << 50;
-const MOST_ENTRIES: usize = 1_000;
+const MAX_ENTRIES: usize = 1_000;
 const MINUTE: Millis = Millis::from_secs(60);
 const DAY: Millis = Millis::from_secs(86_400);
 const LONGEST: Millis = DAY.times(100 * 366);
@@ -72,7 +72,7 @@ pub const KEYS: &[Key] = &[
     ),
     Key::new(
         "scrape_configs",
-        Takes::List(MOST_ENTRIES, &Takes::Object(scrape::JOB)),
+        Takes::List(MAX_ENTRIES, &Takes::Object(scrape::JOB)),
         "Scrape jobs, as in Prometheus.",
     ),
 ];

@@ -11,7 +11,7 @@ use anyhow::{Context, Result, ensure};
 use bellwether_tests::component::root;
 
 /// Of all pages together, so that whoever adds something says something else shorter.
-const MOST_WORDS: usize = 22_600;
+const MAX_WORDS: usize = 22_600;
 /// Generated reference pages, which grow with the kinds and keys.
 const GENERATED: [&str; 2] = ["docs/checks.md", "docs/configuration.md"];
 
@@ -81,6 +81,6 @@ fn the_manual_is_short_enough_to_be_read() -> Result<()> {
     let read =
         pages()?.into_iter().filter(|(page, _)| !GENERATED.iter().any(|name| page.ends_with(name)));
     let all: usize = read.map(|(_, text)| words(&text)).sum();
-    ensure!(all <= MOST_WORDS, "it has {all} words; say something shorter, or once");
+    ensure!(all <= MAX_WORDS, "it has {all} words; say something shorter, or once");
     Ok(())
 }

@@ -46,7 +46,7 @@ impl Check for TlsCheck {
             "The name to send (SNI) and to verify; the host if absent.",
         ),
         keys::VERIFY,
-        Key::new("min_days", Takes::Whole(0, keys::MOST_DAYS), keys::MIN_DAYS)
+        Key::new("min_days", Takes::Whole(0, keys::MAX_DAYS), keys::MIN_DAYS)
             .or(Absent::Filled("14")),
         keys::CA_FILE,
         Key::new(

@@ -10,7 +10,7 @@ use model::{
 use serde_json::{Value, json};
 use series::Labels;
 
-use super::{DAY, LABELS, MAX_COUNT, MOST_ENTRIES, Reading, access, labels};
+use super::{DAY, LABELS, MAX_COUNT, MAX_ENTRIES, Reading, access, labels};
 use crate::{
     Endpoint,
     scrape::{
@@ -63,22 +63,22 @@ pub(super) const JOB: &[Key] = &[
     access::HEADERS,
     Key::new(
         "static_configs",
-        Takes::List(MOST_ENTRIES, &Takes::Object(STATIC)),
+        Takes::List(MAX_ENTRIES, &Takes::Object(STATIC)),
         "Targets with fixed addresses.",
     ),
     Key::new(
         "file_sd_configs",
-        Takes::List(MOST_ENTRIES, &Takes::Object(FILES)),
+        Takes::List(MAX_ENTRIES, &Takes::Object(FILES)),
         "Targets discovered from files.",
     ),
     Key::new(
         "dns_sd_configs",
-        Takes::List(MOST_ENTRIES, &Takes::Object(DNS)),
+        Takes::List(MAX_ENTRIES, &Takes::Object(DNS)),
         "Targets discovered from DNS.",
     ),
     Key::new(
         "kubernetes_sd_configs",
-        Takes::List(MOST_ENTRIES, &Takes::Object(KUBERNETES)),
+        Takes::List(MAX_ENTRIES, &Takes::Object(KUBERNETES)),
         "Targets discovered from Kubernetes.",
     ),
     Key::new("relabel_configs", RELABEL, "Relabeling steps that change or drop targets."),
@@ -133,7 +133,7 @@ const KUBERNETES: &[Key] = &[
     access::HEADERS,
 ];
 
-pub(super) const RELABEL: Takes = Takes::List(MOST_ENTRIES, &Takes::Object(STEP));
+pub(super) const RELABEL: Takes = Takes::List(MAX_ENTRIES, &Takes::Object(STEP));
 const STEP: &[Key] = &[
     Key::new("action", Takes::Own(&ACTION), "Relabeling action.").defaults_to("replace"),
     Key::new(

@@ -49,7 +49,7 @@ pub(super) const KEYS: &[Key] = &[
     .or(Absent::Usual("0")),
     keys::VERIFY,
     keys::CA_FILE,
-    Key::new("min_days", Takes::Whole(0, keys::MOST_DAYS), keys::MIN_DAYS),
+    Key::new("min_days", Takes::Whole(0, keys::MAX_DAYS), keys::MIN_DAYS),
     Key::new(
         "server_name",
         Takes::Text(255),
