@@ -1,4 +1,4 @@
-//! The values in an answer, as people write them.
+//! Formats and normalizes the record values in a DNS answer.
 
 use std::borrow::Cow;
 
@@ -8,13 +8,12 @@ use hickory_proto::{
     rr::{Name, RData, RecordType},
 };
 
-/// The values of the asked kind that belong to the name or to what it is an alias for.
+/// Returns the values of the records of type `kind` for `name` or its CNAME target.
 pub(super) fn values(answer: &Message, name: &Name, kind: RecordType) -> Vec<String> {
     records(answer, name, kind).map(|record| text(&record.data)).collect()
 }
 
-/// A value in the form in which two writings of it are equal: names in ASCII, in lower case
-/// and without the final dot. Texts are left as they are.
+/// Normalizes a value for comparison: names become lower-case ASCII without the trailing dot. TXT values are unchanged.
 pub(super) fn normal(value: &str, kind: RecordType) -> String {
     match kind {
         RecordType::TXT => value.to_owned(),

@@ -1,11 +1,11 @@
-//! What `dns` checks declare.
+//! Configuration keys and metrics of `dns` checks.
 
 use client::timings;
 use kit::host_names;
 use model::kind::{Absent, Check, Findings, Key, Metric, Takes};
 use serde::Deserialize;
 
-/// The kinds of record (RFC 1035 and its successors).
+/// Supported record types (RFC 1035 and later).
 const RECORDS: &[&str] = &["A", "AAAA", "CNAME", "MX", "NS", "PTR", "SOA", "SRV", "TXT"];
 
 /// See [`Check::ABOUT`].
@@ -21,12 +21,12 @@ pub struct DnsCheck {
 
 impl Check for DnsCheck {
     const NAME: &'static str = "dns";
-    const ABOUT: &'static str = "A DNS query, and what its answer must hold.";
+    const ABOUT: &'static str = "A DNS query and the values expected in its answer.";
     const KEYS: &'static [Key] = &[
         Key::new(
             "name",
             Takes::Text(255),
-            "The name to look up; without `server`, a short one by the host's search list.",
+            "The name to look up. Without `server`, short names use the host's search list.",
         )
         .required(),
         Key::new("type", Takes::OneOf("record type", RECORDS), "The record type.")
@@ -34,16 +34,16 @@ impl Check for DnsCheck {
         Key::new(
             "server",
             Takes::Text(300),
-            "The server to ask, with or without a port; those of this host if absent.",
+            "The name server to query, with an optional port; defaults to this host's name servers.",
         ),
         Key::new(
             "expect",
             Takes::List(64, &Takes::Text(1_000)),
-            "Values that must all be among the answers.",
+            "Values that must all be in the answer.",
         ),
     ];
     const METRICS: Option<&'static [Metric]> =
-        Some(&[timings::DURATION, Metric::new("answers", "", "Records of that type.")]);
+        Some(&[timings::DURATION, Metric::new("answers", "", "Number of records of the queried type.")]);
 
     fn concerns(&self, found: &mut Findings) {
         host_names::host("name", &self.name, found);

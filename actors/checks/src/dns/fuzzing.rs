@@ -1,6 +1,6 @@
-//! What must hold of any bytes that a name server answers with.
+//! Fuzz target for DNS responses.
 //!
-//! `make fuzz` drives this under coverage, the test below over the corpus and mutations.
+//! `make fuzz` runs it with coverage guidance; the test below runs it on the corpus and mutations of it.
 
 use std::{net::IpAddr, sync::Arc};
 
@@ -11,18 +11,19 @@ use model::{Metrics, Outcome, outcome::clean, spec::Origin};
 
 use super::{DnsCheck, DnsProbe, ProbeError, Question, answer::normal, conclude};
 
-/// Every kind of question, in the order of the input's first byte.
+/// Record types, indexed by the first byte of the input.
 const KINDS: [&str; 9] = ["A", "AAAA", "CNAME", "MX", "NS", "PTR", "SOA", "SRV", "TXT"];
 
 thread_local! {
     static PROBES: Vec<DnsProbe> = probes();
 }
 
-/// Whatever a name server sends, it is ignored or judged, in a clean reason, and never as a
-/// fault of ours. The first byte chooses the question; what follows stands behind its id.
+/// Checks that any response is either ignored or evaluated with a sanitized reason, and never causes a miss. The first
+/// byte selects the record type; the rest is the response after its id.
 ///
 /// # Panics
-/// Where that does not hold.
+///
+/// If the property is violated.
 pub fn answer(bytes: &[u8]) {
     let Some((kind, sent)) = bytes.split_first() else { return };
     PROBES.with(|probes| judge(&probes[usize::from(*kind) % probes.len()], sent));
@@ -53,7 +54,7 @@ fn judge(probe: &DnsProbe, sent: &[u8]) {
             assert!(!reason.is_empty() && reason == clean(&reason), "{reason:?}");
         }
         Finding::Concluded { .. } => {}
-        Finding::Missed { .. } => panic!("a given server's answer is called a fault of ours"),
+        Finding::Missed { .. } => panic!("a response from the configured server was classified as a miss"),
     }
 }
 

@@ -1,8 +1,8 @@
-//! The DNS check: a question to a name server, and what its answer must hold.
+//! The DNS check: queries a name server and validates the answer.
 //!
-//! Invariant: a server that the check names is the target, so its silence is a failure;
-//! this system's own servers are not, so theirs is a miss (SEMANTICS 4). These are asked as any program of this
-//! host asks them, a short name by the search list.
+//! Invariant: a server named in the check is the target, so its timeout is a failure. The system's name servers are not
+//! the target, so their timeout is a miss (SEMANTICS 4). They are queried as by any other process on this host, with
+//! the search list applied to short names.
 
 mod answer;
 mod declared;
@@ -31,12 +31,12 @@ use self::answer::values;
 
 pub use self::declared::DnsCheck;
 
-/// Questions to name servers.
+/// The `dns` check kind.
 pub const KIND: CheckKind = CheckKind::of::<Dns>();
 
 const DNS_PORT: u16 = 53;
 
-/// Makes DNS probes.
+/// Builds DNS probes.
 struct Dns(Arc<Shared>);
 
 impl Prober for Dns {
@@ -51,7 +51,7 @@ impl Prober for Dns {
     }
 }
 
-/// A DNS check, prepared.
+/// The probe of one DNS check.
 struct DnsProbe {
     shared: Arc<Shared>,
     declared: Origin,
@@ -62,15 +62,15 @@ struct DnsProbe {
     expect: Vec<String>,
 }
 
-/// What is known of a name.
+/// The result of looking up a name.
 struct Known {
     exists: bool,
-    /// The values of the kind that was asked for.
+    /// Values of the queried record type.
     values: Vec<String>,
 }
 
 impl DnsProbe {
-    /// Prepares it, or says why it cannot be.
+    /// Builds the probe, or returns why the check is invalid.
     fn new(shared: Arc<Shared>, check: DnsCheck, declared: Origin) -> Result<Self, String> {
         let kind: RecordType = check.record_type.parse().map_err(|error| format!("{error}"))?;
         let name = question_name(&check.name, kind)
@@ -107,7 +107,7 @@ impl DnsProbe {
         Known { exists, values: values(answer, name, self.kind) }
     }
 
-    /// Asks the server that the check is about.
+    /// Queries the server named in the check.
     async fn ask_given(&self, server: &Endpoint, budget: Budget) -> Result<Known, ProbeError> {
         let mut unused = Timings::default();
         let dialer = self.shared.client.dialer(self.declared);
@@ -126,7 +126,7 @@ impl DnsProbe {
         Err(found.exhausted(fault))
     }
 
-    /// Asks as this system does: its hosts file comes first, then its name servers.
+    /// Resolves the name as the system does: hosts file first, then the system's name servers.
     async fn ask_system(&self, budget: Budget) -> Result<Known, ProbeError> {
         let resolver = &self.shared.client.resolver;
         if let Some(found) = resolver.without_servers(&self.name, self.kind)? {
@@ -152,13 +152,13 @@ impl DnsProbe {
         fault.map_or(Ok(known), Err)
     }
 
-    /// An answer that says something of the name, be it that there is none.
+    /// Accepts NOERROR and NXDOMAIN responses; any other response code is a failure.
     fn usable(&self, server: SocketAddr, answer: Message) -> Result<Message, ProbeError> {
         match answer.metadata.response_code {
             ResponseCode::NoError | ResponseCode::NXDomain => Ok(answer),
             code => {
                 let code = code_name(code);
-                Err(ProbeError::failed(format!("{server} answered {code} for {}", self.shown)))
+                Err(ProbeError::failed(format!("{server} returned {code} for {}", self.shown)))
             }
         }
     }
@@ -180,14 +180,14 @@ impl DnsProbe {
         match missing {
             None => Ok(Outcome::passed()),
             Some(value) => Err(ProbeError::failed(format!(
-                "the answer lacks {value:?}: it is {}",
+                "the answer for {name} does not contain {value:?}; got {}",
                 found.join(", ")
             ))),
         }
     }
 
-    /// Other programs of this host may reach a name that does not exist: by the search list. A check that is to
-    /// notice that a name is gone must not find another one in its place.
+    /// Returns a note on the search list for an NXDOMAIN reason. Other processes on this host may still resolve the
+    /// name through the search list, but a check that must detect a deleted name must not match a different one.
     fn hint(&self) -> &'static str {
         let resolver = &self.shared.client.resolver;
         let is_looked_up_as_it_is = self.server.is_none() && !self.name.is_fqdn();
@@ -195,8 +195,8 @@ impl DnsProbe {
             return "";
         }
         match resolver.written_out(&self.name).len() {
-            1 => "; the search list is for names with fewer dots",
-            _ => ", nor by the search list",
+            1 => "; the search list applies only to names with fewer dots",
+            _ => "; the search list was also tried",
         }
     }
 }
@@ -215,7 +215,7 @@ impl Probe for DnsProbe {
     }
 }
 
-/// `address`, `address:port`, or a name with or without a port.
+/// Parses `address`, `address:port`, or a name with an optional port.
 fn server(text: &str) -> Endpoint {
     let whole = Host::parse(text);
     let has_port = matches!(whole, Host::Name(_));
@@ -223,7 +223,7 @@ fn server(text: &str) -> Endpoint {
     with_port.unwrap_or(Endpoint { host: whole, port: DNS_PORT })
 }
 
-/// The name to ask for; an address stands for its name in the reverse zones.
+/// Returns the name to query. For PTR queries, an IP address maps to its name in the reverse zone.
 fn question_name(text: &str, kind: RecordType) -> Option<Name> {
     match text.parse::<std::net::IpAddr>() {
         Ok(address) if kind == RecordType::PTR => Some(Name::from(address)),

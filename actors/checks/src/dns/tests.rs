@@ -1,4 +1,4 @@
-//! DNS checks against name servers that behave and name servers that do not.
+//! Tests of DNS checks against well-behaved and faulty name servers.
 
 use std::{net::SocketAddr, sync::Arc};
 
@@ -22,7 +22,7 @@ use crate::testing::{
     probes, reason,
 };
 
-/// A name server over UDP that answers each datagram with those that `answer` makes of it.
+/// Starts a UDP name server that replies to each datagram with the datagrams that `answer` returns.
 async fn server(answer: impl Fn(&[u8]) -> Vec<Vec<u8>> + Send + 'static) -> SocketAddr {
     let socket = UdpSocket::bind("127.0.0.1:0").await.expect("a free port");
     let address = socket.local_addr().expect("it is bound");
@@ -45,9 +45,9 @@ fn record(owner: &str, data: RData) -> Record {
     Record::from_rdata(name(owner), 60, data)
 }
 
-/// The answer to a question, with these records.
+/// Builds a response to `question` with these records.
 fn answer(question: &[u8], code: ResponseCode, records: Vec<Record>) -> Message {
-    let question = Message::from_vec(question).expect("the probe asks well");
+    let question = Message::from_vec(question).expect("the query is valid");
     let mut message = Message::new(question.metadata.id, MessageType::Response, OpCode::Query);
     message.metadata.response_code = code;
     message.add_queries(question.queries);
@@ -82,12 +82,12 @@ async fn an_answer_with_what_is_expected_passes() {
     .await;
     let finding = find(check(server, "A", &["192.0.2.2"])).await;
     assert_passed(&finding);
-    assert_eq!(metric(&finding, "answers"), Some(2.0), "a stranger's record is not an answer");
+    assert_eq!(metric(&finding, "answers"), Some(2.0), "records of unrelated names are ignored");
     assert!(metric(&finding, "duration_ms").is_some_and(|ms| ms > 0.0));
     assert_passed(&find(check(server, "CNAME", &["web.example"])).await);
     assert_eq!(
         reason(find(check(server, "A", &["192.0.2.66"])).await),
-        r#"the answer lacks "192.0.2.66": it is 192.0.2.1, 192.0.2.2"#
+        r#"the answer for shop.example does not contain "192.0.2.66"; got 192.0.2.1, 192.0.2.2"#
     );
 }
 
@@ -106,7 +106,7 @@ async fn values_are_compared_as_people_write_them() {
         assert_passed(&find(check(server, "MX", &[value])).await);
     }
     assert_passed(&find(check(server, "TXT", &["v=spf1 -all"])).await);
-    assert!(reason(find(check(server, "TXT", &["V=SPF1 -all"])).await).contains("lacks"));
+    assert!(reason(find(check(server, "TXT", &["V=SPF1 -all"])).await).contains("does not contain"));
 }
 
 #[tokio::test]
@@ -125,7 +125,7 @@ async fn what_a_given_server_says_is_the_targets_failure() {
     ] {
         let server = server_of(code, Vec::new()).await;
         let reason = reason(find(check(server, "A", &[])).await);
-        assert_eq!(reason, format!("{server} answered {word} for shop.example"));
+        assert_eq!(reason, format!("{server} returned {word} for shop.example"));
     }
 }
 
@@ -183,24 +183,24 @@ async fn a_truncated_answer_is_asked_for_again_over_tcp() {
     assert_passed(&find(check(both, "A", &["192.0.2.1"])).await);
 }
 
-/// A server that answers over UDP and, on the same port, over TCP.
+/// Starts a server that listens on the same port over UDP and TCP.
 async fn server_of_both(
     udp: impl Fn(&[u8]) -> Vec<Vec<u8>> + Clone + Send + 'static,
     tcp: impl Fn(&[u8]) -> Vec<u8> + Send + 'static,
 ) -> SocketAddr {
-    // A port that is free for UDP may be that of another test's connection.
+    // A port that is free for UDP may be in use by another test's TCP connection.
     let (address, listener) = loop {
         let address = server(udp.clone()).await;
         match TcpListener::bind(address).await {
             Err(error) if error.kind() == std::io::ErrorKind::AddrInUse => {}
-            bound => break (address, bound.expect("loopback takes listeners")),
+            bound => break (address, bound.expect("can listen on loopback")),
         }
     };
     tokio::spawn(async move {
         while let Ok((mut stream, _)) = listener.accept().await {
-            let length = stream.read_u16().await.expect("the probe asks well");
+            let length = stream.read_u16().await.expect("the query is valid");
             let mut question = vec![0; usize::from(length)];
-            stream.read_exact(&mut question).await.expect("the probe asks well");
+            stream.read_exact(&mut question).await.expect("the query is valid");
             let answer = tcp(&question);
             let length = u16::try_from(answer.len()).expect("answers are short");
             stream.write_u16(length).await.ok();
@@ -264,7 +264,7 @@ async fn this_systems_own_servers_are_no_target() {
 #[tokio::test]
 async fn an_address_is_looked_up_in_the_reverse_zones() {
     let server = server(|question| {
-        let asked = Message::from_vec(question).expect("the probe asks well");
+        let asked = Message::from_vec(question).expect("the query is valid");
         assert_eq!(asked.queries[0].name().to_string(), "1.2.0.192.in-addr.arpa.");
         vec![encoded(&answer(question, ResponseCode::NXDomain, Vec::new()))]
     })
@@ -291,6 +291,6 @@ async fn a_server_of_a_clients_choice_is_asked_only_if_it_is_open_to_checks_of_t
     assert!(detail.contains("`targets.allow`"), "{detail}");
     assert!(hears.try_recv().is_err(), "nothing is sent");
     assert_passed(&asked(&["127.0.0.1"], check(server, "A", &[])).await);
-    // This host's own server may be anywhere.
+    // The system's name server is exempt from the address policy.
     assert_passed(&asked(&[], json!({"dns": {"name": "shop.example"}})).await);
 }

@@ -1,21 +1,21 @@
-//! Performance data: `'label'=value[UOM];[warn];[crit];[min];[max]`, separated by spaces (guidelines of the Monitoring
-//! Plugins project, "Performance data"). Limits are left to the plugin, which has judged by them.
+//! Parses performance data: `'label'=value[UOM];[warn];[crit];[min];[max]`, separated by spaces (Monitoring Plugins
+//! guidelines, "Performance data"). Thresholds are ignored because the plugin has already applied them.
 
-/// How far a label's second quote is looked for, in bytes.
+/// Maximum distance to a label's closing quote, in bytes.
 const LONGEST_LABEL: usize = 1_000;
 
-/// One value.
+/// One performance data item.
 #[derive(Debug, Clone, PartialEq)]
 pub(super) struct Measured {
-    /// What it is of.
+    /// The label, unquoted.
     pub(super) label: String,
-    /// How much.
+    /// The measured value.
     pub(super) value: f64,
-    /// In which unit, as the plugin writes it.
+    /// The unit, as written by the plugin.
     pub(super) unit: String,
 }
 
-/// The values of a line. What has none, such as `U` for unknown, is left out.
+/// Parses the items of a line. Skips items without a numeric value, such as `U` (unknown).
 pub(super) fn read(line: &str) -> impl Iterator<Item = Measured> {
     let mut rest = line;
     let items = std::iter::from_fn(move || {
@@ -32,7 +32,7 @@ pub(super) fn read(line: &str) -> impl Iterator<Item = Measured> {
     })
 }
 
-/// The next label, and what follows its `=`. Many plugins forget the quotes around one with spaces.
+/// Returns the next label and the text after its `=`. Many plugins do not quote labels that contain spaces.
 fn label(text: &str) -> Option<(&str, &str)> {
     let text = text.trim_start();
     let quoted = text.strip_prefix('\'').and_then(|text| {
@@ -42,7 +42,7 @@ fn label(text: &str) -> Option<(&str, &str)> {
     quoted.or_else(|| text.split_once('='))
 }
 
-/// A number and its unit. Some languages write a comma.
+/// Parses a number and its unit. Some locales use a decimal comma.
 fn number(text: &str) -> Option<(f64, &str)> {
     let is_digit = |c: char| c.is_ascii_digit() || "+-.,".contains(c);
     let end = text.find(|c| !is_digit(c)).unwrap_or(text.len());
@@ -51,7 +51,7 @@ fn number(text: &str) -> Option<(f64, &str)> {
     value.is_finite().then_some((value, unit))
 }
 
-/// The length of a power of ten, such as `e3`, which `EB` is not.
+/// Returns the length of an exponent such as `e3`. The unit `EB` is not an exponent.
 fn power(text: &str) -> usize {
     let digits = text.strip_prefix(['e', 'E']).unwrap_or_default();
     let digits = digits.strip_prefix(['+', '-']).unwrap_or(digits);

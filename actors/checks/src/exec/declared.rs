@@ -1,4 +1,4 @@
-//! What `exec` checks declare, and what the node says of the programs that they name.
+//! Configuration keys of `exec` checks and of the node's `commands:` section.
 
 use model::{
     decode::text,
@@ -7,11 +7,11 @@ use model::{
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-/// The most arguments.
+/// Maximum number of arguments.
 const MOST_ARGS: usize = 64;
-/// The longest argument, in bytes.
+/// Maximum length of an argument, in bytes.
 const LONGEST_ARG: usize = 4_000;
-/// The longest path, in bytes.
+/// Maximum length of a path, in bytes.
 const LONGEST_PATH: usize = 1_000;
 
 /// See [`Check::ABOUT`].
@@ -29,13 +29,13 @@ impl Check for ExecCheck {
         Key::new(
             "command",
             Takes::Entry,
-            "The program: an entry of `commands:` on the node that runs it.",
+            "The program: the name of an entry in `commands:` on the node that runs the check.",
         )
         .required(),
         Key::new(
             "args",
             Takes::List(MOST_ARGS, &Takes::Own(&ARGUMENT)),
-            "Its arguments. They reach it as they are: there is no shell.",
+            "Arguments, passed verbatim without a shell.",
         ),
     ];
     const METRICS: Option<&'static [Metric]> = None;
@@ -46,28 +46,28 @@ impl Check for ExecCheck {
             Key::new(
                 "path",
                 Takes::Own(&PROGRAM),
-                "An absolute path, or a name to look for in the usual folders of plugins and in PATH.",
+                "An absolute path, or a name to search for in the standard plugin directories and in PATH.",
             )
             .required(),
             Key::new(
                 "user",
                 Takes::Text(100),
-                "The user to run it as, if the node runs as root; the node's own if absent.",
+                "The user to run the program as, if the node runs as root; defaults to the node's user.",
             ),
         ],
     });
 }
 
-/// People write limits without quotes, as in `[-w, 20]`.
+/// Accepts numbers too, because thresholds are usually unquoted, as in `[-w, 20]`.
 const ARGUMENT: Form = Form {
     read: |value| match value {
         Value::Number(number) => Ok(number.to_string().into()),
         Value::String(text) if text.contains('\0') => {
-            Err("an argument cannot hold a zero byte".to_owned())
+            Err("an argument cannot contain a NUL byte".to_owned())
         }
         Value::String(text) if text.len() <= LONGEST_ARG => Ok(value.clone()),
-        Value::String(_) => Err(format!("an argument has at most {LONGEST_ARG} bytes")),
-        _ => Err("expected a text or a number; put quotes around it".to_owned()),
+        Value::String(_) => Err(format!("an argument must be at most {LONGEST_ARG} bytes")),
+        _ => Err("expected a string or a number; put quotes around it".to_owned()),
     },
     schema: || json!({"type": ["string", "number"], "maxLength": LONGEST_ARG}),
 };
@@ -78,7 +78,7 @@ const PROGRAM: Form = Form {
         if path.starts_with('/') || !path.contains('/') {
             return Ok(path.into());
         }
-        Err("expected an absolute path, or the name of a program without a folder".to_owned())
+        Err("expected an absolute path, or a program name without a directory".to_owned())
     },
     schema: || json!({"type": "string", "pattern": "^(/.*|[^/]+)$", "maxLength": LONGEST_PATH}),
 };

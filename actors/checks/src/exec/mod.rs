@@ -1,6 +1,6 @@
-//! The exec check: a Nagios or Icinga plugin, whose exit status tells how its target is.
+//! The exec check: runs a Nagios or Icinga plugin, whose exit status reports the state of the target.
 //!
-//! Invariant: only what the node's `commands:` map lists is run, and nothing of it is left when the check is over.
+//! Invariant: only programs in the node's `commands:` map are run, and none of their processes outlives the check.
 
 mod data;
 mod declared;
@@ -36,13 +36,13 @@ use self::{
     program::Program,
 };
 
-/// Plugins.
+/// The `exec` check kind.
 pub const KIND: CheckKind = CheckKind::of::<Exec>();
 
-/// Programs that run at the same time. Each takes far more memory than a probe of another kind.
+/// Maximum number of concurrent programs. Each uses far more memory than a probe of another kind.
 const MOST_PROGRAMS: usize = 256;
 
-/// Makes probes that run programs.
+/// Builds exec probes.
 struct Exec {
     shared: Arc<Shared>,
     places: Arc<Semaphore>,
@@ -66,12 +66,12 @@ impl Prober for Exec {
     }
 }
 
-/// An exec check, prepared.
+/// The probe of one exec check.
 struct ExecProbe {
     program: Program,
     args: Vec<String>,
     places: Arc<Semaphore>,
-    /// Held until the last program is gone: one that hangs in the kernel must not be joined by another each time.
+    /// Held until the previous process is gone, so that processes stuck in the kernel do not pile up.
     turn: Arc<Mutex<()>>,
 }
 
@@ -79,20 +79,20 @@ impl ExecProbe {
     async fn examine(&self, budget: Budget, metrics: &mut Metrics) -> Result<Outcome, ProbeError> {
         let turn = async { Ok(Arc::clone(&self.turn).lock_owned().await) };
         let turn = budget.run(turn, || {
-            self.crashed("still hangs from the last check; look for a disk that hangs")
+            self.crashed("is still hanging from the previous check; look for a stuck disk or mount")
         });
         let turn = turn.await?;
         let place = async { Ok(Arc::clone(&self.places).acquire_owned().await) };
         let full = || {
             ProbeError::missed(
                 Miss::Overload,
-                format!("{MOST_PROGRAMS} programs of checks run already"),
+                format!("the limit of {MOST_PROGRAMS} concurrent check programs is reached"),
             )
         };
-        let place = budget.run(place, full).await?.expect("nobody closes it");
+        let place = budget.run(place, full).await?.expect("the semaphore is never closed");
         let starting = self.start((turn, place));
         let running = budget.run(starting, || self.crashed("could not be read in time")).await?;
-        let late = "did not end in time and was killed; give it a shorter time limit of its own, mostly `-t`";
+        let late = "did not finish in time and was killed; give it a shorter timeout of its own, usually with `-t`";
         let ended = budget.run(running.end(), || self.crashed(late)).await?;
         put(metrics, "duration_ms", millis(budget.used()));
         let said = Said::of(&ended);
@@ -100,7 +100,7 @@ impl ExecProbe {
         verdict::of(self.program.name(), ended.status, &said.text)
     }
 
-    /// Starts it on a thread for files, because a folder of plugins may be on another host and hang.
+    /// Starts the program on a file I/O thread, because the plugin directory may be a network mount that hangs.
     async fn start(&self, held: Held) -> Result<Running, ProbeError> {
         let (program, args) = (self.program.clone(), self.args.clone());
         let started = OF_CHECKS

@@ -1,8 +1,8 @@
-//! What performance data are called as metrics. People write thresholds on these names.
+//! Maps performance data to metric names. Users set thresholds on these names.
 //!
-//! A name is the label, with `_` for each character that is not an ASCII letter, a digit or one of `_.:-`, and behind it
-//! the base unit: `time=12ms` is `time_seconds` 0.012, `/var=5KiB` is `_var_bytes` 5120, `usage=7%` is `usage_percent`,
-//! `requests=9c` is `requests_total`. If two labels would have one name, the later ones are `NAME:2`, `NAME:3`.
+//! A name is the label, with `_` replacing every character other than ASCII letters, digits and `_.:-`, followed by the
+//! base unit: `time=12ms` is `time_seconds` 0.012, `/var=5KiB` is `_var_bytes` 5120, `usage=7%` is `usage_percent`,
+//! `requests=9c` is `requests_total`. If labels map to the same name, the later ones become `NAME:2`, `NAME:3`.
 
 use model::{
     Metrics,
@@ -11,10 +11,10 @@ use model::{
 
 use super::data::{self, Measured};
 
-/// Room for the number that tells two names apart.
+/// Length reserved for the suffix that distinguishes colliding names.
 const NUMBER: usize = ":64".len();
 
-/// Takes over as many as there is room for, in the plugin's order.
+/// Records the items in the plugin's order, up to the metric limit.
 pub(super) fn record(lines: &[String], metrics: &mut Metrics) {
     for Measured { label, value, unit } in lines.iter().flat_map(|line| data::read(line)) {
         if metrics.extra.len() >= MAX_EXTRA {
@@ -42,7 +42,7 @@ fn name(label: &str, unit: &str) -> String {
     name + &end
 }
 
-/// A unit that is not known stays as it is, so that volts are never taken for millivolts.
+/// Converts a value to its base unit. Unknown units are kept, so that volts are never confused with millivolts.
 fn in_base_units(value: f64, unit: &str) -> (f64, &str) {
     match unit {
         "%" => (value, "percent"),
@@ -59,7 +59,8 @@ fn in_base_units(value: f64, unit: &str) -> (f64, &str) {
     }
 }
 
-/// How many bytes or bits `KB`, `MiB` or `Gb` is. Plugins count 1024 bytes as a `KB`, and 1000 bits as a `Kb`.
+/// Returns the number of bytes or bits in a unit such as `KB`, `MiB` or `Gb`. Plugins use 1024 bytes per `KB` and 1000
+/// bits per `Kb`.
 fn size(unit: &str) -> Option<(f64, &'static str)> {
     let bytes = unit.strip_suffix('B').map(|prefix| (prefix, 1_024.0, "bytes"));
     let (prefix, step, unit) = bytes.or_else(|| Some((unit.strip_suffix('b')?, 1e3, "bits")))?;
@@ -69,11 +70,11 @@ fn size(unit: &str) -> Option<(f64, &'static str)> {
     Some((f64::powi(step, power), unit))
 }
 
-/// Some names have a place of their own.
+/// Sets a metric. Some names have a dedicated field.
 #[expect(
     clippy::cast_possible_truncation,
     clippy::cast_sign_loss,
-    reason = "counts are whole and not negative"
+    reason = "counts are non-negative integers"
 )]
 fn set(metrics: &mut Metrics, name: &str, value: f64) {
     match name {

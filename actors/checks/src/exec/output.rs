@@ -1,26 +1,26 @@
-//! What a plugin has written: text for people, and performance data behind a `|`.
+//! Parses plugin output: human-readable text, and performance data after a `|`.
 
 use super::process::Ended;
 
-/// Both parts.
+/// Parsed plugin output.
 #[derive(Debug, PartialEq)]
 pub(super) struct Said {
-    /// Its first line, and those of its long output behind it.
+    /// The first line, followed by the lines of the long output.
     pub(super) text: String,
     /// Performance data, line by line.
     pub(super) data: Vec<String>,
 }
 
 impl Said {
-    /// Standard error counts if there is nothing else, as for a program that could not begin.
+    /// Parses stdout, or stderr if stdout is empty, as when a program fails at startup.
     pub(super) fn of(ended: &Ended) -> Self {
         let output =
             if ended.output.trim_ascii().is_empty() { &ended.errors } else { &ended.output };
         Self::read(&String::from_utf8_lossy(output))
     }
 
-    /// The first line may have data, and so may one of the others, after which there are only data (Nagios Plugin API).
-    /// Some plugins have data in each line, as Icinga takes them.
+    /// Splits text from performance data. The first line may have data, and so may one later line, after which only
+    /// data follows (Nagios Plugin API). Some plugins put data on every line, which Icinga accepts.
     fn read(output: &str) -> Self {
         let (mut text, mut data, mut is_text_over) = (Vec::new(), Vec::new(), false);
         for (n, line) in output.trim_start().lines().enumerate() {
@@ -41,7 +41,7 @@ impl Said {
     }
 }
 
-/// Tables for people have `|`, too.
+/// Distinguishes performance data from human-readable tables, which also contain `|`.
 fn is_data(text: &str) -> bool {
     text.contains('=') || text.trim().is_empty()
 }

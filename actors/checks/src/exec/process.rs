@@ -1,6 +1,6 @@
-//! A program that runs, in a process group of its own.
+//! Runs a program in its own process group.
 //!
-//! Invariant: when nobody waits for its result any more, all that it has started is ended, and no zombie stays.
+//! Invariant: once the result is no longer awaited, every process that the program started is killed and reaped.
 
 use std::{
     fs, io,
@@ -24,19 +24,19 @@ use tokio::{
     time::{sleep, timeout},
 };
 
-/// The most that is read of each of its outputs, in bytes. Nagios reads 8 KiB.
+/// Maximum bytes read from each of stdout and stderr. Nagios reads 8 KiB.
 const MOST_OUTPUT: u64 = 256 * 1024;
-/// How long those that it has left running may still write.
+/// Time for which leftover child processes may still write output.
 const GRACE: Duration = Duration::from_millis(300);
-/// So many processes of one program are looked for to be ended.
+/// Maximum number of descendants of one program that are searched for to be killed.
 const MOST_PROCESSES: usize = 4_096;
-/// Between two looks for those that it has left behind.
+/// Poll interval when reaping leftover processes.
 const PAUSE: Duration = Duration::from_millis(50);
 
-/// The turn of a check, and a place among all programs that run.
+/// The check's run lock and a permit of the node-wide concurrency limit.
 pub(super) type Held = (OwnedMutexGuard<()>, OwnedSemaphorePermit);
 
-/// A program that runs. Dropped, it is ended.
+/// A running program. Dropping this kills it.
 pub(super) struct Running {
     group: Group,
     output: ChildStdout,
@@ -44,30 +44,30 @@ pub(super) struct Running {
     status: oneshot::Receiver<io::Result<ExitStatus>>,
 }
 
-/// A program that has ended, and what it has written.
+/// The exit status and output of a finished program.
 pub(super) struct Ended {
     pub(super) status: ExitStatus,
     pub(super) output: Vec<u8>,
     pub(super) errors: Vec<u8>,
 }
 
-/// A process group, which bears the id of its first process. Nobody else gets that while one of the group is there, nor
-/// soon afterwards: the system gives ids out in a circle.
+/// A process group, identified by its leader's PID. That PID is not reused while the group has members, nor soon
+/// afterwards, because the kernel allocates PIDs cyclically.
 struct Group {
     id: Pid,
-    /// Whether the first process has ended by itself.
+    /// True if the group leader exited on its own.
     is_over: bool,
     killed: Killed,
 }
 
-/// Processes that had left the group, and were ended one by one.
+/// Processes that had left the group and were killed individually.
 type Killed = Arc<Mutex<Vec<Pid>>>;
 
 impl Drop for Group {
-    /// There may be none left, or some that have become another user's.
+    /// Errors are ignored: the processes may be gone or may have changed to another user.
     fn drop(&mut self) {
         if !self.is_over {
-            // Stopped, they start no others. Some programs, such as `timeout`, leave the group.
+            // Stop the group so that it cannot fork. Some programs, such as `timeout`, leave the group.
             let _ = kill_process_group(self.id, Signal::STOP);
             let started = descendants(self.id);
             for process in &started {
@@ -79,7 +79,7 @@ impl Drop for Group {
     }
 }
 
-/// What a process has started, and what those have.
+/// Returns all descendants of a process.
 fn descendants(first: Pid) -> Vec<Pid> {
     let mut all = vec![first];
     let mut n = 0;
@@ -100,7 +100,7 @@ fn children(of: Pid) -> Vec<Pid> {
 }
 
 impl Running {
-    /// Starts it. `held` is given back when all of its group are gone. Needs a runtime around it.
+    /// Spawns the program. `held` is released when its whole process group is gone. Requires a Tokio runtime.
     pub(super) fn start(mut command: Command, held: Held) -> Result<Self, ProbeError> {
         command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped());
         let program = command.get_program().to_string_lossy().into_owned();
@@ -110,7 +110,7 @@ impl Running {
         let id = child
             .id()
             .and_then(|id| Pid::from_raw(id.cast_signed()))
-            .expect("nobody has waited for it");
+            .expect("the child has not been reaped");
         let pipes = child.stdout.take().zip(child.stderr.take());
         let (output, errors) = pipes.expect("both are piped");
         let (told, status) = oneshot::channel();
@@ -120,7 +120,7 @@ impl Running {
         Ok(Self { group, output, errors, status })
     }
 
-    /// Waits for its end, and reads what it writes.
+    /// Reads the program's output and waits for it to exit.
     pub(super) async fn end(self) -> Result<Ended, ProbeError> {
         let Self { mut group, output: mut from, errors: mut errors_from, mut status } = self;
         let (mut output, mut errors) = (Vec::new(), Vec::new());
@@ -133,14 +133,14 @@ impl Running {
                     status.await
                 }
                 status = &mut status => {
-                    // What it has left running may hold its outputs open for ever.
+                    // Leftover children may keep the pipes open forever.
                     timeout(GRACE, read).await.unwrap_or(Ok(((), ())))?;
                     status
                 }
             }
         };
         group.is_over = true;
-        let status = status.unwrap_or_else(|_| Err(io::Error::other("the node stops")));
+        let status = status.unwrap_or_else(|_| Err(io::Error::other("the node is shutting down")));
         let status =
             status.map_err(|error| ProbeError::missed(Miss::Crashed, error.to_string()))?;
         Ok(Ended { status, output, errors })
@@ -152,7 +152,7 @@ async fn read(pipe: impl AsyncRead + Unpin, kept: &mut Vec<u8>) -> Result<(), Pr
     read.map_err(|error| ProbeError::missed(Miss::Crashed, error.to_string()))?;
     if kept.len() as u64 == MOST_OUTPUT {
         let detail = format!(
-            "the program wrote {} KiB and was ended: that is no plugin's output",
+            "the program wrote {} KiB and was killed: too much output for a plugin",
             MOST_OUTPUT / 1024
         );
         return Err(ProbeError::missed(Miss::Crashed, detail));
@@ -160,14 +160,14 @@ async fn read(pipe: impl AsyncRead + Unpin, kept: &mut Vec<u8>) -> Result<(), Pr
     Ok(())
 }
 
-/// Waits for all of a group. A node that is the first process of a container inherits what programs leave behind.
+/// Reaps a whole process group. A node that is PID 1 in a container inherits the orphans of programs.
 async fn bury(
     mut child: Child,
     (group, killed): (Pid, Killed),
     told: oneshot::Sender<io::Result<ExitStatus>>,
     _held: Held,
 ) {
-    // Nobody may wait for it any more.
+    // The receiver may have been dropped.
     let _ = told.send(child.wait().await);
     while let Ok(gone) = waitpgid(group, WaitOptions::NOHANG) {
         if gone.is_none() {
@@ -182,7 +182,7 @@ async fn bury(
     }
 }
 
-/// Why it could not be started, which is never the target's doing.
+/// Converts a spawn error to a miss: it is never the target's fault.
 fn not_ours(error: &io::Error, program: &str) -> ProbeError {
     match ProbeError::io(error, Phase::Connecting, program) {
         missed @ ProbeError::Missed { .. } => missed,

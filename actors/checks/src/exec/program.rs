@@ -1,4 +1,4 @@
-//! The program that an entry of `commands:` names: where it is, as whom it runs, and in which surroundings.
+//! Resolves an entry of `commands:` to an executable path, a user and an environment.
 
 use std::{
     env,
@@ -14,14 +14,14 @@ use model::Miss;
 use rustix::process::getuid;
 use serde::Deserialize;
 
-/// Where Debian, Red Hat, Arch Linux and builds from source have their plugins.
+/// Plugin directories of Debian, Red Hat, Arch Linux and source builds.
 const FOLDERS: [&str; 4] = [
     "/usr/lib/nagios/plugins",
     "/usr/lib64/nagios/plugins",
     "/usr/lib/monitoring-plugins",
     "/usr/local/nagios/libexec",
 ];
-/// Where a node that was started without PATH looks for programs, and its plugins do.
+/// Search path for the node and its plugins if the node was started without PATH.
 const PATH: &str = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
 const USERS: &str = "/etc/passwd";
 
@@ -39,12 +39,12 @@ struct User {
 }
 
 impl Program {
-    /// What people call it.
+    /// Returns the file name of the program.
     pub(super) fn name(&self) -> &str {
         self.path.rsplit('/').next().unwrap_or_default()
     }
 
-    /// Prepares to run it. It gets nothing of the node's environment but PATH, because secrets may be there.
+    /// Builds the command. The node's environment may contain secrets, so only PATH and HOME are inherited.
     pub(super) fn command(&self, args: &[String]) -> Result<Command, ProbeError> {
         let path = env::var_os("PATH").unwrap_or_else(|| PATH.into());
         let mut command = Command::new(self.find(&path)?);
@@ -56,12 +56,12 @@ impl Program {
         let user = User::find(name)?;
         command.env("HOME", &user.home);
         if getuid().is_root() {
-            // Drops root's other groups, too.
+            // This also drops root's supplementary groups.
             command.uid(user.id).gid(user.group);
         } else if getuid().as_raw() != user.id {
-            // Tried with CAP_SETUID it would work, and hand that capability on to the program.
+            // With CAP_SETUID this would work, but the program would inherit the capability.
             let detail = format!(
-                "only a node of root can run {} as {name}: start it so, or leave out `user`",
+                "the node must run as root to run {} as {name}: start it as root, or remove `user`",
                 self.name()
             );
             return Err(ProbeError::missed(Miss::Permission, detail));
@@ -78,18 +78,18 @@ impl Program {
         let mut places = folders.map(|folder| folder.join(&self.path));
         places
             .find(|place| place.is_file())
-            .ok_or_else(|| self.missing(" in the folders of plugins and in PATH"))
+            .ok_or_else(|| self.missing(" in the plugin directories or in PATH"))
     }
 
     fn missing(&self, place: &str) -> ProbeError {
         let detail =
-            format!("there is no {}{place} on this node; install it, or mend `path`", self.path);
+            format!("there is no {}{place} on this node; install it, or fix `path`", self.path);
         ProbeError::missed(Miss::NoProber, detail)
     }
 }
 
 impl User {
-    /// Reads the file itself: the system's way to ask for users needs unsafe code.
+    /// Parses `/etc/passwd` directly, because `getpwnam` requires unsafe code.
     fn find(name: &str) -> Result<Self, ProbeError> {
         let users = fs::read_to_string(USERS).unwrap_or_default();
         let mut users = users.lines().filter_map(|line| Self::read(name, line));

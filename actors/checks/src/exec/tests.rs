@@ -1,4 +1,4 @@
-//! Programs that end well, badly or never. A shell plays the plugin.
+//! Tests with programs that succeed, fail or hang. A shell script acts as the plugin.
 
 mod plugins;
 
@@ -16,7 +16,7 @@ use crate::testing::{miss, shared, spec};
 
 const PATIENCE: Duration = Duration::from_secs(20);
 
-/// A probe on a node whose only command, `program`, is this.
+/// Builds a probe on a node whose only command, `program`, is `entry`.
 fn probe_of(command: &str, entry: Value, args: &[&str]) -> Arc<dyn Probe> {
     let commands = Map::from_iter([("program".to_owned(), entry)]);
     let shared = Shared { sections: [("commands", commands)].into(), ..shared() };
@@ -34,12 +34,12 @@ async fn run(entry: Value, args: &[&str], time: Duration) -> Finding {
     probe(entry, args).run(Instant::now() + time).await
 }
 
-/// What a shell finds that does this.
+/// Runs a shell script as the plugin and returns the probe result.
 async fn sh(script: &str, time: Duration) -> Finding {
     run(json!({"path": "/bin/sh"}), &["-c", script], time).await
 }
 
-/// The process whose id a program has written there.
+/// Waits for a program to write a PID to `file`, and returns the PID.
 async fn process(file: &Path) -> Pid {
     let written = async {
         loop {
@@ -53,17 +53,17 @@ async fn process(file: &Path) -> Pid {
     timeout(PATIENCE, written).await.expect("the program starts")
 }
 
-/// Waits until a process is gone, which a zombie is not.
+/// Waits until a process has exited and been reaped.
 async fn gone(process: Pid) {
     let gone = async {
         while test_kill_process(process).is_ok() {
             sleep(Duration::from_millis(10)).await;
         }
     };
-    timeout(PATIENCE, gone).await.expect("nothing stays");
+    timeout(PATIENCE, gone).await.expect("the process is reaped");
 }
 
-/// Lets this process inherit what programs leave behind, as the first one of a container does.
+/// Makes this process a subreaper, like PID 1 in a container.
 fn inherit() -> TempDir {
     set_child_subreaper(Some(getpid())).unwrap();
     tempfile::tempdir().unwrap()
@@ -78,7 +78,7 @@ async fn semantics_4_only_warning_and_critical_are_the_targets_failures() {
         ("echo 'DISK WARNING - full'; exit 1", failed(Severity::Warning, "DISK WARNING - full")),
         ("echo 'CRITICAL: no answer'; exit 2", failed(Severity::Critical, "no answer")),
         ("echo 'no route' >&2; exit 2", failed(Severity::Critical, "no route")),
-        ("exit 2", failed(Severity::Critical, "it said nothing")),
+        ("exit 2", failed(Severity::Critical, "the plugin printed no output")),
     ] {
         let Finding::Concluded { outcome, metrics } = sh(script, PATIENCE).await else {
             panic!("{script}")
@@ -88,9 +88,9 @@ async fn semantics_4_only_warning_and_critical_are_the_targets_failures() {
         assert_eq!(metrics.get("a"), script.contains("a=1").then_some(1.0));
     }
     for (script, expected) in [
-        ("echo 'UNKNOWN - no such option'; exit 3", "sh cannot tell: no such option"),
-        ("echo lost; exit 127", "sh ended (exit status: 127): lost"),
-        ("echo half; kill -9 $$", "sh ended (signal: 9 (SIGKILL)): half"),
+        ("echo 'UNKNOWN - no such option'; exit 3", "sh returned UNKNOWN: no such option"),
+        ("echo lost; exit 127", "sh terminated (exit status: 127): lost"),
+        ("echo half; kill -9 $$", "sh terminated (signal: 9 (SIGKILL)): half"),
     ] {
         assert_eq!(miss(sh(script, PATIENCE).await), (Miss::Crashed, expected.to_owned()));
     }
@@ -108,7 +108,7 @@ async fn at_the_deadline_the_program_and_its_children_are_ended() {
         parent.display()
     );
     let (reason, detail) = miss(sh(&script, Duration::from_secs(2)).await);
-    assert!(reason == Miss::Crashed && detail.starts_with("sh did not end in time"), "{detail}");
+    assert!(reason == Miss::Crashed && detail.starts_with("sh did not finish in time"), "{detail}");
     for process in [parent, child, apart] {
         gone(self::process(&process).await).await;
     }
@@ -126,7 +126,7 @@ async fn a_check_that_nobody_awaits_any_more_leaves_nothing_behind() {
     };
     gone(child).await;
     let next = probe.run(Instant::now() + Duration::from_secs(1)).await;
-    assert!(miss(next).1.contains("did not end in time"), "it can run again");
+    assert!(miss(next).1.contains("did not finish in time"), "it can run again");
 }
 
 #[tokio::test]
@@ -146,7 +146,7 @@ async fn endless_output_ends_a_program() {
     for script in ["yes", "yes >&2"] {
         let found = timeout(PATIENCE, sh(script, PATIENCE * 2))
             .await
-            .expect("it is ended before its time is over");
+            .expect("it is killed before the deadline");
         let (reason, detail) = miss(found);
         assert!(reason == Miss::Crashed && detail.contains("256 KiB"), "{detail}");
     }

@@ -1,4 +1,4 @@
-//! What `host` checks declare.
+//! Configuration keys and metrics of `host` checks.
 
 use model::{
     check::Runs,
@@ -20,12 +20,12 @@ impl Check for HostCheck {
     const NAME: &'static str = "host";
     const ABOUT: &'static str = "CPU, memory, disks, network and load of a node's host.";
     const KEYS: &'static [Key] =
-        &[Key::new("node", Takes::Text(100), "The node whose host is watched.")
+        &[Key::new("node", Takes::Text(100), "The node whose host is monitored.")
             .or(Absent::ThisNode)];
     const METRICS: Option<&'static [Metric]> = Some(&[
-        percent("cpu_usage_percent", "Time in which CPUs worked."),
-        percent("cpu_iowait_percent", "Time in which CPUs waited for disks."),
-        percent("cpu_steal_percent", "Time in which another virtual machine had the CPUs."),
+        percent("cpu_usage_percent", "CPU time spent working."),
+        percent("cpu_iowait_percent", "CPU time spent waiting for disk I/O."),
+        percent("cpu_steal_percent", "CPU time taken by other virtual machines."),
         Metric::new("cpu_count", "", "Number of CPUs."),
         Metric::new("load1", "", "Load average over 1 minute."),
         Metric::new("load5", "", "Load average over 5 minutes."),
@@ -54,16 +54,16 @@ impl Check for HostCheck {
             "pressure_io_full_percent",
             "Time in which all tasks waited for disks, over the last minute.",
         ),
-        percent("disk_usage_percent", "The fullest disk, as `df` counts."),
+        percent("disk_usage_percent", "Usage of the fullest disk, as `df` reports it."),
         percent(
             "disk_usage_percent:*",
             "Each disk: `disk_usage_percent:_var_lib` is `/var/lib`, `disk_usage_percent:_` is `/`.",
         ),
-        percent("inodes_usage_percent", "The disk with the most files, as `df -i` counts."),
-        percent("inodes_usage_percent:*", "Each disk."),
+        percent("inodes_usage_percent", "Highest inode usage of any disk, as `df -i` reports it."),
+        percent("inodes_usage_percent:*", "Inode usage of each disk."),
         Metric::new("disks_read_only", "", "Disks that have become read-only."),
         Metric::new("network_io_bytes_per_sec", "bytes/s", "Bytes received and sent."),
-        Metric::new("uptime_seconds", "s", "Since the host started."),
+        Metric::new("uptime_seconds", "s", "Time since the host booted."),
     ]);
 
     fn runs(&self) -> Runs {

@@ -1,4 +1,4 @@
-//! How full the host's own disks are, and whether they still take anything.
+//! Usage of the host's local disks, and detection of disks that have become read-only.
 
 use std::{collections::BTreeSet, fs, path::Path};
 
@@ -9,21 +9,21 @@ use rustix::fs::{StatVfs, statvfs};
 use super::mounts::{Mount, disks};
 
 pub(super) const MOUNTS: &str = "/proc/self/mountinfo";
-/// The most figures that are reported by a disk's name, the fullest first.
+/// Maximum number of per-disk metrics. The fullest disks come first.
 const MOST_NAMED: usize = 40;
 pub(super) const SPACE: &str = "disk_usage_percent";
 const INODES: &str = "inodes_usage_percent";
 
-/// Remembers which disks could be written to.
+/// Tracks which disks have been writable.
 #[derive(Debug, Default)]
 pub(super) struct Disks {
     writable: BTreeSet<String>,
 }
 
 impl Disks {
-    /// Adds the disks' figures, and returns the mount points of those that have become read-only.
+    /// Adds the disk metrics and returns the mount points of disks that have become read-only.
     pub(super) fn read(&mut self, metrics: &mut Metrics) -> Vec<String> {
-        // Without the list nothing is known of them: absent, never 0.
+        // Without the mount table, omit the metrics instead of reporting 0.
         let Ok(mounts) = fs::read(MOUNTS) else { return Vec::new() };
         let disks = disks(&String::from_utf8_lossy(&mounts), Path::is_dir);
         usages(&disks, metrics);
@@ -32,7 +32,7 @@ impl Disks {
         broken
     }
 
-    /// Those that the system has given up, or that were writable before.
+    /// Returns the mount points of disks that the kernel made read-only, or that were writable before.
     fn broken(&mut self, disks: &[Mount]) -> Vec<String> {
         let is_broken = |disk: &&Mount| {
             disk.was_given_up || (disk.is_read_only && self.writable.contains(&disk.source))
@@ -57,25 +57,25 @@ fn usages(disks: &[Mount], metrics: &mut Metrics) {
         put(metrics, INODES, usage);
     }
     for (name, usage) in spaces.into_iter().chain(inodes).take(MOST_NAMED) {
-        // Two mount points can have one name: the fuller disk has it.
+        // If two mount points map to the same name, the fuller disk wins.
         if metrics.get(&name).is_none() {
             put(metrics, &name, usage);
         }
     }
 }
 
-/// Puts the fullest first, and returns how full it is.
+/// Sorts by descending usage and returns the highest.
 fn fullest(usages: &mut [(String, f64)]) -> Option<f64> {
     usages.sort_by(|a, b| b.1.total_cmp(&a.1));
     usages.first().map(|(_, usage)| *usage)
 }
 
-/// As `df` computes it: what is used, of what is used or can be by unprivileged users.
+/// Returns space usage as `df` does: used / (used + available to unprivileged users).
 pub(super) fn space(state: &StatVfs) -> Option<f64> {
     percent(state.f_blocks, state.f_bfree, state.f_bavail)
 }
 
-/// As `df -i` computes it. File systems that make inodes as they need them have no number of them.
+/// Returns inode usage as `df -i` does, or `None` for file systems that allocate inodes dynamically.
 fn files(state: &StatVfs) -> Option<f64> {
     percent(state.f_files, state.f_ffree, state.f_ffree)
 }
@@ -87,7 +87,7 @@ fn percent(all: u64, free: u64, usable: u64) -> Option<f64> {
     (all > 0 && whole > 0).then(|| 100.0 * used as f64 / whole as f64)
 }
 
-/// A metric's name has letters, digits and `_.:-` only: all else becomes `_`.
+/// Builds a per-disk metric name. Characters other than letters, digits and `_.:-` become `_`.
 pub(super) fn metric_name(family: &str, mount: &Path) -> String {
     let allowed = |c: char| c.is_ascii_alphanumeric() || matches!(c, '_' | '.' | ':' | '-');
     let mount = mount.to_string_lossy();
@@ -127,7 +127,7 @@ mod tests {
             assert_eq!(known.broken(&[disk("usr", true), disk("data", data)]), broken);
         }
         assert!(known.broken(&[]).is_empty());
-        assert!(known.broken(&[disk("data", true)]).is_empty(), "it was mounted anew, so");
+        assert!(known.broken(&[disk("data", true)]).is_empty(), "it was newly mounted read-only");
         let given_up = Mount { was_given_up: true, ..disk("var", true) };
         assert_eq!(Disks::default().broken(&[given_up]), ["/var"]);
     }

@@ -1,5 +1,5 @@
-//! The host check: processors, memory, disks, network and load of the host that this node
-//! runs on. A disk that has become read-only is a failure; thresholds decide about all else.
+//! The host check: CPU, memory, disks, network and load of the node's host. A disk that has become read-only is a
+//! failure; everything else is left to thresholds.
 
 mod declared;
 mod disks;
@@ -26,10 +26,10 @@ pub use self::{
     volumes::{Volume, volumes},
 };
 
-/// The host that a node runs on.
+/// The `host` check kind.
 pub const KIND: CheckKind = CheckKind::of::<Host>();
 
-/// Makes host probes, which share the figures of one moment.
+/// Builds host probes, which share one sampler.
 struct Host {
     node: String,
     sampler: Sampler,
@@ -47,14 +47,14 @@ impl Prober for Host {
     }
 }
 
-/// A host check.
+/// The probe of one host check.
 struct HostProbe {
     sampler: Sampler,
     elsewhere: Option<String>,
 }
 
 impl HostProbe {
-    /// Prepares it for the node of this name.
+    /// Builds the probe. `node` is the name of this node.
     fn new(sampler: Sampler, node: &str, check: HostCheck) -> Self {
         let elsewhere = check.node.filter(|named| named != node);
         Self { sampler, elsewhere }
@@ -62,11 +62,11 @@ impl HostProbe {
 
     async fn examine(&self, budget: Budget) -> Result<Sample, ProbeError> {
         if let Some(node) = &self.elsewhere {
-            let detail = format!("only the node {node} can examine its host");
+            let detail = format!("only the node {node} can check its host");
             return Err(ProbeError::missed(Miss::NoProber, detail));
         }
         let late = || {
-            let detail = "this host's figures did not come in time; a disk may hang";
+            let detail = "reading this host's metrics timed out; a disk may be hanging";
             ProbeError::missed(Miss::Overload, detail)
         };
         budget.run(self.sampler.sample(), late).await
@@ -90,6 +90,6 @@ fn judge(sample: &Sample) -> Result<Outcome, ProbeError> {
     }
     let mounts = sample.read_only.join(", ");
     Err(ProbeError::failed(format!(
-        "read-only now: {mounts}; look for errors of the disk in the kernel's log (dmesg)"
+        "file system became read-only: {mounts}; look for disk errors in the kernel log (dmesg)"
     )))
 }

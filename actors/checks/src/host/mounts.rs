@@ -1,28 +1,28 @@
-//! The file systems of this host, as `/proc/self/mountinfo` lists them (proc_pid_mountinfo(5)).
+//! Parses the host's mounts from `/proc/self/mountinfo` (proc_pid_mountinfo(5)).
 
 use std::path::{Path, PathBuf};
 
-/// Kinds of file system that hold data without a device under `/dev`.
+/// File system types that store data without a device under `/dev`.
 const WITHOUT_DEVICE: [&str; 2] = ["zfs", "btrfs"];
-/// Kinds that are full by nature, or memory, or another host's, which may hang.
+/// Ignored file system types: always full, in memory, or remote (which may hang).
 const NO_DISKS: [&str; 10] =
     ["squashfs", "erofs", "iso9660", "udf", "tmpfs", "devtmpfs", "cifs", "nfs", "nfs4", "autofs"];
-/// What Linux says of a file system that it has given up.
+/// Mount options by which Linux marks a file system that it stopped writing to after errors.
 const GIVEN_UP: [&str; 2] = ["emergency_ro", "shutdown"];
 
 /// A mounted file system.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Mount {
-    /// What is mounted, such as `/dev/sda1`.
+    /// The mount source, such as `/dev/sda1`.
     pub(super) source: String,
     pub(super) point: PathBuf,
     pub(super) is_read_only: bool,
-    /// It was mounted to be written to, and the system stopped that because of errors.
+    /// True if it was mounted read-write and the kernel made it read-only because of errors.
     pub(super) was_given_up: bool,
 }
 
-/// The host's own disks, each once: of several mounts of one the nearest to the root stands for all. In a container
-/// single files are mounted, too, which `is_folder` tells from the others.
+/// Returns the host's local disks, each once, with the shortest of its mount points. Containers also have single files
+/// bind-mounted; `is_folder` filters those out.
 pub(super) fn disks(mountinfo: &str, is_folder: impl Fn(&Path) -> bool) -> Vec<Mount> {
     let disks = mountinfo.lines().filter_map(disk);
     let mut disks: Vec<Mount> = disks.filter(|disk| is_folder(&disk.point)).collect();
@@ -44,7 +44,7 @@ fn disk(line: &str) -> Option<Mount> {
     }
     let has = |options: &str, wanted: &str| options.split(',').any(|option| option == wanted);
     let was_given_up = GIVEN_UP.iter().any(|option| has(state, option))
-        // One that somebody mounts so is read-only on both sides.
+        // A deliberate read-only mount has `ro` in both the mount and the superblock options.
         || (has(options, "rw") && has(state, "ro"));
     let is_read_only = was_given_up || has(options, "ro") || has(state, "ro");
     Some(Mount { source, point, is_read_only, was_given_up })
@@ -58,7 +58,7 @@ fn is_disk(kind: &str, source: &str, point: &Path) -> bool {
     (by_name || is_root) && !NO_DISKS.contains(&kind) && !is_the_systems_own
 }
 
-/// Spaces and the like stand as `\040`.
+/// Decodes octal escapes, such as `\040` for a space.
 fn unescaped(field: &str) -> String {
     let mut text = Vec::with_capacity(field.len());
     let mut rest = field.as_bytes();

@@ -1,7 +1,7 @@
-//! The programs of Debian's `monitoring-plugins-basic`, each beside a server of the test's own if it asks one.
+//! Runs the plugins of Debian's `monitoring-plugins-basic`, each against a mock server if it needs one.
 //!
-//! Left out are `check_by_ssh`, which needs a login, `check_dhcp`, which asks the whole network, and `check_ntp`, which
-//! asks port 123 only.
+//! Not covered: `check_by_ssh` needs a login, `check_dhcp` broadcasts to the network, and `check_ntp` only uses
+//! port 123.
 
 use std::{fs, io::Write, time::SystemTime};
 
@@ -18,7 +18,7 @@ use crate::testing::{
 
 const FOLDER: &str = "/usr/lib/nagios/plugins";
 
-/// Verdict, program and arguments, a part of what it says, a metric with its value if that is known.
+/// Columns: expected state, program and arguments, a substring of the output, and a metric with its value if known.
 const CASES: &str = "\
 any | check_apt -t 60 | APT | available_upgrades
 ok | check_clamd -H 127.0.0.1 -p PORT | PONG | time_seconds
@@ -70,7 +70,7 @@ ok | check_users -w 9999 -c 9999 | users | users
 critical | negate /usr/lib/nagios/plugins/check_dummy 0 | OK |
 warning | urlize http://a/ /usr/lib/nagios/plugins/check_dummy 1 odd | odd |";
 
-/// Starts the server that a program asks, and returns its port.
+/// Starts the mock server for a plugin and returns its port.
 async fn peer_of(program: &str) -> u16 {
     match program {
         "check_clamd" => tcp("", &["PONG\n"]).await,
@@ -110,7 +110,7 @@ const UPS: [&str; 5] = [
     "VAR box ups.temperature \"30\"\n",
 ];
 
-/// Greets, and says one of the answers to each request; after the last it closes.
+/// Sends a greeting, replies to each request with the next response, and closes after the last.
 async fn tcp(greeting: impl AsRef<[u8]>, answers: &[&'static str]) -> u16 {
     let greeting: Arc<[u8]> = greeting.as_ref().into();
     let answers = Arc::new(Mutex::new(answers.to_vec()));
@@ -131,7 +131,7 @@ async fn talk(mut stream: TcpStream, greeting: Arc<[u8]>, answers: Arc<Mutex<Vec
     let _ = copy(&mut stream, &mut sink()).await;
 }
 
-/// Greets over TLS, and hears what the program has to say.
+/// Sends a greeting over TLS and discards all input.
 async fn tls(greeting: &'static str) -> u16 {
     let issued = Authority::new().issue_for_days("localhost", 30);
     let address = serve_tls(issued, move |mut session| async move {
@@ -153,25 +153,25 @@ async fn udp(answer: fn(&[u8]) -> Vec<u8>) -> u16 {
     port
 }
 
-/// Seconds since 1900 (RFC 868), and 32 bits of their fraction (RFC 5905).
+/// Returns seconds since 1900 (RFC 868) and a 32-bit fraction (RFC 5905).
 fn now() -> [u8; 8] {
     let now = SystemTime::UNIX_EPOCH.elapsed().unwrap();
     let fraction = (u64::from(now.subsec_nanos()) << 32) / 1_000_000_000;
     (((now.as_secs() + 2_208_988_800) << 32) | fraction).to_be_bytes()
 }
 
-/// A clock that is right (RFC 5905).
+/// Builds the response of a synchronized NTP server (RFC 5905).
 fn clock(asked: &[u8]) -> Vec<u8> {
     let head = [0x24, 2, 6, 0xec, 0, 0, 0, 0, 0, 0, 0, 1, b'L', b'O', b'C', b'L'];
     [&head[..], &now(), &asked[40..48], &now(), &now()].concat()
 }
 
-/// A clock that follows none, in its answer to a control message of NTP.
+/// Builds the response of an unsynchronized NTP server to a control message.
 fn lone_clock(asked: &[u8]) -> Vec<u8> {
     [&[asked[0], asked[1] | 0x80], &asked[2..4], &[0, 0], &asked[6..8], &[0; 4]].concat()
 }
 
-/// Files that programs look at.
+/// Creates the files that plugins read.
 fn files() -> TempDir {
     let folder = tempfile::tempdir().unwrap();
     let now = SystemTime::UNIX_EPOCH.elapsed().unwrap().as_secs();
@@ -186,7 +186,7 @@ fn files() -> TempDir {
     folder
 }
 
-/// The verdict, what is said, and the metrics.
+/// Splits a probe result into state, output and metrics.
 fn parts(finding: Finding) -> (&'static str, String, Metrics) {
     match finding {
         Finding::Missed { detail, .. } => ("unknown", detail, Metrics::default()),
