@@ -1,6 +1,6 @@
-//! The configuration of a whole cluster, as somebody applies it over the API.
+//! The cluster configuration that is applied over the API.
 //!
-//! Invariant: it means the same on every node, so it names no file of a node and has no part that is a node's own.
+//! Invariant: it means the same on every node, so it refers to no local file and has no node-specific section.
 
 use std::{
     collections::BTreeSet,
@@ -24,7 +24,7 @@ use super::{
     resources, templates,
 };
 
-/// The document is one entry of the log, which has to fit into a message between nodes.
+/// The document is a single Raft log entry, which must fit into one message between nodes.
 const MOST_MIB: usize = 64;
 
 /// A valid cluster configuration.
@@ -38,11 +38,11 @@ pub struct Applied {
     pub resources: Vec<ResourceSpec>,
 }
 
-/// Decodes a document. `secrets` are the names that checks may use; `local` are the sections that belong in the
-/// files of each node.
+/// Decodes a document. `secrets` are the secret names that checks may use; `local` lists the node-specific sections.
 ///
 /// # Errors
-/// Every problem, each with its pointer.
+///
+/// Every problem, each with its JSON pointer.
 pub fn read(
     document: &Value,
     kinds: Kinds,
@@ -60,13 +60,13 @@ pub fn read(
     let text = document.to_string();
     if text.len() > MOST_MIB << 20 {
         let detail =
-            format!("has more than {MOST_MIB} MiB once its templates are filled in; declare less");
+            format!("is larger than {MOST_MIB} MiB after templates are expanded; declare fewer resources");
         return Err(vec![Problem { pointer: String::new(), detail }]);
     }
     Ok(Applied { digest: digest(&document), document: text, resources })
 }
 
-/// The document with whole resources, and what is wrong with how they are put together.
+/// Returns the document with templates expanded, and any expansion errors.
 fn completed(document: &Value, kinds: Kinds) -> (Value, Vec<Problem>) {
     let spot = Spot { source: Sources::default().add(Source::File(String::new())), line: 1 };
     let mut tree = Tree { value: document.clone(), place: Place::throughout(document, spot) };
@@ -76,7 +76,7 @@ fn completed(document: &Value, kinds: Kinds) -> (Value, Vec<Problem>) {
     (tree.value, faults)
 }
 
-/// They have done their work by now, and are keys of files alone.
+/// Removes short keys such as `url`, which are already expanded and are only valid in files.
 fn forget_short_forms(document: &mut Value, kinds: Kinds) {
     let shorts: Vec<&str> = kinds.targets().into_iter().map(|(target, _)| target).collect();
     let resources = document.get_mut("resources").and_then(Value::as_array_mut);
@@ -98,7 +98,7 @@ fn decode(
         if root.raw(own).is_some() {
             root.problem(
                 own,
-                "is each node's own: keep it in the files of the nodes, and leave it out here",
+                "is node-specific; move it to each node's configuration file",
             );
         }
     }
@@ -116,14 +116,14 @@ fn decode(
     let (place, show) = (|_: &str, written: &str| PathBuf::from(written), str::to_owned);
     let found = resources::decode(&mut root, &decoder, omitted, &place, &show, problems);
     for (pointer, _) in found.iter().filter(|(_, spec)| spec.check.node() == Some("")) {
-        let detail = "say whose host: such as `host: { node: n1 }`";
+        let detail = "must name the node to monitor, such as `host: { node: n1 }`";
         problems.report(child(&format!("{pointer}/check"), "host"), detail);
     }
     root.finish();
     Some(found.into_iter().map(|(_, spec)| spec).collect())
 }
 
-/// A configuration that is to be applied, as its files have it.
+/// A configuration that was read from files and is not yet applied.
 #[derive(Debug)]
 pub struct Draft {
     tree: Tree,
@@ -131,10 +131,11 @@ pub struct Draft {
 }
 
 impl Draft {
-    /// Reads files, or standard input for `-`, whose sections are put together as those of `conf.d/`.
+    /// Reads files (standard input for `-`) and merges them like the files of `conf.d/`.
     ///
     /// # Errors
-    /// What is no YAML, each with its file and line.
+    ///
+    /// YAML errors, each with its file and line.
     pub fn read(
         files: &[PathBuf],
         input: impl Fn() -> std::io::Result<String>,
@@ -168,26 +169,26 @@ impl Draft {
             None if problems.is_empty() => {
                 let names: Vec<_> = files.iter().map(|file| file.display().to_string()).collect();
                 let detail =
-                    "holds nothing; to end the watching of everything, write `resources: []`";
+                    "is empty; to stop monitoring all resources, write `resources: []`";
                 Err(Invalid::new(vec![ConfigProblem::of_file(names.join(", "), detail)]))
             }
             _ => Err(Invalid::new(problems)),
         }
     }
 
-    /// What is applied.
+    /// Returns the document to apply.
     pub fn document(&self) -> &Value {
         &self.tree.value
     }
 
-    /// The document as it is stored, and its digest.
+    /// Returns the document in its stored form (templates expanded), and its digest.
     pub fn whole(&self, kinds: Kinds) -> (Value, String) {
         let (document, _) = completed(&self.tree.value, kinds);
         let digest = digest(&document);
         (document, digest)
     }
 
-    /// Where the files have what a node finds wrong.
+    /// Maps the problems that a node reported to files and lines.
     pub fn locate(&self, problems: Vec<Problem>) -> Invalid {
         Invalid::new(templates::locate(&self.sources, &self.tree, problems))
     }
@@ -221,7 +222,7 @@ mod tests {
         assert_eq!(ids, ["endpoint:shop", "host:n1"]);
         assert_eq!(read.resources[0].interval.0, 30_000);
         assert_eq!(read.resources[0].labels.len(), 1);
-        // What is stored is read again after a rollback.
+        // A rollback decodes the stored document again.
         let stored = serde_json::from_str(&read.document).unwrap();
         let again = super::read(&stored, KINDS, &[], &[], &BTreeSet::new()).unwrap();
         assert_eq!((again.resources, again.digest), (read.resources, read.digest));
@@ -239,9 +240,9 @@ mod tests {
         }));
         let all = found.join("\n");
         for part in [
-            "/listen: is each node's own",
+            "/listen: is node-specific",
             "resorces",
-            "/resources/0/check/host: say whose host",
+            "/resources/0/check/host: must name the node",
             "ca_file",
         ] {
             assert!(all.contains(part), "{part}: {all}");

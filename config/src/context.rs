@@ -50,7 +50,7 @@ pub struct Scope<'a> {
     pub secrets: &'a BTreeMap<String, Secret>,
     /// The kinds that this build leaves out.
     pub omitted: Omitted<'a>,
-    /// Also looks for remarks, such as two checks of one target. That is slow for large configurations.
+    /// If true, also collects remarks, such as two checks of one target. This is slow for large configurations.
     pub lint: bool,
 }
 
@@ -166,6 +166,7 @@ pub const NAME: Takes = Takes::Own(&Form {
 /// The value is not valid as a label value.
 pub fn name(value: &Value) -> Result<String, String> {
     value.as_str().filter(|name| !name.is_empty() && is_plain_value(name)).map(str::to_owned).ok_or_else(|| {
-        "expected 1 to 63 characters of A-Z a-z 0-9 . _ -, the first and the last a letter or digit; quote numbers".to_owned()
+        "expected 1 to 63 characters of A-Z a-z 0-9 . _ -, starting and ending with a letter or digit; quote \
+         numbers".to_owned()
     })
 }

@@ -1,12 +1,12 @@
-//! Finds resources that depend on themselves by way of others.
+//! Detects dependency cycles between resources.
 
 use std::collections::{HashMap, HashSet};
 
 use model::{ResourceId, ResourceSpec, decode::Problems};
 
-/// The longest cycle that is written out in full.
+/// The maximum number of cycle members listed in an error.
 const SHOWN: usize = 50;
-/// More cycles than this are not looked for: those come to light once these are broken.
+/// The search stops after this many cycles. The rest are reported once these are fixed.
 const MAX_CYCLES: usize = 20;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -39,7 +39,7 @@ pub(crate) fn report(
     }
 }
 
-/// One cycle for each edge that closes one, each beginning at its smallest member.
+/// Returns one cycle per back edge, each rotated to start at its smallest member.
 fn cycles(count: usize, parents: impl Fn(usize) -> Vec<usize>) -> Vec<Vec<usize>> {
     let mut colours = vec![Colour::Unseen; count];
     let mut found = Vec::new();
@@ -51,7 +51,7 @@ fn cycles(count: usize, parents: impl Fn(usize) -> Vec<usize>) -> Vec<Vec<usize>
     found
 }
 
-/// Depth first, with a stack of its own: chains may be as long as there are resources.
+/// Depth-first search with an explicit stack, because a chain can be as long as the list of resources.
 fn walk(
     start: usize,
     colours: &mut [Colour],
@@ -70,7 +70,7 @@ fn walk(
             Colour::Done => {}
             Colour::OnPath if found.len() >= MAX_CYCLES => return,
             Colour::OnPath => {
-                let at = path.iter().position(|(n, _)| *n == next).expect("it is on the path");
+                let at = path.iter().position(|(n, _)| *n == next).expect("the node is on the path");
                 found.push(from_smallest(path[at..].iter().map(|(n, _)| *n).collect()));
             }
             Colour::Unseen => {

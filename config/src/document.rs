@@ -1,4 +1,4 @@
-//! A configuration on its way from files to a decoded value.
+//! Loads a configuration: reads the files, applies overrides and decodes the result.
 
 use std::{
     ffi::OsString,
@@ -111,7 +111,7 @@ impl Document {
         &mut self.tree.value
     }
 
-    /// Gives up with an error at a JSON pointer, in addition to those found so far.
+    /// Fails with an error at a JSON pointer, in addition to those found so far.
     #[must_use]
     pub fn reject(mut self, pointer: &str, detail: &str) -> Invalid {
         let found = self.tree.place.find(pointer);
@@ -161,8 +161,8 @@ impl Document {
     }
 }
 
-/// Raised when a default changes that a stored declaration holds: a node of the new version then reads the same
-/// document anew.
+/// Part of the digest. Increment it when a default that is stored in declarations changes, so that upgraded nodes
+/// decode an unchanged document again.
 const READING: u32 = 2;
 
 pub(crate) fn digest(document: &Value) -> String {

@@ -13,12 +13,12 @@ use super::{
     spelling, text, yaml,
 };
 
-/// The largest configuration, all files together, in bytes (SEMANTICS 19).
+/// The maximum total size of all configuration files, in bytes (SEMANTICS 19).
 const MAX_BYTES: u64 = 64 << 20;
-/// The most files in `conf.d/`.
+/// The maximum number of files in `conf.d/`.
 const MAX_FILES: usize = 10_000;
 
-/// Reads files until the limits are used up.
+/// Reads files within a shared budget of bytes and values.
 pub(crate) struct Reader<'a> {
     pub(crate) sources: &'a mut Sources,
     pub(crate) budget: &'a mut usize,
@@ -37,7 +37,7 @@ impl<'a> Reader<'a> {
         Self { sources, budget, problems, parse: yaml::parse, bytes: MAX_BYTES, broken: false }
     }
 
-    /// The merged document; none where a file could not be read to its end.
+    /// Returns the merged document, or `None` if a file could not be read completely.
     pub(crate) fn read(&mut self, file: &Path) -> Option<Tree> {
         let main = self.one(file);
         let mut extras = Vec::new();
@@ -46,7 +46,7 @@ impl<'a> Reader<'a> {
         }
         let mut tree = main?;
         for extra in extras {
-            // A file that holds only comments adds nothing, be it the main one.
+            // A file that holds only comments adds nothing, even if it is the main file.
             if tree.value.is_null() {
                 tree = extra;
             } else if !extra.value.is_null() {
@@ -56,7 +56,7 @@ impl<'a> Reader<'a> {
         (!self.broken).then_some(tree)
     }
 
-    /// Takes what a parser found.
+    /// Records the parser's errors and returns its tree.
     fn accept(&mut self, parsed: yaml::Parsed) -> Option<Tree> {
         self.broken |= parsed.broken;
         for fault in parsed.faults {
@@ -70,7 +70,7 @@ impl<'a> Reader<'a> {
         parsed.tree
     }
 
-    /// The document of one file, without `conf.d/`.
+    /// Reads a single file, without `conf.d/`.
     pub(crate) fn one(&mut self, path: &Path) -> Option<Tree> {
         let name = path.display().to_string();
         let text = match self.text(path) {
@@ -84,7 +84,7 @@ impl<'a> Reader<'a> {
         self.document(name, &text)
     }
 
-    /// The document in a file's text.
+    /// Parses the text of a file.
     pub(crate) fn document(&mut self, name: String, text: &str) -> Option<Tree> {
         let source = self.sources.add(Source::File(name));
         let parsed = (self.parse)(text, source, self.budget);
@@ -108,13 +108,13 @@ impl<'a> Reader<'a> {
         limited.map_err(|e| format!("cannot be read: {e}"))?;
         let length = bytes.len() as u64;
         self.bytes = self.bytes.checked_sub(length).ok_or_else(|| {
-            format!("the configuration is larger than {} MiB, all files together", MAX_BYTES >> 20)
+            format!("the configuration is larger than {} MiB in total", MAX_BYTES >> 20)
         })?;
         text::decode(bytes)
     }
 
-    /// The files of `conf.d/` in the order of their names. Hidden ones are left out, because
-    /// Kubernetes keeps its own in mounted ConfigMaps.
+    /// Lists the files of `conf.d/`, sorted by name. Skips hidden entries, which Kubernetes creates in mounted
+    /// ConfigMaps.
     fn conf_d(&mut self, file: &Path) -> Vec<PathBuf> {
         let directory = file.parent().unwrap_or(Path::new("")).join("conf.d");
         let entries = match std::fs::read_dir(&directory) {
@@ -131,7 +131,7 @@ impl<'a> Reader<'a> {
             .take(MAX_FILES + 1)
             .collect();
         if paths.len() > MAX_FILES {
-            self.refuse(&directory, format!("holds more than {MAX_FILES} files"));
+            self.refuse(&directory, format!("contains more than {MAX_FILES} files"));
             return Vec::new();
         }
         paths.sort_unstable();
@@ -149,7 +149,7 @@ impl<'a> Reader<'a> {
     }
 }
 
-/// Takes out keys such as `x-base`, which are the file's own: a place for what is anchored and used elsewhere.
+/// Removes top-level keys such as `x-base`, which only hold YAML anchors.
 fn without_extensions(mut tree: Tree) -> Tree {
     if let serde_json::Value::Object(map) = &mut tree.value {
         map.retain(|key, _| !key.starts_with("x-"));

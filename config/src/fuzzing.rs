@@ -1,6 +1,6 @@
-//! What must hold of any text that somebody gives as a configuration.
+//! Properties that must hold for any configuration text.
 //!
-//! `make fuzz` drives this under coverage, unit tests over the corpus and mutations.
+//! `make fuzz` runs them with coverage guidance; unit tests run them on the corpus and its mutations.
 
 use std::fmt::Debug;
 
@@ -13,16 +13,17 @@ use crate::{
 };
 
 const FILE: &str = "fuzz.yaml";
-/// The most values, so that a bomb of aliases goes off early.
+/// A low value budget, so that alias bombs fail early.
 const VALUES: usize = 20_000;
-/// The longest line of a problem that people can still read, in bytes.
+/// The maximum length of a readable error message, in bytes.
 const MAX_LINE: usize = 2_000;
 
-/// A text is a configuration or is refused. What is read can be written, as JSON and as YAML,
-/// and reads the same; what is refused is shown with its file and a line that is there.
+/// Asserts that a text either loads or is rejected. A loaded document must survive a round trip through JSON and YAML.
+/// An error must name the file and an existing line.
 ///
 /// # Panics
-/// Where that does not hold.
+///
+/// If a property is violated.
 pub fn document<T: Debug>(
     bytes: &[u8],
     kinds: Kinds,
@@ -50,7 +51,7 @@ pub fn document<T: Debug>(
     stays_itself(&text);
 }
 
-/// YAML that is no configuration is data all the same, and is written as what it is.
+/// Asserts that any valid YAML, configuration or not, survives a round trip.
 fn stays_itself(text: &str) {
     let Some(value) = yaml_value(text) else { return };
     for written in [value.to_string(), to_yaml(&value)] {
@@ -60,7 +61,7 @@ fn stays_itself(text: &str) {
 
 fn is_located(invalid: &Invalid, text: &str) {
     let lines = 1 + text.matches(['\n', '\r']).count();
-    assert!(!invalid.problems.is_empty(), "refused without a reason");
+    assert!(!invalid.problems.is_empty(), "rejected without a reason");
     for problem in &invalid.problems {
         assert_eq!(problem.source, FILE, "{problem}");
         let line = problem.line.and_then(|line| usize::try_from(line).ok());

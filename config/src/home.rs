@@ -1,8 +1,8 @@
-//! Paths that begin in somebody's home folder.
+//! Expands `~/` in paths.
 
 use std::path::PathBuf;
 
-/// A path as it was written, with the home folder of who runs this in the place of `~/`.
+/// Replaces a leading `~/` with the current user's home directory.
 pub fn expanded(written: &str) -> PathBuf {
     let parts = written.strip_prefix("~/").zip(std::env::home_dir());
     parts.map_or_else(|| written.into(), |(rest, home)| home.join(rest))
@@ -14,7 +14,7 @@ mod tests {
 
     #[test]
     fn only_a_folder_of_ones_own_is_meant() {
-        let home = std::env::home_dir().expect("who runs tests has one");
+        let home = std::env::home_dir().expect("the test user has a home directory");
         assert_eq!(expanded("~/.kube/config"), home.join(".kube/config"));
         for written in ["~other/a", "a/~/b", "~", "./~/a"] {
             assert_eq!(expanded(written), PathBuf::from(written));

@@ -1,8 +1,8 @@
-//! Configuration files: strict YAML in, one decoded value or every problem with its file and line out.
+//! Loads strict YAML configuration files. The result is a decoded value, or every problem with its file and line.
 //!
-//! A program reads a [`Document`], applies its overrides and calls [`Document::decode`] with a function that decodes
-//! the top-level keys. That function calls the [`Context`] for the shared sections, and decodes its own directly.
-//! `tests.rs` shows a complete example.
+//! A binary reads a [`Document`], applies its overrides and calls [`Document::decode`] with a function that decodes the
+//! top-level keys. That function uses the [`Context`] for the shared sections and decodes its own sections directly.
+//! `tests.rs` has a complete example.
 
 pub mod applied;
 mod context;

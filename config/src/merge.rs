@@ -1,6 +1,7 @@
-//! Joins the files of `conf.d/` to the main one.
+//! Merges the files of `conf.d/` into the main file.
 //!
-//! Lists are concatenated, `secrets` and `templates` are merged; every other section belongs to one file.
+//! Lists are concatenated, and `secrets` and `templates` are merged by key. Every other section may appear in only one
+//! file.
 
 use serde_json::{Map, Value};
 
@@ -10,10 +11,10 @@ use super::{
     problem::ConfigProblem,
 };
 
-/// The sections that are mappings with free keys.
+/// The sections that are mappings with user-defined keys.
 const MAPS: [&str; 2] = ["secrets", "templates"];
 
-/// Adds `extra` to `base`. Names both places of whatever is set twice.
+/// Merges `extra` into `base`. A key that is set twice is reported with both locations.
 pub(crate) fn merge(base: &mut Tree, extra: Tree, sources: &Sources) -> Vec<ConfigProblem> {
     let spot = extra.place.spot;
     let (Value::Object(values), Inner::Map(mut places)) = (extra.value, extra.place.inner) else {
@@ -97,9 +98,9 @@ mod tests {
         let mut sources = Sources::default();
         let mut trees = texts.iter().enumerate().map(|(n, text)| {
             let source = sources.add(Source::File(format!("{n}.yaml")));
-            yaml::parse(text, source, &mut 10_000).tree.expect("the test's YAML is sound")
+            yaml::parse(text, source, &mut 10_000).tree.expect("the test's YAML is valid")
         });
-        let mut base = trees.next().expect("there is a first");
+        let mut base = trees.next().expect("there is at least one file");
         let rest: Vec<_> = trees.collect();
         let problems = rest.into_iter().flat_map(|tree| merge(&mut base, tree, &sources));
         let problems: Vec<_> = problems.map(|p| p.to_string()).collect();

@@ -1,4 +1,5 @@
-//! Kinds that exist but are not compiled into this build. Their error says how to get them, not "unknown key".
+//! Kinds that exist but are not compiled into this build. Their error explains how to enable them, instead of "unknown
+//! key".
 
 use model::decode::{Problems, child};
 use serde_json::Value;

@@ -1,4 +1,4 @@
-//! Environment variables and flags that take the place of single values.
+//! Environment variables and flags that override single values.
 
 use std::ffi::{OsStr, OsString};
 
@@ -11,12 +11,12 @@ use super::{
     problem::ConfigProblem,
 };
 
-/// What a variable's text becomes.
+/// The type that a variable's value is converted to.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Kind {
-    /// The text as it is.
+    /// A string, used unchanged.
     Text,
-    /// Absolute afterwards, because clients that are told of it run elsewhere.
+    /// A path. It is made absolute, because it is reported to clients with another working directory.
     Path,
     /// A whole number.
     Number,
@@ -29,8 +29,8 @@ pub type Overridable = (&'static str, Kind);
 
 const PREFIX: &str = "BELLWETHER_";
 
-/// Puts every `BELLWETHER_SECTION__KEY` in its place. Variables without `__` are not
-/// configuration: `BELLWETHER_SERVER` is the client's, and Kubernetes sets others of its own.
+/// Applies every `BELLWETHER_SECTION__KEY` variable. Variables without `__` are not configuration: `BELLWETHER_SERVER`
+/// belongs to the CLI, and Kubernetes injects others.
 pub(crate) fn apply_environment(
     tree: &mut Tree,
     sources: &mut Sources,
@@ -53,7 +53,7 @@ pub(crate) fn apply_environment(
     problems
 }
 
-/// Puts the value of a flag in its place.
+/// Overrides a key with the value of a flag.
 pub(crate) fn apply_flag(
     tree: &mut Tree,
     sources: &mut Sources,
@@ -74,7 +74,7 @@ pub(crate) fn overridden(tree: &Tree, sources: &Sources, known: &[Overridable]) 
     known.iter().filter(is_set).map(|(path, _)| path.replace("__", ".")).collect()
 }
 
-/// Variables that set keys to what a document has, such as `node.name`.
+/// Builds the variables that set the given keys, such as `node.name`, to their values in `document`.
 pub fn as_environment(keys: &[String], document: &Value) -> Vec<(OsString, OsString)> {
     let variable = |key: &String| {
         let value = document.pointer(&format!("/{}", key.replace('.', "/")))?;
@@ -114,7 +114,7 @@ fn apply_variable(
     Ok(())
 }
 
-/// A path as it is known everywhere on this machine.
+/// Makes a path absolute. Returns it unchanged if that fails.
 pub fn absolute(path: &str) -> String {
     let found =
         std::path::absolute(path).ok().and_then(|path| path.into_os_string().into_string().ok());
@@ -126,7 +126,7 @@ fn unknown(path: &str, known: &[Overridable]) -> String {
         known.iter().map(|(known, _)| format!("{PREFIX}{}", known.to_uppercase())).collect();
     let names: Vec<&str> = names.iter().map(String::as_str).collect();
     let hint = nearest(&format!("{PREFIX}{}", path.to_uppercase()), &names);
-    format!("sets no known key{hint}")
+    format!("does not match a configuration key{hint}")
 }
 
 fn set(tree: &mut Tree, section: &str, key: &str, value: Value, spot: Spot) {
@@ -134,7 +134,7 @@ fn set(tree: &mut Tree, section: &str, key: &str, value: Value, spot: Spot) {
     else {
         return;
     };
-    // The section is the document's: what it leaves out is as if nothing were overridden.
+    // A new section gets the document's location, so that its other keys behave as if nothing were overridden.
     let root = tree.place.spot;
     let empty = || Place { spot: root, inner: Inner::Map(Places::default()) };
     let section_value = values.entry(section).or_insert(Value::Null);
@@ -146,7 +146,7 @@ fn set(tree: &mut Tree, section: &str, key: &str, value: Value, spot: Spot) {
         *section_value = Value::Object(Map::new());
         section_place.inner = empty().inner;
     }
-    // A section that is no mapping stays as it is: the decoder reports it at its line.
+    // A section that is not a mapping is left unchanged: the decoder reports it at its line.
     if let (Value::Object(values), Inner::Map(places)) = (section_value, &mut section_place.inner) {
         values.insert(key.to_owned(), value);
         places.insert(key, Place::leaf(spot));
@@ -170,7 +170,7 @@ mod tests {
         let mut sources = Sources::default();
         let source = sources.add(Source::File("f.yaml".to_owned()));
         let mut tree =
-            yaml::parse(text, source, &mut 1_000).tree.expect("the test's YAML is sound");
+            yaml::parse(text, source, &mut 1_000).tree.expect("the test's YAML is valid");
         let environment: Vec<_> =
             variables.iter().map(|(name, value)| (name.into(), value.into())).collect();
         let problems = apply_environment(&mut tree, &mut sources, KNOWN, &environment);
@@ -207,7 +207,8 @@ mod tests {
             problems,
             [
                 "environment variable BELLWETHER_CLUSTER__SHARDS: expected a whole number, found \"many\"",
-                "environment variable BELLWETHER_NODE__NAEM: sets no known key, did you mean `BELLWETHER_NODE__NAME`?",
+                "environment variable BELLWETHER_NODE__NAEM: does not match a configuration key, did you mean \
+                 `BELLWETHER_NODE__NAME`?",
             ]
         );
     }

@@ -1,50 +1,50 @@
-//! Where each value of a configuration was written: a tree beside the tree of values.
+//! The source location of each configuration value, stored in a tree parallel to the tree of values.
 //!
-//! Invariant: a place has children exactly where its value has them, under the same names.
+//! Invariant: a [`Place`] has the same children, under the same keys, as its value.
 
 use serde_json::Value;
 
 use super::places::Places;
 
-/// How much of a key is shown, in characters.
+/// The maximum number of characters of a key in messages.
 const SHOWN_KEY: usize = 60;
 
-/// An entry of [`Sources`].
+/// An index into [`Sources`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct SourceId(u16);
 
-/// Something that a value can come from.
+/// The origin of a value.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Source {
-    /// A file, by the path that people know it by.
+    /// A file, with its path as shown in messages.
     File(String),
-    /// An environment variable or a flag; it has no lines.
+    /// An environment variable or a flag, which has no line numbers.
     Override(String),
 }
 
-/// All that a configuration was read from, in the order of reading.
+/// All sources of a configuration, in the order in which they were read.
 #[derive(Debug, Default)]
 pub(crate) struct Sources(Vec<Source>);
 
-/// A line of a source; lines count from 1.
+/// A line in a source.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Spot {
-    /// Which source.
+    /// The source.
     pub(crate) source: SourceId,
-    /// Which line.
+    /// The line number, starting at 1.
     pub(crate) line: u32,
 }
 
-/// Where a value was written, and where its children were.
+/// The locations of a value and of its children.
 #[derive(Debug, Clone)]
 pub(crate) struct Place {
-    /// Of a value in a mapping: where its key is.
+    /// The location of the value or, within a mapping, of its key.
     pub(crate) spot: Spot,
-    /// The places within.
+    /// The locations of the children.
     pub(crate) inner: Inner,
 }
 
-/// The places within a place.
+/// The children of a [`Place`].
 #[derive(Debug, Clone)]
 pub(crate) enum Inner {
     /// A scalar.
@@ -57,45 +57,45 @@ pub(crate) enum Inner {
     Map(Places),
 }
 
-/// A document and where it was written.
+/// A document with its source locations.
 #[derive(Debug, Clone)]
 pub(crate) struct Tree {
-    /// What was written.
+    /// The values.
     pub(crate) value: Value,
-    /// Where.
+    /// The locations of the values.
     pub(crate) place: Place,
 }
 
-/// What a pointer leads to, for people.
+/// A JSON pointer resolved for an error message.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Found {
-    /// The innermost place that exists.
+    /// The location of the innermost value that exists.
     pub(crate) spot: Spot,
-    /// The key path, such as `resources[3].check`; list items count within their own file.
+    /// The key path, such as `resources[3].check`. List indexes are relative to the item's own file.
     pub(crate) key: String,
 }
 
 impl Sources {
-    /// Adds one. More than 65,535 cannot come: the number of files is bounded far below.
+    /// Adds a source. The id cannot overflow, because the limit on files is far below 65,535.
     pub(crate) fn add(&mut self, source: Source) -> SourceId {
         let id = SourceId(u16::try_from(self.0.len()).unwrap_or(u16::MAX));
         self.0.push(source);
         id
     }
 
-    /// The source itself.
+    /// Returns the source with this id.
     pub(crate) fn get(&self, id: SourceId) -> &Source {
         &self.0[usize::from(id.0)]
     }
 
-    /// The source as people know it.
+    /// Returns the name of the source for messages.
     pub(crate) fn name(&self, id: SourceId) -> &str {
         match self.get(id) {
             Source::File(name) | Source::Override(name) => name,
         }
     }
 
-    /// `file:line`, or the name alone where there are no lines.
+    /// Formats `file:line`, or only the name for a source without lines.
     pub(crate) fn show(&self, spot: Spot) -> String {
         match self.get(spot.source) {
             Source::File(name) => format!("{name}:{}", spot.line),
@@ -105,12 +105,12 @@ impl Sources {
 }
 
 impl Place {
-    /// A scalar's place.
+    /// Creates the location of a scalar.
     pub(crate) fn leaf(spot: Spot) -> Self {
         Self { spot, inner: Inner::Leaf }
     }
 
-    /// The place of a value that came without lines: the same spot throughout.
+    /// Assigns one location to a value and all its descendants, for input without line numbers.
     pub(crate) fn throughout(value: &Value, spot: Spot) -> Self {
         let within = |value: &Value| Self::throughout(value, spot);
         let inner = match value {
@@ -124,7 +124,7 @@ impl Place {
         Self { spot, inner }
     }
 
-    /// Follows an RFC 6901 pointer as far as it leads.
+    /// Follows an RFC 6901 pointer as far as the document allows.
     pub(crate) fn find(&self, pointer: &str) -> Found {
         let mut place = Some(self);
         let mut found = Found { spot: self.spot, key: String::new() };
@@ -144,7 +144,7 @@ impl Place {
     }
 }
 
-/// Items of one file are neighbours, because lists are concatenated file by file.
+/// Items of one file are adjacent, because lists are concatenated file by file.
 fn step_into_list<'a>(items: &'a [Place], token: &str) -> (String, Option<&'a Place>) {
     let index = token.parse::<usize>().ok();
     let Some((index, place)) = index.and_then(|index| Some((index, items.get(index)?))) else {

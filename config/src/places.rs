@@ -1,33 +1,33 @@
-//! The places of a mapping's entries, kept in little room: a configuration has hundreds of
+//! The locations of a mapping's entries. A sorted vector saves memory, as a configuration can have hundreds of
 //! thousands of small mappings.
 //!
-//! Invariant: sorted by key, each key once.
+//! Invariant: keys are sorted and unique.
 
 use super::place::Place;
 
-/// Places by key.
+/// Locations by key.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Places(Vec<(Box<str>, Place)>);
 
 impl Places {
-    /// The places of entries whose keys differ.
+    /// Creates a map from entries with unique keys.
     pub(crate) fn new(mut entries: Vec<(Box<str>, Place)>) -> Self {
         entries.sort_unstable_by(|a, b| a.0.cmp(&b.0));
         entries.shrink_to_fit();
         Self(entries)
     }
 
-    /// The place of a key.
+    /// Returns the locations of a key.
     pub(crate) fn get(&self, key: &str) -> Option<&Place> {
         self.position(key).ok().map(|at| &self.0[at].1)
     }
 
-    /// The place of a key, to change it.
+    /// Returns the locations of a key for modification.
     pub(crate) fn get_mut(&mut self, key: &str) -> Option<&mut Place> {
         self.position(key).ok().map(|at| &mut self.0[at].1)
     }
 
-    /// Puts a place in, or in the stead of another.
+    /// Inserts or replaces an entry.
     pub(crate) fn insert(&mut self, key: &str, place: Place) {
         match self.position(key) {
             Ok(at) => self.0[at].1 = place,
@@ -35,7 +35,7 @@ impl Places {
         }
     }
 
-    /// Takes the place of a key, and leaves a leaf: removing the entry would move all that follow it.
+    /// Takes the locations of a key and leaves a leaf behind, because removing the entry would shift all later entries.
     pub(crate) fn take(&mut self, key: &str) -> Option<Place> {
         self.get_mut(key).map(|place| std::mem::replace(place, Place::leaf(place.spot)))
     }

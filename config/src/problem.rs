@@ -1,4 +1,4 @@
-//! What is wrong with a configuration, each problem with its file, line and key.
+//! Configuration errors, each with its file, line and key.
 
 use std::fmt;
 
@@ -6,40 +6,40 @@ use serde::Serialize;
 
 use super::place::{Place, Source, Sources, Spot};
 
-/// The most problems that are shown to people at once; programs get them all.
+/// The maximum number of problems in text output. JSON output has all of them.
 const SHOWN: usize = 200;
 
-/// One thing that is wrong.
+/// A single error or warning.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct ConfigProblem {
     /// The file, or the environment variable or flag.
     pub source: String,
-    /// The line, where the source has lines.
+    /// The line number, if the source has lines.
     pub line: Option<u32>,
     /// The key, such as `resources[3].check.http.url`; empty for the whole document.
     pub key: String,
-    /// What is wrong, what is allowed, and the nearest known key.
+    /// The message, which may include the allowed values and the nearest known key.
     pub detail: String,
-    /// The order among the problems.
+    /// The sort key.
     #[serde(skip)]
     order: Option<Spot>,
 }
 
-/// A configuration that cannot be used: every problem at once.
+/// All errors of an invalid configuration.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub struct Invalid {
-    /// In the order of the files and their lines; never empty.
+    /// Sorted by file and line; never empty.
     pub problems: Vec<ConfigProblem>,
 }
 
 impl ConfigProblem {
-    /// A problem of a whole file, such as one that cannot be read.
+    /// Creates a problem that concerns a whole file, such as a read error.
     pub fn of_file(source: impl Into<String>, detail: impl Into<String>) -> Self {
         let (source, detail) = (source.into(), detail.into());
         Self { source, line: None, key: String::new(), detail, order: None }
     }
 
-    /// A problem at a spot.
+    /// Creates a problem at a location.
     pub(crate) fn at(
         sources: &Sources,
         spot: Spot,
@@ -54,7 +54,7 @@ impl ConfigProblem {
         Self { source, line, key: key.into(), detail: detail.into(), order: Some(spot) }
     }
 
-    /// A decoder's problem, its pointer turned into a line.
+    /// Converts a decoder's problem by resolving its pointer to a file and line.
     pub(crate) fn located(
         sources: &Sources,
         root: &Place,

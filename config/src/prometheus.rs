@@ -15,8 +15,8 @@ use crate::{
 /// The maximum number of values in a file of scrape targets.
 const MAX_TARGET_VALUES: usize = 1_000_000;
 
-/// Reads a file as the configuration is read, whatever it was saved with, and hands its keys to `read`. Returns all that is
-/// wrong, in the order of the lines.
+/// Reads a file with the same parser and encodings as the configuration, and passes its keys to `read`. Returns all
+/// errors, sorted by line.
 pub fn document(file: &Path, read: &mut dyn FnMut(&mut Fields<'_>)) -> Vec<ConfigProblem> {
     document_with_warnings(file, read).0
 }

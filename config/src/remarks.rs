@@ -1,4 +1,4 @@
-//! What is said of a configuration that is sound: what never works, and what may not be meant.
+//! Warnings about a valid configuration: settings that have no effect, and settings that may be unintended.
 
 use std::collections::HashMap;
 
@@ -6,7 +6,7 @@ use model::{CheckSpec, Kinds, ResourceSpec, decode::Problems};
 
 use super::resources::Shower;
 
-/// What a node takes because the first release did, and what does nothing all the same.
+/// Reports settings that have no effect but are accepted because the first release accepted them.
 pub(crate) fn concerns(kinds: Kinds, specs: &[(String, ResourceSpec)], found: &Problems) {
     for (pointer, spec) in specs {
         for concern in spec.concerns(kinds) {
@@ -15,7 +15,7 @@ pub(crate) fn concerns(kinds: Kinds, specs: &[(String, ResourceSpec)], found: &P
     }
 }
 
-/// What is worth a word, and no mistake where it is meant.
+/// Reports settings that are valid but may be unintended.
 pub(crate) fn remarks(
     kinds: Kinds,
     specs: &[(String, ResourceSpec)],
@@ -38,7 +38,7 @@ pub(crate) fn remarks(
         }
         match watched.get(&spec.check.to_json().to_string()) {
             Some((first, same)) => {
-                let detail = format!("watches the same target as `{}` ({})", same.id, show(first));
+                let detail = format!("checks the same target as `{}` ({})", same.id, show(first));
                 found.report(pointer, detail);
             }
             None => {
@@ -48,11 +48,11 @@ pub(crate) fn remarks(
     }
 }
 
-/// Whoever reads the file, or a copy of it, reads these, too.
+/// Reports plain-text secrets, which are exposed to anyone who can read the file or a copy of it.
 fn plain_secrets(kinds: Kinds, pointer: &str, check: &CheckSpec, found: &Problems) {
     for secret in kinds.plain_secrets(check) {
-        let detail = "looks like a secret in plain text; keep it in a file that an entry of `secrets:` names, and \
-            write `{ secret: NAME }` here";
+        let detail = "looks like a secret in plain text; put it in a file, list the file under `secrets:`, and write `{ \
+         secret: NAME }` here";
         found.report(format!("{pointer}/check/{}{secret}", check.kind()), detail);
     }
 }

@@ -1,5 +1,4 @@
-//! Reads the resources and checks what only shows when all of them are seen together:
-//! ids that are declared twice, parents that nothing declares, and cycles.
+//! Decodes the resources and validates them as a set: duplicate ids, undeclared dependencies and cycles.
 
 use std::{
     borrow::Cow,
@@ -21,16 +20,15 @@ use super::{
     sources,
 };
 
-/// The most resources of one configuration.
+/// The maximum number of resources in a configuration.
 pub(crate) const MAX_RESOURCES: usize = 250_000;
-/// Unknown parents beyond this number are reported without the nearest known id, because
-/// each search looks at every id.
+/// Further unknown dependencies are reported without a suggestion, because each search scans all ids.
 const MAX_HINTS: usize = 20;
 
-/// Tells where a pointer's value was written, for people.
+/// Formats the source location of a JSON pointer.
 pub(crate) type Shower<'a> = &'a dyn Fn(&str) -> String;
 
-/// Reads all resources, sources included, each with its pointer.
+/// Decodes all resources and sources, each with its JSON pointer.
 pub(crate) fn decode(
     root: &mut Fields<'_>,
     decoder: &SpecDecoder<'_>,
@@ -54,7 +52,7 @@ pub(crate) fn decode(
         let spec = if is_omitted { None } else { decoder.decode(&value, &pointer, None, problems) };
         let id = spec.as_ref().map(|spec| spec.id.clone()).or_else(|| written_id(&value));
         if let Some(first) = id.as_ref().and_then(|id| pointers.get(id)) {
-            let id = id.expect("it was found by its id");
+            let id = id.expect("the lookup used this id");
             problems
                 .report(&pointer, format!("`{id}` is declared twice, first in {}", show(first)));
             continue;
@@ -72,7 +70,7 @@ pub(crate) fn decode(
     specs
 }
 
-/// The id of a declaration, also of one that has other problems.
+/// Returns the id of a declaration, even if the declaration is otherwise invalid.
 pub fn written_id(value: &Value) -> Option<ResourceId> {
     if let Some(id) = value.get("id").filter(|id| !id.is_null()) {
         return ResourceId::new(id.as_str()?).ok();
@@ -102,7 +100,8 @@ fn unknown_parents(
     }
 }
 
-/// What a source finds is declared nowhere, and has the source's name in its id: `node:prod:n1`.
+/// Returns true if a source may discover this id. Discovered resources are not declared, and their id contains the
+/// source's name: `node:prod:n1`.
 fn may_be_found(id: &ResourceId, pointers: &HashMap<ResourceId, String>) -> bool {
     let source = id.as_str().split(':').nth(1).map(ResourceId::of_source);
     source.is_some_and(|source| pointers.contains_key(&source))
@@ -111,6 +110,6 @@ fn may_be_found(id: &ResourceId, pointers: &HashMap<ResourceId, String>) -> bool
 fn hint(parent: &ResourceId, known: &BTreeSet<&str>) -> String {
     let known: Vec<&str> = known.iter().copied().collect();
     let hint = nearest(parent.as_str(), &known);
-    // The other form lists all that is allowed, which can be 250,000 ids.
+    // The other form of the hint lists all allowed values, which can be 250,000 ids.
     if hint.starts_with(", did you mean") { hint } else { String::new() }
 }

@@ -13,7 +13,7 @@ use crate::{
     resources::MAX_RESOURCES, sinks::MAX_SINKS, sources::MAX_SOURCES, templates::MAX_TEMPLATES,
 };
 
-/// Names of clusters, nodes, regions and zones.
+/// The pattern for names of clusters, nodes, regions and zones.
 const NAME: &str = "^[A-Za-z0-9]([A-Za-z0-9._-]*[A-Za-z0-9])?$";
 
 /// The schema (draft 2020-12) of a whole file. `properties` has the program's own sections, and [`sinks`] if it uses
@@ -47,14 +47,14 @@ pub fn sinks(kinds: &[SinkKind]) -> Value {
     for kind in kinds {
         properties[kind.name] = kind.schema();
     }
-    let sink = object(&format!("Where events are sent: `{names}`."), &[], properties);
+    let sink = object(&format!("An event destination: `{names}`."), &[], properties);
     json!({"description": "Destinations for events. Defaults to a file in the data directory.",
         "type": ["array", "null"], "maxItems": MAX_SINKS, "items": sink})
 }
 
-/// The list of sources, of the kinds that there are.
+/// The schema of `sources`, for the given kinds.
 fn sources(kinds: Kinds) -> Value {
-    let mut source = object("A source, of one kind.", &[], resource::beside_sources(kinds));
+    let mut source = object("A discovery source. Exactly one kind must be set.", &[], resource::beside_sources(kinds));
     for kind in kinds.sources() {
         let mut schema = kind.schema();
         schema["properties"]["name"] = name("Name of the source. Defaults to its kind.");
@@ -64,7 +64,7 @@ fn sources(kinds: Kinds) -> Value {
         "type": ["array", "null"], "maxItems": MAX_SOURCES, "items": source})
 }
 
-/// The schema of a text of 1 to `longest` characters.
+/// The schema of a string of 1 to `longest` characters.
 fn text(description: &str, longest: usize) -> Value {
     json!({"description": description, "type": "string", "minLength": 1, "maxLength": longest})
 }

@@ -1,4 +1,4 @@
-//! Reads the `secrets:` map and looks whether the files that a configuration names can be read.
+//! Decodes the `secrets:` map and checks that the files named in a configuration are readable.
 
 use std::{
     collections::{BTreeMap, HashMap},
@@ -14,20 +14,21 @@ use model::{
     origins::AllowedOrigin,
 };
 
-/// The largest secret or certificate file, in bytes.
+/// The maximum size of a secret or certificate file, in bytes.
 const MAX_FILE: u64 = 1 << 20;
 
-/// What a certificate begins with in PEM.
+/// The PEM header of a certificate.
 pub const PEM_CERTIFICATE: &str = "-----BEGIN CERTIFICATE-----";
-/// And one of a private key, of whatever kind.
+/// The end of the PEM header of any kind of private key.
 pub const PEM_KEY: &str = "PRIVATE KEY-----";
 
-/// Where a secret is kept. The secret itself is read by whoever needs it, and never stored.
+/// A reference to a secret. The value is read on use and is never stored.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Secret {
-    /// The file that holds it.
+    /// The file that contains the secret.
     pub file: PathBuf,
-    /// Where it may go; where checks of the configuration send it if there are none.
+    /// The origins that the secret may be sent to. If empty, those that the checks in the configuration file send it
+    /// to.
     pub origins: Vec<AllowedOrigin>,
 }
 
@@ -48,7 +49,7 @@ const SECRET: &[Key] = &[
     ),
 ];
 
-/// Reads the map. `place` says where a relative path starts.
+/// Decodes the map. `place` resolves relative paths.
 pub(crate) fn decode(
     root: &mut Fields<'_>,
     place: &dyn Fn(&str, &str) -> PathBuf,
@@ -58,7 +59,7 @@ pub(crate) fn decode(
         let origins =
             table.list("origins", |_, origin| word(origin)?.parse().map_err(str::to_owned));
         if name.is_empty() || name.len() > 100 {
-            table.reject("a secret's name has 1 to 100 bytes");
+            table.reject("the name of a secret must be 1 to 100 bytes long");
         } else if let Some(path) = table.get::<String>("file") {
             let file = place(&table.at("file"), &path);
             if let Err(detail) = readable(&file, None) {
@@ -70,7 +71,7 @@ pub(crate) fn decode(
     secrets
 }
 
-/// Checks that send a secret where its `origins` do not let it go: they are never made.
+/// Reports checks that would send a secret outside its `origins`. Such checks never run.
 pub(crate) fn outside(
     kinds: Kinds,
     specs: &[(String, ResourceSpec)],
@@ -91,23 +92,24 @@ pub(crate) fn outside(
     }
 }
 
-/// Entries that no check may send: those of a cluster of several nodes are all declared over the API.
+/// Reports secrets without `origins`. No check can send them in a multi-node cluster, where all checks are declared
+/// over the API.
 pub fn unsendable(secrets: &BTreeMap<String, Secret>, found: &Problems) {
     for (name, _) in secrets.iter().filter(|(_, secret)| secret.origins.is_empty()) {
-        let detail = "is never sent: in a cluster of several nodes checks are declared over the API, and may send it only \
-            to its `origins`; set those";
+        let detail = "is never sent: in a multi-node cluster, checks are declared over the API and may only send a secret to \
+         its `origins`; set `origins`";
         found.report(child("/secrets", name), detail);
     }
 }
 
-/// Gives the files that a check names their place, and remembers which ones were looked at.
+/// Resolves the paths of the files that checks refer to, and caches the result of validating each file.
 pub(crate) struct NamedFiles {
     kinds: Kinds,
     seen: HashMap<(PathBuf, Holds), Option<String>>,
 }
 
 impl NamedFiles {
-    /// For checks of these kinds.
+    /// Creates a validator for checks of these kinds.
     pub(crate) fn of(kinds: Kinds) -> Self {
         Self { kinds, seen: HashMap::new() }
     }
@@ -142,7 +144,7 @@ impl NamedFiles {
             Holds::Anything => readable(&path, None).err(),
             Holds::Files => std::fs::read_dir(&path)
                 .err()
-                .map(|why| format!("cannot read the folder {}: {why}", path.display())),
+                .map(|why| format!("cannot read the directory {}: {why}", path.display())),
             Holds::Output => None,
         });
         if let Some(detail) = result {
@@ -152,25 +154,26 @@ impl NamedFiles {
     }
 }
 
-/// Reads the whole file, so that what passes here is what a check will find.
+/// Validates a file by reading all of it, as the check will.
 ///
 /// # Errors
+///
 /// The file is unreadable, empty, too large, or does not contain `marker`.
 pub fn readable(path: &Path, marker: Option<&str>) -> Result<(), String> {
     let content = content(path)?;
     match marker {
         Some(marker) if !String::from_utf8_lossy(&content).contains(marker) => {
             let what = if marker == PEM_CERTIFICATE { "certificate" } else { "private key" };
-            Err(format!("{} holds no PEM {what}", path.display()))
+            Err(format!("{} contains no PEM {what}", path.display()))
         }
         _ => Ok(()),
     }
 }
 
-/// The same for authorities of a check, which reads them in more forms than others do.
+/// Validates the CA file of a check. Checks accept more certificate formats than other users of CA files.
 fn authorities(path: &Path) -> Result<(), String> {
     let is_fit = client::tls::has_certificates(&content(path)?);
-    is_fit.then_some(()).ok_or_else(|| format!("{} holds no PEM certificate", path.display()))
+    is_fit.then_some(()).ok_or_else(|| format!("{} contains no PEM certificate", path.display()))
 }
 
 fn content(path: &Path) -> Result<Vec<u8>, String> {

@@ -1,4 +1,4 @@
-//! Reads where events go.
+//! Decodes `sinks:`, the destinations of events.
 
 use std::path::{Path, PathBuf};
 
@@ -17,23 +17,23 @@ use super::{
     secrets::{PEM_CERTIFICATE, PEM_KEY, readable},
 };
 
-/// The most sinks.
+/// The maximum number of sinks.
 pub(crate) const MAX_SINKS: usize = 16;
-/// The kinds of sink that are not in this version.
+/// Reserved sink kinds that this version does not implement.
 const LATER: [&str; 2] = ["kafka", "webhook"];
 
-/// Where events go.
+/// A destination for events.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Sink {
-    /// Its name, which its cursors are kept by.
+    /// The name, under which the sink's cursors are stored.
     pub name: String,
-    /// What it is.
+    /// The kind of sink.
     pub kind: SinkKind,
-    /// What it says by the keys of its kind.
+    /// The kind-specific settings.
     pub document: Value,
 }
 
-/// Writes out the sink of a configuration that names none: a file in the data directory.
+/// Adds the default sink, a file in the data directory, if the configuration has no `sinks`.
 pub(crate) fn put_default(tree: &mut Tree) {
     let data_dir = tree.place.find("/node/data_dir").spot;
     let (Value::Object(values), Inner::Map(places)) = (&mut tree.value, &mut tree.place.inner)
@@ -46,7 +46,7 @@ pub(crate) fn put_default(tree: &mut Tree) {
     let written = values.get("node").and_then(|node| node.get("data_dir")).and_then(Value::as_str);
     let path = format!("{}/events.jsonl", written.unwrap_or("./data"));
     values.insert("sinks".to_owned(), json!([{"file": {"path": path}}]));
-    // Whatever was said of the data directory holds for the file, too.
+    // The file inherits the location of `data_dir`, so that its path is resolved in the same way.
     let within = |key: &str, place| {
         let inner = Inner::Map(Places::new(vec![(key.into(), place)]));
         Place { spot: data_dir, inner }
@@ -55,7 +55,7 @@ pub(crate) fn put_default(tree: &mut Tree) {
     places.insert("sinks", Place { spot: data_dir, inner: Inner::List(vec![sink]) });
 }
 
-/// Reads the list. `place` says where a relative path starts.
+/// Decodes the list. `place` resolves relative paths.
 pub(crate) fn decode(
     root: &mut Fields<'_>,
     kinds: &[SinkKind],
@@ -67,7 +67,7 @@ pub(crate) fn decode(
     for (pointer, value) in root.list("sinks", MAX_SINKS) {
         let Some(sink) = sink(value, &pointer, kinds, omitted, place, problems) else { continue };
         if sinks.iter().any(|other| other.name == sink.name) {
-            let detail = format!("a sink named `{}` exists already; give one a `name`", sink.name);
+            let detail = format!("a sink named `{}` already exists; set a unique `name`", sink.name);
             problems.report(&pointer, detail);
         }
         if let Some((key, detail)) = sinks.iter().find_map(|other| sink.clash(other)) {
@@ -79,7 +79,7 @@ pub(crate) fn decode(
 }
 
 impl Sink {
-    /// Where two sinks would be in each other's way.
+    /// Returns the key and the error if two sinks conflict.
     fn clash(&self, other: &Self) -> Option<(&'static str, &'static str)> {
         let is_same = self.kind == other.kind;
         is_same.then(|| self.kind.clash(&self.document, &other.document)).flatten()
@@ -106,7 +106,7 @@ fn sink(
     let names: Vec<&str> = kinds.iter().map(|kind| kind.name).collect();
     if set.len() > 1 {
         let names = names.join("` or `");
-        problems.report(pointer, format!("set `{names}`, and give each sink an item of its own"));
+        problems.report(pointer, format!("set only one of `{names}`; each sink needs its own list item"));
     }
     let is_later = LATER.iter().any(|later| value.get(later).is_some_and(|value| !value.is_null()));
     if set.is_empty() && !is_later {
@@ -124,7 +124,7 @@ fn sink(
     Some(Sink { name: name.unwrap_or_else(|| kind.name.to_owned()), kind: **kind, document })
 }
 
-/// A file of a sink at its place, or why it cannot be used.
+/// Validates a file that a sink refers to, and returns its path.
 fn file(path: &Path, holds: Holds) -> Result<String, String> {
     match holds {
         Holds::Output if path.is_dir() => return Err(format!("{} is a directory", path.display())),

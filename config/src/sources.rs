@@ -1,4 +1,4 @@
-//! Reads `sources:`: each item is the resource `source:NAME`, whose check is the source.
+//! Decodes `sources:`. Each item becomes the resource `source:NAME`, whose check is the source.
 
 use std::collections::BTreeMap;
 
@@ -14,9 +14,9 @@ use super::{
     resources::Shower,
 };
 
-/// The most sources of one configuration.
+/// The maximum number of sources in a configuration.
 pub(crate) const MAX_SOURCES: usize = 1_000;
-/// What may stand beside the kind of a source, as any resource can have it.
+/// The resource keys that a source accepts next to its kind.
 pub(crate) const BESIDE: [&str; 11] = [
     "description",
     "labels",
@@ -31,7 +31,7 @@ pub(crate) const BESIDE: [&str; 11] = [
     "thresholds",
 ];
 
-/// The sources as resources, each with its pointer.
+/// Converts the sources to resources, each with its JSON pointer.
 pub(crate) fn as_resources(
     root: &mut Fields<'_>,
     kinds: Kinds,
@@ -42,7 +42,7 @@ pub(crate) fn as_resources(
     let mut items = root.list("sources", MAX_SOURCES);
     items.retain(|(pointer, value)| !omitted::reject(omitted, value, pointer, problems));
     if !items.is_empty() && kinds.sources().next().is_none() {
-        let detail = "this build knows none; use one that has the usual cargo features";
+        let detail = "this build includes no sources; use a build with the default cargo features";
         root.problem("sources", detail);
         return Vec::new();
     }
@@ -52,7 +52,7 @@ pub(crate) fn as_resources(
         if let Some(first) = named.get(&name) {
             let first = show(first);
             let detail = format!(
-                "`{name}` is the name of another source in {first}; give one a `name` of its own"
+                "a source named `{name}` is already declared in {first}; set a unique `name`"
             );
             problems.report(pointer, detail);
             continue;
@@ -63,7 +63,7 @@ pub(crate) fn as_resources(
     found
 }
 
-/// A source's name, and the resource that it is.
+/// Returns the name of a source and its resource declaration.
 fn resource(
     value: &Value,
     pointer: &str,
@@ -75,7 +75,7 @@ fn resource(
     let mut set = Vec::new();
     for kind in kinds.sources() {
         fields.raw(kind.name);
-        // One that needs no keys may have nothing behind it.
+        // A kind without required keys may have a null value.
         set.extend(value.get(kind.name).map(|_| kind));
     }
     let beside =
@@ -104,7 +104,7 @@ fn resource(
     Some((name, Value::Object(resource)))
 }
 
-/// A source's name, and what else stands with it.
+/// Returns the name of a source and its other settings.
 fn document(
     kind: &Kind,
     written: &Value,
@@ -122,14 +122,14 @@ fn document(
     Some((name, Value::Object(document)))
 }
 
-/// The id of a source that stands in a document.
+/// Returns the id of an item of `sources`.
 pub fn written_source_id(item: &Value) -> Option<ResourceId> {
     let is_kind = |(key, _): &(&String, &Value)| !BESIDE.contains(&key.as_str());
     let (kind, document) = item.as_object()?.iter().find(is_kind)?;
     Some(ResourceId::of_source(document["name"].as_str().unwrap_or(kind)))
 }
 
-/// A problem of the check that a source is, at the place where people wrote it.
+/// Maps a problem in a source's generated `check` back to the pointer in the original document.
 pub(crate) fn as_written(problem: Problem) -> Problem {
     let parts =
         problem.pointer.strip_prefix("/sources/").and_then(|rest| rest.split_once("/check/"));

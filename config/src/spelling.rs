@@ -1,5 +1,5 @@
-//! Turns unquoted numbers and booleans back into the text that was written, where the configuration means text: the
-//! label `version: 1.10` is not `1.1`. It runs after aliases are expanded, since an anchor can stand anywhere.
+//! Restores the original text of unquoted numbers and booleans where a string is expected: the label `version: 1.10` is
+//! not `1.1`. This runs after aliases are expanded, because an anchor can be defined anywhere.
 
 use serde_json::Value;
 

@@ -1,7 +1,7 @@
-//! Makes whole resources of short ones, before anything is decoded: what `use:` names fills in what a resource
-//! leaves out, a target may stand beside the name, and equal names in several namespaces get ids of their own.
+//! Expands resources before decoding: applies the templates in `use:`, moves short keys such as `url` into the check,
+//! and assigns distinct ids to equal names in different namespaces.
 //!
-//! Invariant: what a resource says itself is never changed, and neither is an id that it has without its neighbours.
+//! Invariant: values that a resource sets itself are never changed. The first resource with a given id retains that id.
 
 mod blame;
 mod fill;
@@ -23,12 +23,12 @@ use super::{
 pub(crate) use blame::locate;
 use fill::{Budget, fill, forget_nulls};
 
-/// The most templates.
+/// The maximum number of templates.
 pub(crate) const MAX_TEMPLATES: usize = 1_000;
-/// The most templates that build on each other.
+/// The maximum length of a chain of templates.
 const MAX_DEPTH: usize = 16;
 
-/// Fills in every resource. `budget` is how many values may still be built. What is worth a word goes to `remarks`.
+/// Expands every resource. `budget` is the number of values that may still be created. Notes are added to `remarks`.
 pub(crate) fn expand(
     tree: &mut Tree,
     kinds: Kinds,
@@ -63,7 +63,7 @@ pub(crate) fn expand(
     problems
 }
 
-/// The items of a list, and their places.
+/// Returns the items of a list and their locations.
 fn list<'a>(
     root: &'a mut Map<String, Value>,
     places: &'a mut Places,
@@ -75,7 +75,7 @@ fn list<'a>(
     }
 }
 
-/// The templates, each with all that it builds on.
+/// The templates, each merged with the templates that it uses.
 struct Templates {
     kinds: Kinds,
     by_name: BTreeMap<String, Template>,
@@ -83,7 +83,7 @@ struct Templates {
 
 struct Template {
     whole: Tree,
-    /// How many templates build on each other, up to this one.
+    /// The length of the template chain that ends here.
     depth: usize,
 }
 
@@ -107,14 +107,14 @@ impl Templates {
             };
             if let Some((pointer, detail)) = fault {
                 problems.push(Problem { pointer, detail });
-                // Who uses it is told no more than that.
+                // Register the invalid template, so that resources that use it get no second error.
                 whole.by_name.insert(name.clone(), Template { whole: tree.clone(), depth: 0 });
             }
         }
         whole
     }
 
-    /// Fills a template in from those that it uses, which are completed first.
+    /// Expands a template, after expanding the templates that it uses.
     fn complete(
         &mut self,
         name: &str,
@@ -151,7 +151,7 @@ impl Templates {
         Ok(())
     }
 
-    /// Takes `use` out of a resource or template, and fills in what it leaves out.
+    /// Removes `use` from a resource or template, and fills in the missing keys from those templates.
     fn apply(
         &self,
         value: &mut Value,
@@ -159,12 +159,12 @@ impl Templates {
         budget: &mut Budget<'_>,
     ) -> Result<(), String> {
         let names = uses(value)?;
-        // The place stays, for messages.
+        // The location of `use` is retained for error messages.
         if let Value::Object(map) = value {
             map.remove("use");
         }
         let own = target::in_check(self.kinds, value)?;
-        // The last one counts most, and so is the first to fill in.
+        // The last template has precedence, so it is applied first.
         for name in names.iter().rev() {
             let known = || self.by_name.keys().map(String::as_str).collect::<Vec<_>>();
             let from = &self.by_name.get(name).ok_or_else(|| unknown(name, &known()))?.whole;
@@ -179,14 +179,14 @@ impl Templates {
 }
 
 fn too_deep() -> String {
-    format!("more than {MAX_DEPTH} templates build on each other")
+    format!("templates are nested more than {MAX_DEPTH} levels deep")
 }
 
 fn unknown(name: &str, known: &[&str]) -> String {
     format!("there is no template `{}`{}", shown_key(name), nearest(name, known))
 }
 
-/// A copy of what `templates:` holds: there are few, and their places are wanted for messages.
+/// Copies the entries of `templates:`. There are few, and the originals are needed for error messages.
 fn written(tree: &Tree) -> Result<BTreeMap<String, Tree>, String> {
     let Some(value) = tree.value.get("templates").filter(|value| !value.is_null()) else {
         return Ok(BTreeMap::new());
@@ -207,7 +207,7 @@ fn written(tree: &Tree) -> Result<BTreeMap<String, Tree>, String> {
     Ok(map.iter().filter_map(of).collect())
 }
 
-/// What `use` names: one template or a list.
+/// Returns the template names in `use`, which is a name or a list.
 fn uses(value: &Value) -> Result<Vec<String>, String> {
     let wrong = || "expected the name of a template, or a list of names".to_owned();
     match value.get("use") {
@@ -220,7 +220,7 @@ fn uses(value: &Value) -> Result<Vec<String>, String> {
     }
 }
 
-/// Takes the templates out of a document whose resources are whole.
+/// Removes `templates` from an expanded document.
 pub(crate) fn take_out(tree: &mut Tree) {
     if let Value::Object(map) = &mut tree.value {
         map.remove("templates");

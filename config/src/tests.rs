@@ -1,4 +1,4 @@
-//! Whole files, loaded as a small agent would load them.
+//! Tests that load complete files as a small agent would.
 
 mod remarks;
 mod secrets;
@@ -43,7 +43,7 @@ struct Agent {
     sections: Sections,
 }
 
-/// One section of the agent's own, then the shared ones.
+/// Decodes one agent-specific section, then the shared ones.
 fn decode(root: &mut Fields<'_>, context: &Context<'_>) -> Agent {
     let own =
         root.within("node", |node| (node.optional("name", name), node.optional("region", name)));
@@ -126,7 +126,7 @@ fn an_agent_rejects_sections_and_kinds_that_it_does_not_have() {
             "b.yaml:1: history: unknown key `history`; allowed are node, defaults, secrets, sinks, templates, \
              resources, sources, commands",
             "b.yaml:2: sinks[0].pulsar: is not in the agent",
-            "b.yaml:3: sources: this build knows none; use one that has the usual cargo features",
+            "b.yaml:3: sources: this build includes no sources; use a build with the default cargo features",
             "b.yaml:4: resources[0].check.postgres: is not in the agent",
         ]
     );
@@ -191,7 +191,7 @@ fn files_that_cannot_be_read_are_problems_of_their_own() {
     let found = Files::new(&[("b.yaml", "a: 1\na: 2\nb: [\n"), ("conf.d/a.yaml", "}")]).problems();
     assert_eq!(found[0], "b.yaml:2: a: is set twice, first in line 1");
     assert!(found[1].starts_with("b.yaml:"), "{found:?}");
-    assert!(found[2].starts_with("conf.d/a.yaml:1: is not YAML: "), "{found:?}");
+    assert!(found[2].starts_with("conf.d/a.yaml:1: is not valid YAML: "), "{found:?}");
     let found = Files::new(&[("b.yaml", "node: {name: n}\n"), ("conf.d/a.yml", "")]).problems();
     assert_eq!(found, ["conf.d/a.yml: would not be read; rename it to .yaml"]);
     let files = Files::new(&[]);
@@ -225,7 +225,7 @@ fn semantics_28_files_that_a_check_names_must_be_readable() {
     assert_eq!(found.len(), 3, "{found:?} in {directory}");
     assert!(found[0].ends_with("empty is empty"), "{found:?}");
     assert!(found[1].starts_with("b.yaml:2: resources[0].check.http.ca_file: "), "{found:?}");
-    assert!(found[1].ends_with("token holds no PEM certificate"), "{found:?}");
+    assert!(found[1].ends_with("token contains no PEM certificate"), "{found:?}");
     assert!(
         found[2].contains("b.yaml:3: resources[1].check.tls.ca_file: cannot read"),
         "{found:?}"

@@ -1,12 +1,14 @@
-//! The text of a file, in whichever encoding its editor has saved it.
+//! Detects the encoding of a file and decodes it.
 //!
-//! YAML 1.2, section 5.2, asks for UTF-8 and UTF-16, told apart by the byte order mark or by where the first
-//! character has its zero. Anything else is named, never guessed: a wrong guess would change what people wrote.
+//! YAML 1.2, section 5.2, requires UTF-8 and UTF-16, distinguished by the byte order mark or by the position of the
+//! first character's zero byte. Other encodings are reported and never guessed, because a wrong guess would corrupt the
+//! text.
 
-/// Reads a file's bytes.
+/// Decodes the bytes of a file.
 ///
 /// # Errors
-/// Says where it is no text, what that probably is, and how to save it.
+///
+/// The encoding is unsupported. The message gives the line, the likely encoding and the fix.
 pub(crate) fn decode(bytes: Vec<u8>) -> Result<String, String> {
     const REMEDY: &str = "save the file as UTF-8";
     match *bytes {
@@ -24,13 +26,13 @@ pub(crate) fn decode(bytes: Vec<u8>) -> Result<String, String> {
     }
 }
 
-/// In the code pages of western Windows and in Latin-1, bytes from 0xa0 on are the characters of these numbers.
+/// Describes an invalid byte. In Latin-1 and Windows-1252, bytes from 0xa0 up equal their Unicode code points.
 fn told(byte: u8) -> String {
     match byte {
         0xa0.. => {
             format!("it has the byte 0x{byte:02x}, which is `{}` in Latin-1", char::from(byte))
         }
-        _ => format!("it has the byte 0x{byte:02x}, as files in a code page of Windows do"),
+        _ => format!("it has the byte 0x{byte:02x}, which suggests a Windows code page"),
     }
 }
 
@@ -71,7 +73,7 @@ mod tests {
             told(b"a: 1\nname: B\xfcro\n"),
             "line 2 is not UTF-8 text: it has the byte 0xfc, which is `ü` in Latin-1; save the file as UTF-8"
         );
-        assert!(told(b"a: \x93x\x94").contains("a code page of Windows"));
+        assert!(told(b"a: \x93x\x94").contains("a Windows code page"));
         assert!(told(&[0xff, 0xfe, 0, 0, 65, 0, 0, 0]).contains("UTF-32"));
     }
 }

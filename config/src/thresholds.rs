@@ -1,4 +1,4 @@
-//! A file of thresholds alone: candidates, to be tried on what was decided.
+//! Loads a file of candidate thresholds for `events replay`.
 
 use std::{collections::BTreeMap, path::Path};
 
@@ -6,12 +6,13 @@ use model::{decode::Problems, spec::candidate_thresholds, threshold::Threshold};
 
 use super::{ConfigProblem, Invalid, files::Reader, place::Sources};
 
-/// The most values of the file, aliases expanded.
+/// The maximum number of values in the file, after aliases are expanded.
 const MAX_VALUES: usize = 10_000;
 
-/// Reads the `thresholds:` of a file, by the rules of a declaration.
+/// Reads the `thresholds:` of a file, with the same rules as in a resource.
 ///
 /// # Errors
+///
 /// Every problem, each with its file, line and key.
 pub fn load_thresholds(file: &Path) -> Result<BTreeMap<String, Threshold>, Invalid> {
     let (mut sources, mut budget) = (Sources::default(), MAX_VALUES);

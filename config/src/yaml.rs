@@ -1,6 +1,6 @@
-//! Reads YAML into a tree of values that knows its lines, and writes values as YAML.
+//! Parses YAML into a tree of values with line numbers, and writes values as YAML.
 //!
-//! Invariant: depth and size are bounded before anything is built, aliases included.
+//! Invariant: depth and size, including aliases, are checked before anything is built.
 
 mod builder;
 mod invisible;
@@ -17,45 +17,45 @@ use builder::Builder;
 use invisible::invisible;
 pub use write::{plain_or_quoted, to_yaml};
 
-/// The deepest nesting.
+/// The maximum nesting depth.
 pub(crate) const MAX_DEPTH: usize = 64;
 
-/// The most faults of one file; each costs a look at its neighbours.
+/// The maximum number of errors per file. Each error costs a scan of the sibling keys.
 pub(crate) const MAX_FAULTS: usize = 1_000;
 
-/// One thing that is wrong with a file's YAML.
+/// An error in a YAML file.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Fault {
-    /// Where.
+    /// The location of the error.
     pub(crate) spot: Spot,
-    /// The key concerned, where there is one.
+    /// The affected key, or an empty string.
     pub(crate) key: String,
-    /// What is wrong.
+    /// The message.
     pub(crate) detail: String,
 }
 
-/// What a file's text holds.
+/// The result of parsing a file.
 #[derive(Debug, Default)]
 pub(crate) struct Parsed {
-    /// The document; none where there is none, or where it broke off.
+    /// The document, or `None` if the file has none or parsing was aborted.
     pub(crate) tree: Option<Tree>,
-    /// All that is wrong.
+    /// All errors.
     pub(crate) faults: Vec<Fault>,
-    /// Whether reading broke off, so that what follows is not known.
+    /// True if parsing stopped before the end of the file.
     pub(crate) broken: bool,
 }
 
-/// How many values a scalar counts as: a long text takes as much memory as many short ones.
+/// Returns the budget cost of a scalar. A long string uses as much memory as many short ones.
 pub(crate) fn weight(text: &str) -> usize {
     1 + text.len() / 64
 }
 
-/// Reads one document. `budget` is how many values may still be built, over all files.
+/// Parses one document. `budget` is the number of values that may still be created, across all files.
 pub(crate) fn parse(text: &str, source: SourceId, budget: &mut usize) -> Parsed {
     build(text, Builder::new(source, budget))
 }
 
-/// The same for files of Prometheus and Alertmanager, in which `1.10` and `007` are the texts that they look like.
+/// Like [`parse`], for Prometheus and Alertmanager files, in which `1.10` and `007` remain strings.
 pub(crate) fn parse_as_written(text: &str, source: SourceId, budget: &mut usize) -> Parsed {
     let mut builder = Builder::new(source, budget);
     builder.as_written = true;
@@ -73,7 +73,7 @@ fn build(text: &str, mut builder: Builder<'_>) -> Parsed {
                 let at = error.marker().line();
                 let (at, cause) =
                     invisible(text, at).unwrap_or_else(|| (at, error.info().to_owned()));
-                builder.break_off(line(at), format!("is not YAML: {cause}"))
+                builder.break_off(line(at), format!("is not valid YAML: {cause}"))
             }
         };
         if done.is_break() {

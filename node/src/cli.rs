@@ -1,4 +1,4 @@
-//! The command line: what was typed becomes one command, and its end an exit code.
+//! The CLI: dispatches the parsed command and maps its result to an exit code.
 
 mod alerting;
 pub(crate) mod args;
@@ -52,11 +52,11 @@ pub(crate) use output::note;
 
 use crate::run;
 
-/// How long threads that read files may take to end with the node. On a mount that is gone they
-/// never do, and would keep the process for ever.
+/// The time to wait for file-reading threads at shutdown. On a hung mount they never finish and would keep the process
+/// alive.
 const LAST: Duration = Duration::from_secs(2);
 
-/// Does what was asked.
+/// Runs the command.
 pub(crate) fn execute(cli: Cli) -> ExitCode {
     let output = Output::new(&cli.common);
     let result = match cli.command {
@@ -98,7 +98,7 @@ fn waited(work: impl Future<Output = Result<Verdict, CliError>>) -> Result<Verdi
     runtime.block_on(Box::pin(work))
 }
 
-/// The commands that ask a node.
+/// Runs the commands that send requests to a node.
 async fn ask(command: Command, client: &Client, output: &Output) -> Result<Verdict, CliError> {
     match command {
         Command::Get(args) => get::run(&args, client, output).await,
@@ -144,7 +144,7 @@ async fn ask(command: Command, client: &Client, output: &Output) -> Result<Verdi
         | Command::Config(ConfigCommand::Init { .. })
         | Command::Completion { .. }
         | Command::Version => {
-            unreachable!("these ask no node")
+            unreachable!("local commands are handled in `execute`")
         }
     }
 }

@@ -1,6 +1,6 @@
-//! The configuration of a node: its own sections, and the shared ones of the `config` crate.
+//! The node's configuration: its own sections, and the shared ones from the `config` crate.
 //!
-//! Invariant: a [`Config`] that exists is valid; nothing in it is checked again later.
+//! Invariant: a [`Config`] is always valid; it is not validated again later.
 
 mod alerts;
 mod auth;
@@ -60,55 +60,56 @@ pub(crate) const KEYS: &[Key] = &[
     ),
 ];
 
-/// What the node runs by.
+/// A validated node configuration.
 #[derive(Debug, Clone)]
 pub(crate) struct Config {
-    /// Who the cluster is.
+    /// The identity of the cluster.
     pub(crate) cluster: Cluster,
-    /// Who and where this node is.
+    /// The identity, location and limits of this node.
     pub(crate) node: Node,
-    /// Where it listens.
+    /// The listen addresses.
     pub(crate) listen: Listen,
-    /// How callers are known; if absent, anybody may do everything.
+    /// Authentication. If `None`, every caller has full access.
     pub(crate) auth: Option<Auth>,
-    /// How it takes part in a cluster of several nodes.
+    /// The other nodes, and the TLS files for connecting to them.
     pub(crate) peers: Peers,
-    /// Where events go.
+    /// The destinations of events.
     pub(crate) sinks: Vec<Sink>,
-    /// How samples are kept, scraped and sent on.
+    /// Storage, scraping and remote write of samples.
     pub(crate) history: history::Settings,
-    /// Who is told of what.
+    /// Alerting rules and routing.
     pub(crate) alerts: pager::Settings,
     /// Secrets by name.
     pub(crate) secrets: BTreeMap<String, Secret>,
-    /// Where checks of the API may connect to.
+    /// The address policy for checks that are declared over the API.
     pub(crate) targets: Targets,
-    /// What kinds of check have in sections of their own, by the section's name.
+    /// The sections that belong to kinds of check, by name.
     pub(crate) sections: Sections,
-    /// What a declaration gets where it says nothing.
+    /// Defaults for keys that a resource does not set.
     pub(crate) defaults: Defaults,
-    /// What is watched, in the order of the document.
+    /// The monitored resources, in document order.
     pub(crate) resources: Vec<ResourceSpec>,
-    /// What never works, although a node takes it: the first release did.
+    /// Settings that have no effect but are accepted because the first release accepted them.
     pub(crate) concerns: Vec<ConfigProblem>,
-    /// Alerting settings that cannot work on this machine now, such as a missing secret file. They fail no check.
+    /// Alerting settings that cannot currently work on this machine, such as a missing secret file. They do not fail
+    /// validation.
     pub(crate) warnings: Vec<ConfigProblem>,
     /// Keys such as `node.name` that the environment or a flag has set.
     pub(crate) overridden: Vec<String>,
-    /// The merged document: files, environment and flags, the default sink written out.
+    /// The merged document (files, environment and flags), including the default sink.
     pub(crate) document: Value,
     /// `sha256:` and the hexadecimal SHA-256 of the document's JSON.
     pub(crate) digest: String,
-    /// The main file as an absolute path; none for the embedded quick start.
+    /// The absolute path of the main file; `None` for the embedded quick start.
     pub(crate) file: Option<PathBuf>,
 }
 
-/// Where a configuration comes from.
+/// The inputs that a configuration is loaded from.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Origins {
-    /// The main file; the embedded quick start where absent.
+    /// The main file. If `None`, the embedded quick start is used.
     pub(crate) file: Option<PathBuf>,
-    /// The environment; only `BELLWETHER_SECTION__KEY` counts.
+    /// The environment. Only `BELLWETHER_SECTION__KEY` variables are used.
     pub(crate) environment: Vec<(OsString, OsString)>,
     /// `--listen-http`.
     pub(crate) listen_http: Option<String>,
@@ -117,24 +118,25 @@ pub(crate) struct Origins {
 }
 
 impl Config {
-    /// Lets go of the document and its resources, once the shards hold them: a second copy would
-    /// cost as much again.
+    /// Frees the document and its resources once the shards store them. A second copy would double their memory use.
     pub(crate) fn forget_resources(&mut self) {
         self.resources = Vec::new();
         self.document = Value::Null;
     }
 
-    /// Reads, merges, decodes and checks.
+    /// Reads, merges, decodes and validates the configuration.
     ///
     /// # Errors
+    ///
     /// Every problem, each with its file, line and key.
     pub(crate) fn load(origins: &Origins) -> Result<Self, Invalid> {
         Self::examine(origins, false).map(|(config, _)| config)
     }
 
-    /// The same, and what is worth a word although it may be meant.
+    /// Like [`Self::load`], and also returns remarks on settings that may be unintended.
     ///
     /// # Errors
+    ///
     /// Every problem, each with its file, line and key.
     pub(crate) fn load_with_remarks(
         origins: &Origins,
@@ -148,7 +150,7 @@ impl Config {
         let Loaded { value: mut config, document, digest, concerns, warnings, remarks } =
             document.decode(KINDS, |root, context| decode(root, context, lint))?;
         config.warnings.extend(warnings);
-        // Absolute, because clients that are told of it run elsewhere.
+        // Absolute, because the path is reported to clients with another working directory.
         let file = origins.file.clone().map(|file| std::path::absolute(&file).unwrap_or(file));
         Ok((Self { document, digest, file, concerns, overridden, ..config }, remarks))
     }
@@ -221,15 +223,15 @@ fn decode(root: &mut Fields<'_>, context: &Context<'_>, lint: bool) -> Config {
     }
 }
 
-/// What one section asks of another.
+/// Validates constraints that span sections.
 fn check_as_a_whole(root: &Fields<'_>, peers: &Peers, listen: &Listen, resources: &[ResourceSpec]) {
     let is_source = |spec: &ResourceSpec| KINDS.of(&spec.check).is_some_and(|kind| kind.is_source);
     for (key, sources) in [("resources", false), ("sources", true)] {
         if !peers.addresses.is_empty() && resources.iter().any(|spec| is_source(spec) == sources) {
             root.problem(
                 key,
-                "a cluster of several nodes has one configuration: keep this in a file of its own, and apply that with \
-                 `bellwether config apply FILE`",
+                "a multi-node cluster has one shared configuration; move this to a separate file and apply it \
+                 with `bellwether config apply FILE`",
             );
         }
     }
@@ -241,7 +243,7 @@ fn check_as_a_whole(root: &Fields<'_>, peers: &Peers, listen: &Listen, resources
         );
         root.problem("listen", detail);
     }
-    // A name can be this machine's.
+    // Only IP addresses count, because a host name may resolve to this machine.
     let is_elsewhere =
         |peer: &String| peer.parse::<SocketAddr>().is_ok_and(|peer| !peer.ip().is_loopback());
     let hides = listen.peer.ip().is_loopback() && listen.advertise.is_none();

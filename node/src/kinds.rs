@@ -1,9 +1,9 @@
-//! What this build can watch, and where events can go: a new kind is a folder of its own, and a line here.
+//! The kinds of check and sink in this build. A new kind needs its own directory and a line here.
 
 use kit::{CheckKind, descriptions, sink::SinkKind};
 use model::{Kinds, kind::Kind};
 
-/// The kinds of check. The first that has a short key, such as `address`, is meant by it.
+/// The kinds of check. A short key such as `address` selects the first kind that has it.
 pub(crate) const CHECKS: &[CheckKind] = &[
     checks::host::KIND,
     checks::http::KIND,
@@ -30,7 +30,7 @@ pub(crate) const SINKS: &[SinkKind] = &[
     sink_pulsar::KIND,
 ];
 
-/// The cargo features that a build may leave out, each with true if this one has it. A kind's feature has its name.
+/// The optional cargo features, each with true if it is enabled. A kind's feature is named after the kind.
 const FEATURES: [(&str, bool); 6] = [
     ("pulsar", cfg!(feature = "pulsar")),
     ("kubernetes", cfg!(feature = "kubernetes")),
@@ -42,7 +42,7 @@ const FEATURES: [(&str, bool); 6] = [
 /// The features that `make run` always builds.
 const CORE: [&str; 2] = ["pulsar", "kubernetes"];
 
-/// The error for a feature that this build leaves out. The command retains the features that it has.
+/// The error for a feature that this build leaves out. The suggested command retains the enabled features.
 pub(crate) fn missing_feature(missing: &str) -> String {
     let wanted = FEATURES.iter().filter(|(name, is_built)| *is_built || *name == missing);
     let wanted: Vec<_> =
@@ -61,5 +61,5 @@ pub(crate) fn omitted() -> Vec<(&'static str, String)> {
 
 const DESCRIPTIONS: [Kind; CHECKS.len()] = descriptions(CHECKS);
 
-/// What is known of them without running them.
+/// The static descriptions of the kinds of check.
 pub(crate) const KINDS: Kinds = Kinds::new(&DESCRIPTIONS);

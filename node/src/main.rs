@@ -1,4 +1,4 @@
-//! The node and the command line, in one binary.
+//! The node and the CLI, in one binary.
 
 mod cli;
 mod config;
@@ -16,8 +16,8 @@ use clap::Parser;
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 fn main() -> ExitCode {
-    // Two providers can be compiled in; only a process can say which one is meant. An error
-    // means that one is installed, which is what is wanted.
+    // Two crypto providers may be compiled in, so the process must choose one. An error only means that a provider is
+    // already installed.
     let _ = rustls::crypto::aws_lc_rs::default_provider().install_default();
     #[cfg(feature = "chaos")]
     if let Err(problem) = raft::chaos::arm(&std::env::var("FAILPOINTS").unwrap_or_default()) {

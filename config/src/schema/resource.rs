@@ -18,10 +18,10 @@ pub(super) fn defaults() -> Value {
     object("Defaults for all resources.", &[], properties)
 }
 
-/// One entry of `templates:`: anything that a resource can have.
+/// One entry of `templates:`, which accepts every key of a resource.
 pub(super) fn template(kinds: Kinds) -> Value {
     let mut template = resource(kinds);
-    let map = template.as_object_mut().expect("a schema of an object is one");
+    let map = template.as_object_mut().expect("an object schema is a JSON object");
     map.remove("required");
     map.remove("anyOf");
     template["description"] = json!("Part of a resource or source.");
@@ -49,7 +49,8 @@ pub(super) fn resource(kinds: Kinds) -> Value {
         "probe_region": text("Region whose nodes run the check, with the restrictions of checks declared over the API. \
             Defaults to any node.", 100),
         "labels": labels("Labels for selectors."),
-        "depends_on": {"description": "IDs of dependencies. While one is CRITICAL or in MAINTENANCE, this resource pages nobody. Cycles are rejected.",
+        "depends_on": {"description": "IDs of dependencies. While one is CRITICAL or in MAINTENANCE, notifications for this resource are \
+         suppressed. Cycles are rejected.",
             "type": ["array", "null"], "maxItems": 64, "items": {"type": "string"}},
         "stale_after": duration("Time without a result before the health becomes UNKNOWN: at least `interval` plus `timeout`, or the `ttl` of a push check. Defaults to 3 intervals or the `ttl`."),
         "thresholds": thresholds("Thresholds by metric. `false` disables one from `defaults`."),
@@ -62,21 +63,21 @@ pub(super) fn resource(kinds: Kinds) -> Value {
         let about = format!("Short for `{key}` in a check of kind `{}`.", names.join("` or `"));
         properties[key] = text(&about, 2_000);
     }
-    let mut resource = object("Something that is watched.", &["name"], properties);
+    let mut resource = object("A monitored resource.", &["name"], properties);
     let targets = kinds.targets().into_iter().map(|(key, _)| json!({"required": ["type", key]}));
     let others = [json!({"required": ["type", "check"]}), json!({"required": ["use"]})];
     resource["anyOf"] = others.into_iter().chain(targets).collect();
     resource
 }
 
-/// What a source can have of this beside its kind.
+/// The resource keys that a source accepts next to its kind.
 pub(super) fn beside_sources(kinds: Kinds) -> Value {
     let mut resource = resource(kinds);
     let keys = BESIDE.into_iter().chain(["use"]);
     keys.map(|key| (key.to_owned(), resource["properties"][key].take())).collect()
 }
 
-/// Sources stand in a list of their own.
+/// The `check` key. Source kinds are excluded, because they are declared under `sources`.
 fn check(kinds: Kinds) -> Value {
     let mut check = kinds.schema();
     let properties = check["properties"].as_object_mut().into_iter();
@@ -115,7 +116,7 @@ fn timing() -> Value {
 
 fn flapping() -> Value {
     let rule = object(
-        "After so many changes of health within a window, the worst of them holds until the health is stable.",
+        "After this many health changes within the window, the worst health is held until it is stable.",
         &["changes", "window"],
         json!({
             "changes": {"description": "Number of health changes that counts as flapping.", "type": "integer", "minimum": 2, "maximum": 100},
@@ -128,7 +129,7 @@ fn flapping() -> Value {
 
 fn threshold() -> Value {
     let mut threshold = object(
-        "Limits on one metric; `warning`, `critical` or both.",
+        "Thresholds for one metric: `warning`, `critical` or both.",
         &[],
         json!({
             "warning": {"description": "Threshold for WARNING.", "type": "number"},

@@ -1,4 +1,4 @@
-//! Says where a problem is: at the resource, and in which template what is wrong was written.
+//! Attributes a problem to its resource and to the template that supplied the invalid value.
 
 use std::collections::BTreeMap;
 
@@ -11,7 +11,8 @@ use crate::{
     sources::as_written,
 };
 
-/// Turns a decoder's problems into places. A value of a template that is wrong in many resources is told once.
+/// Resolves a decoder's problems to files and lines. A template value that is invalid in many resources is reported
+/// once.
 pub(crate) fn locate(sources: &Sources, tree: &Tree, problems: Vec<Problem>) -> Vec<ConfigProblem> {
     let templates = tree.value.get("templates").and_then(Value::as_object);
     let names: Vec<String> = templates.into_iter().flat_map(|all| all.keys().cloned()).collect();
@@ -45,12 +46,12 @@ pub(crate) fn locate(sources: &Sources, tree: &Tree, problems: Vec<Problem>) -> 
     located
 }
 
-/// `/resources/7` of a pointer below it.
+/// Truncates a pointer to its resource, such as `/resources/7`.
 fn resource_of(pointer: &str) -> String {
     pointer.splitn(4, '/').take(3).collect::<Vec<_>>().join("/")
 }
 
-/// The template that what a pointer of a resource or source leads to was written in, and where there.
+/// Returns the template that supplied the value at `pointer`, and the location within that template.
 fn template<'n>(tree: &Tree, names: &'n [String], pointer: &str) -> Option<(&'n str, Spot)> {
     let root = &tree.place;
     let lists = ["/resources/", "/sources/"];

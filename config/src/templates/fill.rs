@@ -1,4 +1,4 @@
-//! Adds to a mapping what it lacks of another.
+//! Fills in the missing keys of a mapping from a template.
 
 use serde_json::{Map, Value};
 
@@ -7,14 +7,14 @@ use crate::{
     yaml::weight,
 };
 
-/// Values that may still be built, as those of aliases.
+/// The number of values that may still be created. YAML aliases use the same budget.
 pub(super) struct Budget<'a>(pub(super) &'a mut usize);
 
 impl Budget<'_> {
-    /// Takes what a copy of `value` costs.
+    /// Deducts the cost of copying `value`.
     pub(super) fn charge(&mut self, value: &Value) -> Result<(), String> {
         let left = self.0.checked_sub(count(value));
-        *self.0 = left.ok_or("holds too many values, templates included")?;
+        *self.0 = left.ok_or("has too many values after templates are expanded")?;
         Ok(())
     }
 }
@@ -28,8 +28,8 @@ fn count(value: &Value) -> usize {
     }
 }
 
-/// Fills a resource in. What it has itself stays; mappings within are filled in, too, but a check is not mixed of
-/// two kinds, and neither is a value that a body is compared with.
+/// Merges a template into a resource, recursively. The resource's own values win. Checks of different kinds are not
+/// merged, and neither is `equals`, the value that a response body is compared with.
 pub(super) fn fill(
     (own, place): (&mut Value, &mut Place),
     (base, from): (&Value, &Place),
@@ -56,7 +56,7 @@ pub(super) fn fill(
     Ok(())
 }
 
-/// Whether two checks are of one kind. `http:` with nothing behind it only says which.
+/// Returns true if two checks are of the same kind. An empty `http:` only selects the kind.
 fn same_kind(mine: &mut Value, theirs: &Value) -> bool {
     let (Value::Object(mine), Value::Object(theirs)) = (mine, theirs) else { return false };
     if mine.keys().all(|kind| theirs.contains_key(kind)) {
@@ -65,8 +65,8 @@ fn same_kind(mine: &mut Value, theirs: &Value) -> bool {
     mine.keys().all(|kind| theirs.contains_key(kind))
 }
 
-/// Takes away what a resource has as null within its mappings with free keys: so it goes without an entry of
-/// its template. Anywhere else null counts as absent by itself.
+/// Removes null entries from labels, thresholds and headers, which lets a resource unset an entry of its template.
+/// Elsewhere null already counts as absent.
 pub(super) fn forget_nulls(resource: &mut Value) {
     let forget = |map: Option<&mut Value>| {
         if let Some(Value::Object(map)) = map {

@@ -1,5 +1,5 @@
-//! Ids of resources that have the same type and name in different namespaces: the first in the file is known as
-//! if it were alone, and the others have their namespace in the id.
+//! Assigns ids to resources with the same type and name in different namespaces. The first in the file gets the usual
+//! id; the others get their namespace in the id.
 
 use std::collections::HashMap;
 
@@ -11,8 +11,8 @@ use crate::{
     resources::written_id,
 };
 
-/// Writes an `id` where there would be two equal ones, and says so: whoever takes the first one out, or puts
-/// another before it, changes whose id is whose.
+/// Sets `id` on resources whose ids would collide. Returns a remark for each, because removing or reordering the
+/// resources changes which one gets which id.
 pub(super) fn tell_apart(
     resources: &mut [Value],
     places: &mut [Place],

@@ -1,4 +1,4 @@
-//! Puts the target that stands beside a resource's name where its check has it: `url`, `address` or `host`.
+//! Moves a resource's short target key (`url`, `address` or `host`) into its check.
 
 use model::{
     Kinds,
@@ -11,7 +11,7 @@ use crate::{
     places::Places,
 };
 
-/// The short keys whose place in the check is taken by what a resource or template says itself.
+/// Returns the short keys that the resource or template already sets inside its check.
 pub(super) fn in_check(all: Kinds, value: &Value) -> Result<Vec<&'static str>, String> {
     let mut found = Vec::new();
     for (key, kinds) in all.targets() {
@@ -30,14 +30,14 @@ pub(super) fn in_check(all: Kinds, value: &Value) -> Result<Vec<&'static str>, S
     Ok(found)
 }
 
-/// Leaves out short keys that came from a template, and would replace what stands in the check.
+/// Removes short keys that came from a template and would override a value in the check.
 pub(super) fn forget(value: &mut Value, keys: &[&str]) {
     if let Value::Object(map) = value {
         keys.iter().for_each(|key| drop(map.remove(*key)));
     }
 }
 
-/// See the module. Says what is wrong, if anything.
+/// Moves the short keys into the check, and returns any errors.
 pub(super) fn put(all: Kinds, value: &mut Value, place: &mut Place, pointer: &str) -> Vec<Problem> {
     let (Value::Object(map), Inner::Map(places)) = (value, &mut place.inner) else {
         return Vec::new();

@@ -1,4 +1,4 @@
-//! What is sound and does nothing, or may not be meant.
+//! Warnings about valid settings that have no effect or may be unintended.
 
 use super::*;
 
@@ -53,7 +53,7 @@ fn what_may_not_be_meant_is_remarked_on_request() {
     assert_eq!(
         remarks,
         [
-            "b.yaml:3: resources[1]: watches the same target as `service:a` (b.yaml:2)",
+            "b.yaml:3: resources[1]: checks the same target as `service:a` (b.yaml:2)",
             "b.yaml:4: resources[2].check.host: has results only if a node `n7` is in the cluster; this node is `n1`",
             "b.yaml:7: resources[5]: gets the id `service:z:q`, because another resource has `service:q`; write `id: service:z:q` to \
              keep it even if the other one is removed",

@@ -1,4 +1,4 @@
-//! Where secrets may go, and those that stand in the configuration itself.
+//! Allowed origins of secrets, and secrets in plain text.
 
 use super::*;
 

@@ -49,7 +49,7 @@ fn a_resource_is_a_line_where_a_template_says_the_rest() {
     assert_eq!(db.check.to_json()["tcp"]["address"], "db.example:5432");
     assert_eq!(router.check.to_json()["icmp"]["host"], "192.0.2.1");
     assert_eq!(cert.check.to_json()["tls"]["min_days"], 30);
-    // What is stored is whole: nobody who reads it has to know templates.
+    // The stored document is fully expanded, so its readers need not support templates.
     assert!(config.document.get("templates").is_none());
     assert_eq!(config.document["resources"][0]["check"]["http"]["status"], json!([200]));
 }
@@ -146,7 +146,7 @@ fn templates_within_templates_cannot_grow_without_bound() {
         text.push_str(&format!("  t{n}: {{use: t{}}}\n", n - 1));
     }
     let found = Files::new(&[("b.yaml", &text)]).problems();
-    assert!(found[0].contains("more than 16 templates build on each other"), "{found:?}");
+    assert!(found[0].contains("templates are nested more than 16 levels deep"), "{found:?}");
     let wide = vec!["x"; 100].join(", ");
     let text = format!(
         "templates: {{w: {{depends_on: [{wide}]}}}}\nresources:\n{}",
@@ -155,8 +155,8 @@ fn templates_within_templates_cannot_grow_without_bound() {
     let source = Sources::default().add(Source::File("b.yaml".to_owned()));
     let mut tree = yaml::parse(&text, source, &mut 10_000).tree.unwrap();
     let unfit = templates::expand(&mut tree, KINDS, &mut 1_000, &Problems::default());
-    let last = unfit.last().expect("twenty times a hundred values are too many");
-    assert_eq!(last.detail, "holds too many values, templates included");
+    let last = unfit.last().expect("20 x 100 values exceed the budget");
+    assert_eq!(last.detail, "has too many values after templates are expanded");
 }
 
 #[test]

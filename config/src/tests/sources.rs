@@ -1,4 +1,4 @@
-//! `sources:`, with a kind of the tests' own.
+//! Tests of `sources:`, with a mock kind.
 
 use model::{
     Kinds,
@@ -7,7 +7,7 @@ use model::{
 
 use super::*;
 
-/// A kind that finds resources of its own.
+/// A mock source kind.
 #[derive(serde::Deserialize)]
 struct Flock {}
 
@@ -24,7 +24,7 @@ impl Check for Flock {
 
 const KINDS: Kinds = Kinds::new(&[Kind::of::<Flock>()]);
 
-/// What a text declares, and what is wrong with it.
+/// Returns the resources that a text declares, and its errors.
 fn read(text: &str) -> (Vec<ResourceSpec>, Vec<String>) {
     let (mut specs, defaults, secrets) = (Vec::new(), Default::default(), BTreeMap::new());
     let scope = Scope {
@@ -83,15 +83,15 @@ fn what_is_wrong_with_a_source_is_told_where_it_was_written() {
             "b.yaml:2: resources[0].check.flock: is a source: declare it below `sources:`, or over the API as the \
              resource `source:prod`",
             "b.yaml:4: sources[0].flokc: unknown key `flokc`, did you mean `flock`?",
-            "b.yaml:5: sources[1].flock.name: expected 1 to 63 characters of A-Z a-z 0-9 . _ -, the first and the last \
-             a letter or digit; quote numbers",
+            "b.yaml:5: sources[1].flock.name: expected 1 to 63 characters of A-Z a-z 0-9 . _ -, starting and \
+             ending with a letter or digit; quote numbers",
             "b.yaml:5: sources[1].flock.naem: unknown key `naem`, did you mean `name`?",
             "b.yaml:5: sources[1].flock.meadow: expected a text, found a list",
             &format!(
                 "b.yaml:6: sources[2].flock.gate_file: cannot read {}/no/such/gate: No such file or directory (os error 2)",
                 home.display()
             ),
-            "b.yaml:7: sources[3]: `x` is the name of another source in b.yaml:6; give one a `name` of its own",
+            "b.yaml:7: sources[3]: a source named `x` is already declared in b.yaml:6; set a unique `name`",
             "b.yaml:8: sources[4]: expected one kind of source, `flock`, found 0",
             "b.yaml:9: sources[5].labels.a: a label's value is a text of at most 1024 characters; quote numbers",
         ]

@@ -20,24 +20,24 @@ use super::{
 const FREE_COPIES: usize = 50_000;
 const COPIES_PER_VALUE: usize = 30;
 
-/// Takes events; gives back a tree.
+/// Builds a tree from parser events.
 pub(super) struct Builder<'b> {
     source: SourceId,
     budget: &'b mut usize,
     frames: Vec<Frame>,
     anchors: HashMap<usize, (Tree, usize)>,
-    /// How many values aliases may still copy.
+    /// The number of values that aliases may still copy.
     copies_left: usize,
     /// The line at which the current document began.
     document_line: u32,
-    /// The complete documents, each with that line.
+    /// The finished documents, each with its first line.
     documents: Vec<(u32, Tree)>,
     parsed: Parsed,
     /// Set for files of Prometheus and Alertmanager: `1.10` stays text, and several documents are one `List`.
     pub(super) as_written: bool,
 }
 
-/// A collection that is not complete yet.
+/// A list or mapping that is still open.
 struct Frame {
     anchor: usize,
     spot: Spot,
@@ -47,7 +47,7 @@ struct Frame {
 
 enum Kind {
     List(Vec<Value>, Vec<Place>),
-    /// `merged` are mappings whose entries count where there is no other of the same key.
+    /// `merged` holds the mappings from `<<`, whose entries apply only to keys that are not otherwise set.
     Map {
         values: Map<String, Value>,
         places: Entries,
@@ -56,15 +56,15 @@ enum Kind {
     },
 }
 
-/// What the next value within a mapping is.
+/// The role of the next value within a mapping.
 enum Key {
     /// A key.
     Wanted,
     /// The value of this key.
     Have(String, Spot),
-    /// What `<<` merges.
+    /// The value of a `<<` merge key.
     Merged,
-    /// The value of a key that was refused.
+    /// The value of a rejected key.
     Refused,
 }
 
@@ -87,7 +87,7 @@ impl<'b> Builder<'b> {
         }
     }
 
-    /// Takes the next event, which began at `line`.
+    /// Handles the next event, which starts at `line`.
     pub(super) fn take(&mut self, event: Event<'_>, line: u32) -> Flow {
         let spot = Spot { source: self.source, line };
         match event {
@@ -119,14 +119,14 @@ impl<'b> Builder<'b> {
         }
     }
 
-    /// Notes a fault after which nothing more can be read.
+    /// Records a fatal error and stops parsing.
     pub(super) fn break_off(&mut self, line: u32, detail: impl Into<String>) -> Flow {
         self.fault(Spot { source: self.source, line }, "", detail);
         self.parsed.broken = true;
         Flow::Break(())
     }
 
-    /// What was built.
+    /// Returns the result.
     pub(super) fn finish(mut self) -> Parsed {
         if !self.parsed.broken {
             self.parsed.tree = self.root();
@@ -134,7 +134,8 @@ impl<'b> Builder<'b> {
         self.parsed
     }
 
-    /// The only document, or several Kubernetes objects or rule files as the `List` that `kubectl get` makes of them.
+    /// Returns the only document. Several Kubernetes objects or rule files are wrapped in a `List`, as `kubectl get`
+    /// does.
     fn root(&mut self) -> Option<Tree> {
         let mut documents = std::mem::take(&mut self.documents);
         // Helm and editors leave empty documents around `---`.
@@ -146,9 +147,9 @@ impl<'b> Builder<'b> {
             |tree: &Tree| ["kind", "groups"].iter().any(|key| tree.value.get(key).is_some());
         if !(self.as_written && documents.iter().all(|(_, tree)| is_item(tree))) {
             let detail = if self.as_written {
-                "a file holds one document, unless each is a Kubernetes object or has `groups`"
+                "a file may contain only one document, unless each is a Kubernetes object or has `groups`"
             } else {
-                "a file holds one document; put the second into conf.d/"
+                "a file may contain only one document; move the second one to conf.d/"
             };
             let _ = self.break_off(line, detail);
             return None;
@@ -172,7 +173,7 @@ impl<'b> Builder<'b> {
     }
 
     fn close(&mut self) -> Flow {
-        let frame = self.frames.pop().expect("the parser ends only what it began");
+        let frame = self.frames.pop().expect("the parser balances start and end events");
         let (value, inner) = match frame.kind {
             Kind::List(values, places) => (Value::Array(values), Inner::List(places)),
             Kind::Map { mut values, mut places, merged, .. } => {
@@ -186,7 +187,7 @@ impl<'b> Builder<'b> {
 
     fn alias(&mut self, anchor: usize, spot: Spot) -> Flow {
         let Some(nodes) = self.anchors.get(&anchor).map(|(_, nodes)| *nodes) else {
-            return self.break_off(spot.line, "an alias cannot stand within its own anchor");
+            return self.break_off(spot.line, "an alias cannot be used inside its own anchor");
         };
         self.charge_copy(nodes, spot)?;
         let mut tree = self.anchors[&anchor].0.clone();
@@ -213,16 +214,16 @@ impl<'b> Builder<'b> {
         self.charge(nodes, spot)
     }
 
-    /// Takes `nodes` values from the budget before they are built or copied.
+    /// Deducts `nodes` values from the budget before they are built or copied.
     fn charge(&mut self, nodes: usize, spot: Spot) -> Flow {
         let Some(left) = self.budget.checked_sub(nodes) else {
-            return self.break_off(spot.line, "holds too many values, aliases included");
+            return self.break_off(spot.line, "has too many values after aliases are expanded");
         };
         *self.budget = left;
         Flow::Continue(())
     }
 
-    /// Hands a complete value to the collection that it stands in.
+    /// Adds a finished value to its parent collection.
     fn deliver(&mut self, tree: Tree, anchor: usize, nodes: usize) -> Flow {
         let line = tree.place.spot.line;
         if anchor > 0 {
@@ -238,7 +239,7 @@ impl<'b> Builder<'b> {
             self.parsed.faults.push(fault);
         }
         if self.parsed.faults.len() >= MAX_FAULTS {
-            return self.break_off(line, "there are too many mistakes to read on");
+            return self.break_off(line, "too many errors; the rest of the file was not read");
         }
         Flow::Continue(())
     }
@@ -266,7 +267,8 @@ impl<'b> Builder<'b> {
             Some(Scalar::String(text)) => Value::String(text.into_owned()),
             None => {
                 let shown = format!("{text:.40}");
-                self.refused(spot, format!("{shown:?} is not what its tag says"))
+                self.refused(spot, format!("{shown:?} does not match its YAML tag, or the tag is not supported (such as !!binary: only \
+                 UTF-8 text is accepted)"))
             }
         };
         let printed = (value.is_number() || value.is_boolean()).then(|| value.to_string());
@@ -314,7 +316,7 @@ impl Frame {
                         fault
                     }
                     Key::Have(name, spot) => {
-                        // Problems of a value are shown at its key.
+                        // Errors in a value are reported at the line of its key.
                         let place = Place { spot, ..tree.place };
                         places.push((name.as_str().into(), place));
                         values.insert(name, tree.value);
@@ -340,13 +342,13 @@ fn read_key(tree: Tree, values: &Map<String, Value>, places: &Entries) -> (Key, 
         }
         Value::String(name) => (Key::Have(name, spot), None),
         scalar @ (Value::Null | Value::Bool(_) | Value::Number(_)) => {
-            fault("", format!("a key is a text; quote it: \"{scalar}\""))
+            fault("", format!("a key must be a string; quote it: \"{scalar}\""))
         }
-        Value::Array(_) | Value::Object(_) => fault("", "a key is a text".to_owned()),
+        Value::Array(_) | Value::Object(_) => fault("", "a key must be a string".to_owned()),
     }
 }
 
-/// Takes what `<<` names: a mapping, or a list of them of which the first counts most
+/// Collects the value of `<<`: a mapping, or a list of mappings in which the first has precedence
 /// (<https://yaml.org/type/merge.html>).
 fn take_merged(tree: Tree, merged: &mut Vec<Tree>) -> Option<Fault> {
     let spot = tree.place.spot;

@@ -1,6 +1,6 @@
-//! What people do not see in a text, or copy along with it: a tab, a no-break space, the fence around a code block.
+//! Detects syntax errors that are hard to see or come from pasting: tabs, no-break spaces and Markdown code fences.
 
-/// Looks around the line where the parser gave up. Returns the line, counted from 1, and what is wrong there.
+/// Searches the lines around a parser error. Returns the line number (starting at 1) and the cause.
 pub(super) fn invisible(text: &str, at: usize) -> Option<(usize, String)> {
     let first = at.saturating_sub(2);
     let mut near = text.lines().enumerate().skip(first).take(at + 1 - first);

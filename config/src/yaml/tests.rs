@@ -1,4 +1,4 @@
-//! What is refused, and where it is said to be.
+//! Tests of YAML errors and their locations.
 
 use serde_json::json;
 
@@ -46,9 +46,9 @@ fn every_doubled_and_every_strange_key_is_named() {
         [
             "2 c: is set twice, first in line 2",
             "3 a: is set twice, first in line 1",
-            "4 : a key is a text; quote it: \"7\"",
+            "4 : a key must be a string; quote it: \"7\"",
             "5 <<: takes a mapping, or a list of them, such as `<<: *base`",
-            "6 : a key is a text",
+            "6 : a key must be a string",
         ]
     );
 }
@@ -72,16 +72,16 @@ fn a_tab_is_named_where_it_stands() {
         [("node:\n\tname: n1\n", 2), ("resources:\n  - type: HOST\n\t  name: a\n", 3)]
     {
         let found = faults(text);
-        let told = format!("{line} : is not YAML: the line is indented with a tab; use spaces");
+        let told = format!("{line} : is not valid YAML: the line is indented with a tab; use spaces");
         assert_eq!(found, [told], "{text:?}");
     }
     assert!(!faults("a: [\n").iter().any(|fault| fault.contains("tab")));
     assert!(
         faults("a: 1\nb:\u{a0}2\nc: 3\n")[0]
-            .starts_with("2 : is not YAML: the line has a no-break space")
+            .starts_with("2 : is not valid YAML: the line has a no-break space")
     );
     assert!(
-        faults("```yaml\na: 1\n```\n")[0].starts_with("1 : is not YAML: the line is the fence")
+        faults("```yaml\na: 1\n```\n")[0].starts_with("1 : is not valid YAML: the line is the fence")
     );
 }
 
@@ -92,7 +92,7 @@ fn a_second_document_and_broken_text_break_off() {
     assert_eq!(parsed.faults[0].spot.line, 2);
     let parsed = read("a: 1\nb: [\n");
     assert!(parsed.broken, "{parsed:?}");
-    assert!(parsed.faults[0].detail.starts_with("is not YAML: "), "{parsed:?}");
+    assert!(parsed.faults[0].detail.starts_with("is not valid YAML: "), "{parsed:?}");
 }
 
 #[test]
@@ -104,7 +104,7 @@ fn aliases_are_copies_and_their_number_is_bounded() {
         let before = vec![format!("*a{}", n - 1); 8].join(", ");
         bomb.push_str(&format!("a{n}: &a{n} [{before}]\n"));
     }
-    assert!(faults(&bomb)[0].contains("too many values, aliases included"));
+    assert!(faults(&bomb)[0].contains("too many values after aliases are expanded"));
     assert!(faults("a: &a [*a]\n")[0].contains("alias"), "{:?}", faults("a: &a [*a]\n"));
 }
 
@@ -126,7 +126,7 @@ fn merge_keys_add_what_a_mapping_lacks_and_the_first_of_a_list_counts_most() {
         let many = vec![before; 8].join(", ");
         bomb.push_str(&format!("a{n}: &a{n} {{<<: [{many}], y{n}: [{many}]}}\n"));
     }
-    assert!(faults(&bomb)[0].contains("too many values, aliases included"));
+    assert!(faults(&bomb)[0].contains("too many values after aliases are expanded"));
 }
 
 #[test]
@@ -148,7 +148,7 @@ fn reading_ends_where_too_much_is_wrong() {
     let parsed = read(&text);
     assert!(parsed.broken);
     assert_eq!(parsed.faults.len(), MAX_FAULTS + 1);
-    assert_eq!(parsed.faults[MAX_FAULTS].detail, "there are too many mistakes to read on");
+    assert_eq!(parsed.faults[MAX_FAULTS].detail, "too many errors; the rest of the file was not read");
 }
 
 #[test]

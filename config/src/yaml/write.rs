@@ -1,13 +1,12 @@
-//! Writes JSON values as YAML for people.
+//! Writes JSON values as readable YAML.
 
 use model::terminal::escape_json;
 use serde_json::Value;
 
-/// YAML 1.2 finds a key by its colon within 1,024 characters (section 7.4.2); a longer one has
-/// to be marked.
+/// YAML 1.2 limits implicit keys to 1,024 characters (section 7.4.2). Longer keys need an explicit `?`.
 const LONG_KEY: usize = 1_000;
 
-/// The value as a YAML document that ends in a line break.
+/// Formats a value as a YAML document with a trailing newline.
 pub fn to_yaml(value: &Value) -> String {
     let mut out = String::new();
     write(value, 0, &mut out);
@@ -17,7 +16,7 @@ pub fn to_yaml(value: &Value) -> String {
     out
 }
 
-/// Writes what follows a `key:` or a `-`.
+/// Writes the value that follows a `key:` or a `-`.
 fn write(value: &Value, depth: usize, out: &mut String) {
     match value {
         Value::Array(items) if !items.is_empty() => {
@@ -59,7 +58,7 @@ fn write_entry(key: &str, value: &Value, depth: usize, out: &mut String) {
     write(value, depth + 1, out);
 }
 
-/// A mapping within a list begins in the line of its dash.
+/// Writes a list item. A mapping starts on the same line as the dash.
 fn write_item(item: &Value, depth: usize, out: &mut String) {
     let Value::Object(map) = item else { return write(item, depth + 1, out) };
     if map.is_empty() {
@@ -88,7 +87,7 @@ fn scalar_text(value: &Value) -> String {
     }
 }
 
-/// Quotes whatever a reader, of YAML 1.1 included, could take for something else.
+/// Quotes any string that a YAML 1.2 or 1.1 parser could read as something else.
 pub fn plain_or_quoted(text: &str) -> String {
     const WORDS: [&str; 9] = ["null", "true", "false", "yes", "no", "on", "off", "y", "n"];
     let starts = text.starts_with(|c: char| c.is_ascii_alphabetic() || c == '/' || c == '_');
@@ -100,7 +99,8 @@ pub fn plain_or_quoted(text: &str) -> String {
     if plain && text.chars().all(|c| inner(c) || c == ':' || c == ' ' || c == ',') {
         return text.to_owned();
     }
-    // A JSON text is a double-quoted YAML one, but for DEL and its like, which YAML wants escaped.
+    // A JSON string is a valid double-quoted YAML string, except that YAML also requires escaping DEL and similar
+    // characters.
     escape_json(&Value::from(text).to_string())
 }
 

@@ -1,4 +1,4 @@
-//! The section `alerts`, which its crate reads, and the files that it names.
+//! Decodes the `alerts` section (through its crate) and the files that it refers to.
 
 use std::{
     cell::RefCell,

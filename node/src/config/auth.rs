@@ -1,4 +1,4 @@
-//! Reads `auth:`, with which nobody may do anything without credentials.
+//! Decodes `auth:`, which makes authentication mandatory.
 
 use std::path::PathBuf;
 
@@ -82,23 +82,23 @@ const ROLE: Form = Form {
     schema: || json!({"enum": Role::ALL.map(Role::as_str)}),
 };
 
-/// How callers are known: by tokens, and people by a provider, if there is one.
+/// Authentication settings: tokens, and optionally an OIDC provider for users.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Auth {
     pub(crate) people: Option<People>,
-    /// What one token or person may ask for; the API's own limit if absent.
+    /// The rate limit per token or user. If `None`, the API's default applies.
     pub(crate) calls_per_second: Option<u32>,
 }
 
-/// Where a relative path starts.
+/// Resolves a relative path, given its JSON pointer.
 type Place<'a> = &'a dyn Fn(&str, &str) -> PathBuf;
 
-/// `fields` and `root` are the same mapping: only `fields` can tell an empty key from an absent one.
+/// `fields` and `root` are the same mapping, but only `fields` distinguishes an empty key from an absent one.
 pub(super) fn decode(fields: &Fields<'_>, root: &Table<'_>, place: Place<'_>) -> Option<Auth> {
     if fields.is_left_empty("auth") {
-        // Taken as absent it would leave the node open.
+        // Treating an empty key as absent would disable authentication.
         let detail =
-            "is empty; write `auth: {}` to have all callers show a token, or remove the key";
+            "is empty; write `auth: {}` to require a token from all callers, or remove the key";
         root.problem("auth", detail);
     }
     let table = root.table("auth")?;
@@ -112,7 +112,7 @@ fn people(table: &Table<'_>, place: Place<'_>) -> Option<People> {
         .parse("redirect_url", |url| word(url)?.parse::<Url>().map_err(|error| error.to_string()));
     let groups = table.each("roles", group);
     if groups.is_empty() && table.raw("roles").is_some() {
-        table.problem("roles", "names no group, so that nobody who signs in may do anything");
+        table.problem("roles", "lists no group, so no signed-in user would have any permission");
     }
     let scopes = table.written("scopes").filter(|scopes: &Vec<String>| !scopes.is_empty());
     let settings = Settings {
@@ -138,7 +138,7 @@ fn group(table: &Table<'_>) -> Option<Group> {
     });
     let (role, within) = (table.parse("role", role)?, within.unwrap_or_default());
     if role.has(Right::Manage) && !within.is_empty() {
-        table.problem("selector", "an admin reaches all resources; leave it out");
+        table.problem("selector", "cannot limit the admin role, which covers all resources; remove it");
     }
     Some(Group { name: table.get("group")?, role, within })
 }

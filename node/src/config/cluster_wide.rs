@@ -1,4 +1,4 @@
-//! The configuration of a whole cluster, as it is applied over the API.
+//! The cluster configuration that is applied over the API.
 
 use std::collections::BTreeSet;
 
@@ -9,7 +9,7 @@ use serde_json::Value;
 
 use crate::kinds::{KINDS, omitted};
 
-/// Sections that each node has for itself, beside those of kinds.
+/// The node-specific sections, in addition to those of kinds.
 const OWN: [&str; 11] = [
     "cluster", "node", "listen", "peers", "tls", "auth", "sinks", "secrets", "targets", "history",
     "alerts",

@@ -1,4 +1,4 @@
-//! Reads who the other nodes are, and by which certificates nodes know each other.
+//! Decodes `peers` and `tls`: the other nodes, and the certificates for mutual TLS.
 
 use std::path::PathBuf;
 
@@ -39,16 +39,16 @@ pub(super) const ADDRESS: Takes = Takes::Own(&Form {
     schema: || json!({"title": "host:port", "type": "string"}),
 });
 
-/// How a node takes part in a cluster of several.
+/// The settings for joining a multi-node cluster.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct Peers {
-    /// Where other nodes are reached; empty: this node founds a cluster by itself.
+    /// The addresses of the other nodes. If empty, this node bootstraps a cluster by itself.
     pub(crate) addresses: Vec<String>,
-    /// By which certificate it is known; none: it stays alone.
+    /// The files for mutual TLS. If `None`, the node runs alone.
     pub(crate) tls: Option<TlsFiles>,
 }
 
-/// Reads `peers` and `tls`. `place` says where a relative path starts.
+/// Decodes `peers` and `tls`. `place` resolves relative paths.
 pub(super) fn decode(root: &Table<'_>, place: &dyn Fn(&str, &str) -> PathBuf) -> Peers {
     let (addresses, section): (Vec<String>, _) = (root.value("peers"), root.table("tls"));
     if !addresses.is_empty() && section.is_none() {
@@ -67,7 +67,7 @@ pub(super) fn decode(root: &Table<'_>, place: &dyn Fn(&str, &str) -> PathBuf) ->
     Peers { addresses, tls }
 }
 
-/// A host's name or address, and a port.
+/// Decodes `host:port`, where the host is a name or an IP address.
 fn address(value: &Value) -> Result<String, String> {
     let text = value.as_str().unwrap_or_default();
     let parts = text.rsplit_once(':').filter(|(host, port)| {

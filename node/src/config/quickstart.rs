@@ -10,19 +10,20 @@ use super::sections::local_address;
 /// The document, embedded in the binary.
 pub(crate) const TEXT: &str = include_str!("../quickstart.yaml");
 
-/// What the document is called in messages.
+/// The name of the document in messages.
 const NAME: &str = "quickstart.yaml (embedded)";
 
-/// The document as it stands, its variables not yet replaced.
+/// Parses the document, without substituting its variables.
 pub(super) fn read() -> Result<Document, Invalid> {
     Document::parse(NAME, TEXT)
 }
 
-/// Replaces the variables by the values in force, after environment and flags had their say,
-/// so that the node watches itself where it really is.
+/// Substitutes the variables with the effective values, after environment and flag overrides, so that the node monitors
+/// its actual address and data directory.
 ///
 /// # Errors
-/// Where the node would only know its port once it listens, and so could not watch it.
+///
+/// The port is 0, so it is unknown until the node listens.
 pub(super) fn substitute(document: &mut Value) -> Result<(), &'static str> {
     let text = |pointer: &str| {
         document.pointer(pointer).and_then(Value::as_str).unwrap_or_default().to_owned()
@@ -30,7 +31,7 @@ pub(super) fn substitute(document: &mut Value) -> Result<(), &'static str> {
     let http = text("/listen/http");
     let address = http.parse::<SocketAddr>();
     if address.as_ref().is_ok_and(|address| address.port() == 0) {
-        return Err("has no port, but the quick start watches its own; set one, or use --config");
+        return Err("needs a fixed port, because the quick start monitors this address; set one, or use --config");
     }
     let http = address.map_or(http, |http| local_address(http).to_string());
     let data_dir = text("/node/data_dir");
@@ -39,7 +40,7 @@ pub(super) fn substitute(document: &mut Value) -> Result<(), &'static str> {
     Ok(())
 }
 
-/// The document is our own, so its depth is known.
+/// Recursion is safe, because the embedded document has a known depth.
 fn replace(value: &mut Value, variables: &[(&str, String)]) {
     match value {
         Value::String(text) => {

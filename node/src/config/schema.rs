@@ -13,7 +13,7 @@ use crate::kinds::{KINDS, SINKS};
 pub(crate) fn schema() -> Value {
     let mut sections: Value = KEYS.iter().map(|key| (key.name, of_key(key))).collect();
     sections["sinks"] = config::schema::sinks(SINKS);
-    // An empty `auth:` is rejected, because it would leave the node open.
+    // An empty `auth:` is rejected, because it would disable authentication.
     sections["auth"]["type"] = json!("object");
     config::schema::document(
         "The configuration of a Bellwether node and its cluster.",

@@ -1,4 +1,4 @@
-//! Reads the small sections: who the cluster and the node are, and where they listen.
+//! Decodes the `cluster`, `node` and `listen` sections.
 
 use std::{
     net::{IpAddr, SocketAddr},
@@ -31,7 +31,7 @@ pub(super) const CLUSTER: Key = Key::new(
     "The cluster that this node belongs to.",
 );
 
-/// A node without resources takes less than this.
+/// The lowest `memory_limit`. A node without resources uses less than this.
 const MIN_MEMORY: u64 = 64 << 20;
 const MAX_BYTES: u64 = 1 << 50;
 
@@ -106,37 +106,37 @@ const HOST: Takes = Takes::Own(&Form {
     schema: || json!({"title": "host name", "type": "string"}),
 });
 
-/// Who the cluster is.
+/// The `cluster` section.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Cluster {
-    /// The name that its people gave it.
+    /// The name of the cluster.
     pub(crate) name: String,
-    /// How many slices the resources have; read when the cluster is founded, fixed after.
+    /// The number of shards. It is read at bootstrap and fixed afterwards.
     pub(crate) shards: u32,
-    /// The node that founds it without being asked to, if there is to be one.
+    /// The node that bootstraps the cluster automatically, if any.
     pub(crate) founder: Option<String>,
-    /// Whether a node with the certificate of a silent one takes its place by itself.
+    /// If true, a node with the certificate of an unreachable member replaces that member automatically.
     pub(crate) replace_lost: bool,
 }
 
-/// Who and where this node is.
+/// The `node` section.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Node {
-    /// Its name; `host` checks name nodes by it.
+    /// The node name, which `host` checks refer to.
     pub(crate) name: String,
-    /// Its region; resources that name none are there, too.
+    /// The region of the node, and of resources that set none.
     pub(crate) region: Option<String>,
-    /// Its zone within the region.
+    /// The zone within the region.
     pub(crate) zone: Option<String>,
-    /// Where it keeps its state.
+    /// The directory for the node's state.
     pub(crate) data_dir: PathBuf,
-    /// What is kept free on the file system of its state, in bytes.
+    /// The free space to reserve on the file system of `data_dir`, in bytes.
     pub(crate) disk_reserve: Option<u64>,
-    /// How much memory it may use, in bytes.
+    /// The memory limit, in bytes.
     pub(crate) memory_limit: Option<u64>,
 }
 
-/// Where the node listens.
+/// The `listen` section.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Listen {
     /// REST, streams and metrics.
@@ -145,33 +145,33 @@ pub(crate) struct Listen {
     pub(crate) grpc: Grpc,
     /// Other nodes.
     pub(crate) peer: SocketAddr,
-    /// Where other nodes reach it, where that is another address than it listens on.
+    /// The address at which other nodes reach this one, if it differs from `peer`.
     pub(crate) advertise: Option<String>,
-    /// By which names clients ask for it, beside those that it knows by itself.
+    /// Additional host names that clients may use.
     pub(crate) hosts: Vec<HostName>,
-    /// By which certificate clients know it; if absent, they are spoken to in the clear.
+    /// The server certificate. If `None`, client connections are unencrypted.
     pub(crate) tls: Option<ListenTls>,
 }
 
-/// The files of the certificate that clients are shown.
+/// The files of the server certificate.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct ListenTls {
-    /// The certificate, and those that lead to an authority.
+    /// The certificate chain.
     pub(crate) cert: PathBuf,
-    /// Its private key.
+    /// The private key.
     pub(crate) key: PathBuf,
 }
 
-/// Where the node listens for gRPC.
+/// The gRPC listen address.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Grpc {
-    /// There, or the node does not run.
+    /// A configured address. The node fails to start if it cannot bind it.
     At(SocketAddr),
-    /// At its usual port of the loopback interface, where nobody else listens there.
+    /// The default port on the loopback interface, used only if it is free.
     Usual,
 }
 
-/// A listener that would speak to strangers in the clear.
+/// A listener that other machines can reach without both TLS and authentication.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error(
     "listen.{key} is {address}, which other machines can reach; set {lacking}, or listen on 127.0.0.1, or run with \
@@ -184,12 +184,12 @@ pub(crate) struct ExposedListener {
 }
 
 impl Listen {
-    /// How URLs of the API begin.
+    /// Returns the URL scheme of the API.
     pub(crate) fn scheme(&self) -> &'static str {
         if self.tls.is_some() { "https" } else { "http" }
     }
 
-    /// Where gRPC is listened for.
+    /// Returns the gRPC listen address.
     pub(crate) fn grpc(&self) -> SocketAddr {
         match self.grpc {
             Grpc::At(address) => address,
@@ -197,10 +197,10 @@ impl Listen {
         }
     }
 
-    /// Refuses addresses beyond this machine, unless clients have to show credentials over TLS, or that was asked for
-    /// with `--insecure`.
+    /// Rejects non-loopback addresses, unless both TLS and authentication are enabled or `--insecure` is set.
     ///
     /// # Errors
+    ///
     /// Names the first listener that other machines can reach.
     pub(crate) fn check_exposure(&self, auth: bool, insecure: bool) -> Result<(), ExposedListener> {
         let lacking = match (self.tls.is_some(), auth) {
@@ -209,7 +209,7 @@ impl Listen {
             (false, true) => "`listen.tls`",
             (false, false) => "`listen.tls` and `auth`",
         };
-        // Other nodes have to show a certificate.
+        // The peer listener is exempt, because it requires a client certificate.
         let all = [("http", self.http), ("grpc", self.grpc())];
         match all.into_iter().find(|(_, address)| !address.ip().is_loopback()) {
             Some((key, address)) if !insecure => Err(ExposedListener { key, address, lacking }),
@@ -218,7 +218,7 @@ impl Listen {
     }
 }
 
-/// The address at which this machine itself reaches a listener.
+/// Returns the address at which a listener is reachable from this machine.
 pub(super) fn local_address(listener: SocketAddr) -> SocketAddr {
     let ip = match listener.ip() {
         IpAddr::V4(ip) if ip.is_unspecified() => IpAddr::from([127, 0, 0, 1]),
@@ -237,7 +237,7 @@ pub(super) fn cluster(table: &Table<'_>) -> Cluster {
     }
 }
 
-/// `place` says where a relative path starts.
+/// `place` resolves relative paths.
 pub(super) fn node(table: &Table<'_>, place: &dyn Fn(&str, &str) -> PathBuf) -> Node {
     let data_dir = place(&table.at("data_dir"), &table.value::<String>("data_dir"));
     if let Some(file) = first_existing(&data_dir).filter(|path| !path.is_dir()) {
@@ -295,7 +295,7 @@ pub(super) fn pem_file(
     Some(path)
 }
 
-/// Sections whose shape is known but whose function is not in this version.
+/// Rejects reserved top-level keys that this version does not support.
 pub(super) fn later_sections(root: &mut Fields<'_>) {
     root.later(&["retention", "routes", "receivers"]);
 }

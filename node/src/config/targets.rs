@@ -1,4 +1,4 @@
-//! Reads `targets:`, which opens addresses to the checks that are declared over the API.
+//! Decodes `targets:`, the allowlist of addresses for checks that are declared over the API.
 
 use std::net::IpAddr;
 
@@ -24,10 +24,10 @@ const NETWORK: Takes = Takes::Own(&Form {
     schema: || json!({"title": "IP address or network", "type": "string"}),
 });
 
-/// What checks of the API may connect to, beside what they always may.
+/// Exceptions to the default address policy for checks that are declared over the API.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct Targets {
-    /// An address is a network of its own.
+    /// The allowed networks. A single address is stored as a /32 or /128.
     pub(crate) allow: Vec<IpNet>,
 }
 

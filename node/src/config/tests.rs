@@ -1,4 +1,4 @@
-//! Whole configurations: every kind of problem with its exact line, and what sound ones become.
+//! Tests of complete configurations: the exact line of each kind of error, and the result for valid files.
 
 mod history;
 #[cfg(feature = "pulsar")]
@@ -76,9 +76,9 @@ fn every_problem_is_listed_at_once_with_its_line_and_key() {
         "b.yaml:5: tls: `cert_file` is missing",
         "b.yaml:5: tls: `key_file` is missing",
         "b.yaml:5: tls.ca_file: cannot read ca.pem: No such file or directory (os error 2)",
-        "b.yaml:6: auth: is empty; write `auth: {}` to have all callers show a token, or remove the key",
+        "b.yaml:6: auth: is empty; write `auth: {}` to require a token from all callers, or remove the key",
         "b.yaml:8: sinks[0].kafka: `kafka` is not in this version",
-        "b.yaml:10: sinks[2]: a sink named `file` exists already; give one a `name`",
+        "b.yaml:10: sinks[2]: a sink named `file` already exists; set a unique `name`",
         "b.yaml:10: sinks[2].file.path: another sink writes to this file",
         "b.yaml:12: secrets.db.file: cannot read absent: No such file or directory (os error 2)",
         "b.yaml:14: resources[0].type: \"HOSTS\" is not a resource type, did you mean `HOST`?",
@@ -190,7 +190,7 @@ fn the_quick_start_watches_itself_where_it_listens() {
     assert!(config.document.to_string().find("${").is_none());
 }
 
-/// Where the first sink, which is a file, writes.
+/// Returns the path of the first sink, which must be a file sink.
 fn first_file(config: &Config) -> &Path {
     assert_eq!(config.sinks[0].kind.name, "file");
     Path::new(config.sinks[0].document["path"].as_str().unwrap())

@@ -2,7 +2,7 @@
 
 use config::overrides::{Kind, Overridable};
 
-/// Every value that a variable can take the place of, as `SECTION__KEY`.
+/// Every key that a variable can override, as `SECTION__KEY`.
 pub(super) const KNOWN: &[Overridable] = &[
     ("cluster__name", Kind::Text),
     ("cluster__shards", Kind::Number),

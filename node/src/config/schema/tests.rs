@@ -1,4 +1,4 @@
-//! The schema against the decoders and against the embedded document.
+//! Compares the schema with the decoders and with the embedded quick start.
 
 use std::collections::BTreeSet;
 
@@ -7,11 +7,11 @@ use serde_json::{Value, json};
 use super::*;
 use crate::config::{Config, Origins};
 
-/// Keys that decoders know only to refuse them as "not in this version".
+/// Reserved keys that the decoders reject as unsupported.
 const LATER: [&str; 7] =
     ["retention", "alerts", "routes", "receivers", "kafka", "webhook", "runbook"];
 
-/// What the decoder says is allowed where it meets a key that resembles nothing.
+/// Returns the keys that the decoder lists as allowed in an unknown-key error.
 fn decoder_keys(pointer: &str, document: &Value) -> BTreeSet<String> {
     let directory = tempfile::tempdir().unwrap();
     let file = directory.path().join("c.yaml");
@@ -121,7 +121,7 @@ fn the_yaml_reader_and_the_schema_agree_on_null_sections() {
     assert_eq!(violations(&schema(), document.value_mut(), ""), [""; 0]);
 }
 
-/// The structural part of JSON Schema that ours uses.
+/// Validates a value against the subset of JSON Schema that our schema uses.
 fn violations(schema: &Value, value: &Value, at: &str) -> Vec<String> {
     let mut found = Vec::new();
     if let Some(all) = schema["anyOf"].as_array()
@@ -143,7 +143,7 @@ fn violations(schema: &Value, value: &Value, at: &str) -> Vec<String> {
         }
         for required in schema["required"].as_array().into_iter().flatten() {
             if !object.contains_key(required.as_str().unwrap()) {
-                found.push(format!("{at}: lacks {required}"));
+                found.push(format!("{at}: {required} is missing"));
             }
         }
         for (key, value) in object {

@@ -1,4 +1,4 @@
-//! `history:`.
+//! Tests of the `history` section.
 
 use super::*;
 

@@ -1,10 +1,10 @@
-//! The way to a topic of Apache Pulsar.
+//! Tests of the Pulsar sink's configuration.
 
 use sink_pulsar::{PulsarAuth, PulsarCompression, PulsarTarget, PulsarTls};
 
 use super::*;
 
-/// The first sink, as it is opened.
+/// Returns the decoded settings of the first sink.
 fn topic(config: &Config) -> PulsarTarget {
     assert_eq!(config.sinks[0].kind.name, "pulsar");
     serde_json::from_value(config.sinks[0].document.clone()).unwrap()
@@ -103,7 +103,7 @@ fn what_is_wrong_with_a_pulsar_sink_is_said_where_it_stands() {
         "sinks[0].pulsar.topic: non-persistent://a/b/c",
         "sinks[0].pulsar.admin_url: x",
         "sinks[0].pulsar.token_file: cannot read gone",
-        "sinks[1]: set `file` or `pulsar`",
+        "sinks[1]: set only one of `file` or `pulsar`",
         "sinks[3].pulsar.topic: another sink publishes to this topic",
         "sinks[4]: the kind of sink is missing",
     ] {

@@ -1,4 +1,4 @@
-//! Rule files: their forms, and their bounds.
+//! Tests of the formats and limits of rule files.
 
 use std::collections::BTreeSet;
 
@@ -51,7 +51,7 @@ fn objects_whose_rules_would_be_lost_are_rejected_with_their_line() {
             format!("{good}\n---\n{}", object("PrometheusRules", "a")),
             "3: a PrometheusRules is not read",
         ),
-        (format!("{good}\n---\nroute: {{}}"), "2: a file holds one document"),
+        (format!("{good}\n---\nroute: {{}}"), "2: a file may contain only one document"),
         (
             "kind: ConfigMap\ndata: {}".to_owned(),
             "1: expected a rule file or a PrometheusRule, found a ConfigMap",
