@@ -1,5 +1,5 @@
-//! Generates gRPC from `proto/`, and the list of its methods: for each of them the table of who may call what has a line
-//! of the same name, or the crate does not compile.
+//! Generates the gRPC code from `proto/`, and the list of gRPC methods. Each method must have an entry of the same name
+//! in the permission table, or the crate does not compile.
 
 use std::{env, fs, io, path::PathBuf};
 
@@ -18,7 +18,7 @@ fn main() -> io::Result<()> {
     let description = out.join("bellwether.bin");
     tonic_prost_build::configure()
         .build_client(true)
-        // What many watches are told is written once: its resource is bytes already.
+        // Watch messages are encoded once and shared between watchers, so this type holds its resource as bytes.
         .extern_path(".bellwether.v1.WatchResourcesResponse", "crate::grpc::watch::Message")
         .file_descriptor_set_path(&description)
         .compile_protos(&files, &[PROTO.to_owned()])?;
@@ -26,7 +26,7 @@ fn main() -> io::Result<()> {
     fs::write(out.join("methods.rs"), methods(&described))
 }
 
-/// Each method's path, and the call of the same name.
+/// Generates a table that maps each method's path to the `Call` of the same name.
 fn methods(described: &FileDescriptorSet) -> String {
     let mut found = String::new();
     for file in &described.file {
@@ -38,6 +38,6 @@ fn methods(described: &FileDescriptorSet) -> String {
         }
     }
     format!(
-        "/// The methods of gRPC, each with the call that it is.\nconst METHODS: &[(&str, Call)] = &[{found}];"
+        "/// Maps each gRPC method path to its call.\nconst METHODS: &[(&str, Call)] = &[{found}];"
     )
 }

@@ -1,8 +1,8 @@
-//! Addresses that may be asked: behind TLS, or on this machine, where people try a provider out.
+//! Validation of provider URLs: HTTPS is required, except on loopback (for local testing).
 
 use url::{Host, Url};
 
-/// Whether only this machine is asked.
+/// Returns true if the URL's host is `localhost` or a loopback address.
 pub(crate) fn is_loopback(url: &Url) -> bool {
     match url.host() {
         Some(Host::Domain(name)) => name == "localhost",
@@ -12,7 +12,7 @@ pub(crate) fn is_loopback(url: &Url) -> bool {
     }
 }
 
-/// An issuer's address; `None` if it cannot be one (OpenID Connect Discovery 1.0, section 2).
+/// Parses an issuer URL. Returns `None` if it is invalid (OpenID Connect Discovery 1.0, section 2).
 pub(crate) fn issuer(text: &str) -> Option<Url> {
     let url = Url::parse(text).ok()?;
     let is_bare = url.username().is_empty()
@@ -23,8 +23,8 @@ pub(crate) fn issuer(text: &str) -> Option<Url> {
     (is_bare && is_safe).then_some(url)
 }
 
-/// A place that the issuer's metadata name. Only an issuer on this machine may name others here without TLS, so that
-/// no distant one has us ask what listens on loopback.
+/// Parses an endpoint URL from the issuer's metadata. Only a loopback issuer may use plain HTTP endpoints, so that a
+/// remote issuer cannot direct requests to services on loopback.
 pub(crate) fn endpoint(text: &str, issuer: &str) -> Option<Url> {
     let url = Url::parse(text).ok()?;
     let is_local = issuer.starts_with("http:") && url.scheme() == "http" && is_loopback(&url);

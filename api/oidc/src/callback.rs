@@ -1,4 +1,4 @@
-//! What a browser brings back from the provider.
+//! The authorization response that the browser brings back from the provider.
 
 use std::fmt;
 
@@ -6,26 +6,26 @@ use serde::Deserialize;
 
 use super::{Reason, metadata::Metadata, secrets::Secrets};
 
-/// The longest text of a provider that is shown, in characters.
+/// Maximum length of a provider's error text, in characters.
 const LONGEST: usize = 200;
 
-/// The query that the browser comes back with (OpenID Connect Core 1.0, sections 3.1.2.5 and 3.1.2.6).
+/// Query parameters of the callback (OpenID Connect Core 1.0, sections 3.1.2.5 and 3.1.2.6).
 #[derive(Clone, Default, Deserialize)]
 pub struct Callback {
-    /// Shows that this browser has begun the sign-in.
+    /// Proves that this browser started the sign-in.
     pub state: Option<String>,
-    /// Is given for a token.
+    /// Authorization code, to be exchanged for a token.
     pub code: Option<String>,
-    /// Who answers (RFC 9207).
+    /// Issuer of the response (RFC 9207).
     pub iss: Option<String>,
-    /// Why there is no code.
+    /// Error code, if authorization failed.
     pub error: Option<String>,
-    /// The same for people.
+    /// Human-readable description of the error.
     pub error_description: Option<String>,
 }
 
 impl Callback {
-    /// The code, if the answer is the provider's, and to this sign-in.
+    /// Returns the authorization code if the response comes from the provider and belongs to this sign-in.
     pub(crate) fn code(&self, secrets: &Secrets, metadata: &Metadata) -> Result<&str, Reason> {
         if self.state.as_deref() != Some(secrets.state()) {
             return Err(Reason::OtherSignIn);
@@ -49,7 +49,7 @@ impl fmt::Debug for Callback {
     }
 }
 
-/// A provider's error on one short line, without secrets that it might repeat.
+/// Formats a provider's error as one short line, redacting any secrets that it echoes.
 pub(crate) fn shown(error: &str, description: Option<&str>, secrets: &[&str]) -> String {
     let mut text = [error, description.unwrap_or_default()].join(" ");
     for secret in secrets.iter().filter(|secret| !secret.is_empty()) {

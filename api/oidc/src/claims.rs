@@ -1,4 +1,4 @@
-//! What a token says, and whether it counts here and now. Decides purely: the time is given.
+//! Validation of token claims. No I/O: the current time is a parameter.
 
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
@@ -8,7 +8,7 @@ use serde_json::{Map, Value};
 
 use super::{LEEWAY, Person, Reason, Rejected, Settings, groups::groups};
 
-/// What providers call a person, the best first.
+/// Claims that may hold a display name, in order of preference.
 const NAMES: [&str; 3] = ["name", "preferred_username", "email"];
 
 /// The claims of a token (OpenID Connect Core 1.0, section 2).
@@ -17,13 +17,13 @@ const NAMES: [&str; 3] = ["name", "preferred_username", "email"];
 pub(crate) struct Claims(Map<String, Value>);
 
 impl Claims {
-    /// Those of a token that anybody may have written: good for refusing it, and for nothing else.
+    /// Decodes the claims without verifying the signature. Use the result only to reject a token.
     pub(crate) fn unproven(token: &str) -> Result<Self, Reason> {
         insecure_decode_claims(token).map_err(|_| Reason::Malformed)
     }
 
-    /// Whether they are from the issuer, for us, and count now (section 3.1.3.7). `nonce` is that of the sign-in
-    /// whose answer this is.
+    /// Validates the issuer, audience and validity period (section 3.1.3.7). `nonce` is set if the token is the result
+    /// of a sign-in.
     pub(crate) fn check(
         &self,
         settings: &Settings,
@@ -50,7 +50,7 @@ impl Claims {
         Ok(())
     }
 
-    /// Whom they are about. Only proven ones may come here.
+    /// Returns the user that the claims describe. Call only after verifying the signature.
     pub(crate) fn person(&self, settings: &Settings) -> Result<Person, Rejected> {
         let subject = self.text("sub").filter(|subject| !subject.is_empty());
         Ok(Person {
@@ -62,7 +62,8 @@ impl Claims {
         })
     }
 
-    /// A token for several says who has asked for it, and that must be us: one of the others could else use it here.
+    /// Checks the audience. With several audiences, the authorized party (`azp`) must be this client too; otherwise
+    /// another audience could replay the token here.
     fn is_for_us(&self, settings: &Settings) -> bool {
         let is_us = |audience: &Value| audience.as_str().is_some_and(|name| settings.is_us(name));
         match self.0.get("aud") {
@@ -75,13 +76,13 @@ impl Claims {
         }
     }
 
-    /// When they no longer count, leeway included.
+    /// Returns the expiry time, including the leeway.
     fn expires_at(&self) -> Result<SystemTime, Reason> {
         let end = self.time("exp")?.and_then(|end| end.checked_add(LEEWAY));
         end.ok_or(Reason::Malformed)
     }
 
-    /// Seconds since 1970, fractions allowed (RFC 7519, section 2).
+    /// Parses a claim in Unix seconds, which may be fractional (RFC 7519, section 2).
     fn time(&self, name: &str) -> Result<Option<SystemTime>, Reason> {
         let Some(value) = self.0.get(name) else { return Ok(None) };
         let since = value.as_f64().and_then(|seconds| Duration::try_from_secs_f64(seconds).ok());

@@ -1,4 +1,4 @@
-//! Gives the code of a sign-in for a token (OpenID Connect Core 1.0, section 3.1.3).
+//! Exchanges an authorization code for a token (OpenID Connect Core 1.0, section 3.1.3).
 
 use reqwest::{Client, RequestBuilder, StatusCode};
 use serde::Deserialize;
@@ -8,7 +8,7 @@ use super::{
     Reason, Rejected, Settings, callback::shown, http, metadata::Metadata, secrets::Secrets,
 };
 
-/// One code, and what proves that it is ours.
+/// An authorization code and the credentials needed to redeem it.
 pub(crate) struct Exchange<'a> {
     pub(crate) settings: &'a Settings,
     pub(crate) redirect_uri: &'a Url,
@@ -16,7 +16,7 @@ pub(crate) struct Exchange<'a> {
     pub(crate) secrets: &'a Secrets,
 }
 
-/// How we say who we are.
+/// Client authentication method.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Method {
     Basic,
@@ -28,7 +28,7 @@ struct Granted {
     id_token: Option<String>,
 }
 
-/// RFC 6749, section 5.2.
+/// Error response of the token endpoint (RFC 6749, section 5.2).
 #[derive(Deserialize)]
 struct Denied {
     error: String,
@@ -36,7 +36,7 @@ struct Denied {
 }
 
 impl Exchange<'_> {
-    /// The ID token, not verified yet.
+    /// Requests the ID token. The caller must verify it.
     pub(crate) async fn id_token(&self, metadata: &Metadata) -> Result<String, Rejected> {
         let client = http::client(self.settings).await?;
         let place = metadata.token_endpoint()?;
@@ -51,7 +51,7 @@ impl Exchange<'_> {
                 return granted(&text);
             }
             let Ok(why) = serde_json::from_slice::<Denied>(&text) else {
-                return Err(Rejected::Unavailable(format!("{place}: it answers {status}")));
+                return Err(Rejected::Unavailable(format!("{place} returned {status}")));
             };
             let is_unknown = why.error == "invalid_client";
             denied = Some(why);
@@ -62,7 +62,8 @@ impl Exchange<'_> {
         Err(self.denied(denied, &secret))
     }
 
-    /// Not every provider says which way a client of ours has to take: if it does not know us, the other is tried.
+    /// Returns the authentication methods to try, in order. Not every provider advertises which one this client must
+    /// use, so the next is tried after `invalid_client`.
     fn methods(&self, metadata: &Metadata) -> Vec<Method> {
         if self.settings.client_secret_file.is_none() {
             return vec![Method::Form];
@@ -90,7 +91,7 @@ impl Exchange<'_> {
             .header("content-type", "application/x-www-form-urlencoded")
             .header("accept", "application/json")
             .body(form.finish());
-        // Both are encoded as in a form before they are put together (RFC 6749, section 2.3.1).
+        // The id and secret are form-encoded before they are joined (RFC 6749, section 2.3.1).
         let encoded =
             |text: &str| form_urlencoded::byte_serialize(text.as_bytes()).collect::<String>();
         match method {
@@ -99,7 +100,7 @@ impl Exchange<'_> {
         }
     }
 
-    /// What the secret's file holds; nothing for a public client.
+    /// Reads the client secret. Returns an empty string for a public client.
     async fn secret(&self) -> Result<String, Rejected> {
         let Some(path) = &self.settings.client_secret_file else { return Ok(String::new()) };
         let content = http::file(path, "client_secret_file").await?;
@@ -108,7 +109,7 @@ impl Exchange<'_> {
         let secret = text.trim_start_matches('\u{feff}').trim();
         if secret.is_empty() || secret.contains(char::is_control) {
             let problem =
-                format!("client_secret_file {} holds no secret on one line", path.display());
+                format!("client_secret_file {} must contain the secret on a single line", path.display());
             return Err(Rejected::Misconfigured(problem));
         }
         Ok(secret.to_owned())
@@ -116,7 +117,7 @@ impl Exchange<'_> {
 
     fn denied(&self, denied: Option<Denied>, secret: &str) -> Rejected {
         let Some(Denied { error, error_description }) = denied else {
-            let problem = "the provider takes no client secret, by its metadata; register another kind of client";
+            let problem = "the provider's metadata lists no supported way to send a client secret; register a different client type";
             return Rejected::Misconfigured(problem.to_owned());
         };
         let hidden = [self.code, self.secrets.verifier(), secret];
@@ -125,17 +126,17 @@ impl Exchange<'_> {
             return Reason::Refused(text).into();
         }
         let problem =
-            format!("the provider gives no token: {text}; check client_id and client_secret_file");
+            format!("the provider rejected the token request: {text}; check client_id and client_secret_file");
         Rejected::Misconfigured(problem)
     }
 }
 
 fn granted(text: &[u8]) -> Result<String, Rejected> {
-    // What serde says of an answer that holds tokens might quote it.
+    // Discard the serde error: it could quote tokens from the response.
     let granted: Option<Granted> = serde_json::from_slice(text).ok();
     let id_token = granted.and_then(|granted| granted.id_token);
     id_token.ok_or_else(|| {
-        let problem = "the provider sends no ID token; allow this client the scope `openid`";
+        let problem = "the provider returned no ID token; allow the `openid` scope for this client";
         Rejected::Misconfigured(problem.to_owned())
     })
 }

@@ -1,11 +1,11 @@
-//! The groups that a token names.
+//! Reads group membership from a token.
 
 use serde_json::{Map, Value};
 
 use super::Rejected;
 
-/// Reads a claim that holds one text or a list of texts. Without the claim there are no groups, unless the provider
-/// says that it has left them out.
+/// Reads a claim that holds a string or a list of strings. A missing claim means no groups, unless the provider
+/// indicates that it omitted them.
 pub(crate) fn groups(claims: &Map<String, Value>, name: &str) -> Result<Vec<String>, Rejected> {
     let listed = match claims.get(name) {
         None | Some(Value::Null) if are_left_out(claims, name) => {
@@ -19,13 +19,13 @@ pub(crate) fn groups(claims: &Map<String, Value>, name: &str) -> Result<Vec<Stri
         listed.iter().map(|group| group.as_str().map(str::to_owned)).collect();
     texts.ok_or_else(|| {
         let problem =
-            format!("the claim `{name}` holds no list of names; set groups_claim to one that does");
+            format!("the claim `{name}` is not a list of strings; set groups_claim to the claim that lists groups");
         Rejected::Misconfigured(problem)
     })
 }
 
-/// Entra ID names another place where a claim is to be had, or says only that there are groups, if a token would get
-/// too long (OpenID Connect Core 1.0, section 5.6.2).
+/// Detects group overage. If a token would be too long, Entra ID replaces the claim with a reference to another source,
+/// or with `hasgroups` (OpenID Connect Core 1.0, section 5.6.2).
 fn are_left_out(claims: &Map<String, Value>, name: &str) -> bool {
     let is_elsewhere = claims.get("_claim_names").is_some_and(|names| names.get(name).is_some());
     is_elsewhere || name == "groups" && claims.contains_key("hasgroups")
@@ -60,7 +60,7 @@ mod tests {
         let elsewhere = json!({"_claim_names": {"groups": "src1"}, "_claim_sources": {"src1": {}}});
         assert_eq!(read(elsewhere.clone(), "groups"), Err(Rejected::GroupsLeftOut));
         assert_eq!(read(json!({"hasgroups": true}), "groups"), Err(Rejected::GroupsLeftOut));
-        // Those of another claim are no matter.
+        // Overage of a different claim is irrelevant.
         assert_eq!(read(elsewhere, "roles"), Ok(Vec::new()));
         assert_eq!(read(json!({"hasgroups": true}), "roles"), Ok(Vec::new()));
     }

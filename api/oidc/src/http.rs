@@ -1,4 +1,4 @@
-//! Asks the provider: answers are bounded in size and time, and no redirect is followed.
+//! HTTP requests to the provider. Responses are limited in size and time, and redirects are not followed.
 
 use std::{io::Read, path::Path, time::Duration};
 
@@ -10,26 +10,26 @@ use url::Url;
 
 use super::{Rejected, Settings, address};
 
-/// How long an answer may take.
+/// Timeout of one request.
 const ANSWER: Duration = Duration::from_secs(10);
-/// The longest answer, in bytes.
+/// Maximum size of a response body, in bytes.
 const LONGEST: usize = 1 << 20;
-/// The longest file of authorities or of a secret, in bytes.
+/// Maximum size of a CA or secret file, in bytes.
 const LONGEST_FILE: u64 = 4 << 20;
 
-/// A client that trusts whom the settings trust now: files are read anew, because they may have been replaced.
+/// Builds an HTTP client. The CA file is read on every call, because it may have been rotated.
 pub(crate) async fn client(settings: &Settings) -> Result<Client, Rejected> {
     let issuer = address::issuer(&settings.issuer_url);
-    // A proxy knows another localhost.
+    // Bypass the proxy for loopback: its localhost is a different machine.
     let is_local = issuer.as_ref().is_some_and(address::is_loopback);
     let proxy = if is_local { Proxy::Direct } else { Proxy::Environment };
     let ca_certificates = match &settings.ca_file {
         Some(path) => Some(authorities(path).await?),
-        // There is none to verify, and a machine without trusted certificates can ask all the same.
+        // Plain HTTP needs no CA certificates, so it also works on a machine that has none.
         None => issuer.is_some_and(|url| url.scheme() == "http").then(Vec::new),
     };
     let builder = Builder { timeout: Some(ANSWER), proxy, ca_certificates, ..Builder::default() };
-    // It reads the authorities of the system.
+    // Building the client reads the system CA certificates, which blocks.
     let built = spawn_blocking(move || builder.build()).await;
     let failed =
         |problem: String| Rejected::Misconfigured(format!("cannot set up HTTPS: {problem}"));
@@ -38,11 +38,11 @@ pub(crate) async fn client(settings: &Settings) -> Result<Client, Rejected> {
 
 async fn authorities(path: &Path) -> Result<Vec<Certificate>, Rejected> {
     parse_ca_certificates(&file(path, "ca_file").await?).map_err(|_| {
-        Rejected::Misconfigured(format!("ca_file {} holds no PEM certificate", path.display()))
+        Rejected::Misconfigured(format!("ca_file {} contains no PEM certificate", path.display()))
     })
 }
 
-/// What a file holds that a setting names.
+/// Reads the file that `setting` refers to.
 pub(crate) async fn file(path: &Path, setting: &str) -> Result<Vec<u8>, Rejected> {
     let name = path.to_owned();
     let read = move || {
@@ -57,15 +57,15 @@ pub(crate) async fn file(path: &Path, setting: &str) -> Result<Vec<u8>, Rejected
     })
 }
 
-/// The status and the text of an answer; without one, why.
+/// Sends a request and returns the status and body, or an error message.
 pub(crate) async fn answer(request: RequestBuilder) -> Result<(StatusCode, Vec<u8>), String> {
     let mut answer = request.send().await.map_err(|error| root_cause(&error))?;
     let text = read_body(&mut answer, LONGEST).await.map_err(|error| root_cause(&error))?;
-    let text = text.ok_or_else(|| format!("its answer is longer than {} MiB", LONGEST >> 20))?;
+    let text = text.ok_or_else(|| format!("the response is larger than {} MiB", LONGEST >> 20))?;
     Ok((answer.status(), text))
 }
 
-/// A document that the provider publishes.
+/// Fetches and parses a JSON document from the provider.
 pub(crate) async fn document<T: DeserializeOwned>(
     client: &Client,
     at: &Url,
@@ -74,10 +74,10 @@ pub(crate) async fn document<T: DeserializeOwned>(
     let (status, text) =
         answer(client.get(at.clone())).await.map_err(|problem| failed(&problem))?;
     if status.is_redirection() {
-        return Err(failed("it sends on to elsewhere, which is not followed; check issuer_url"));
+        return Err(failed("redirects are not followed; check issuer_url"));
     }
     if status != StatusCode::OK {
-        return Err(failed(&format!("it answers {status}; check issuer_url")));
+        return Err(failed(&format!("the provider returned {status}; check issuer_url")));
     }
-    serde_json::from_slice(&text).map_err(|error| failed(&format!("it is not understood: {error}")))
+    serde_json::from_slice(&text).map_err(|error| failed(&format!("invalid response: {error}")))
 }

@@ -1,7 +1,7 @@
-//! What is known of the provider: its metadata and keys, fetched when they are first needed.
+//! Cache of the provider's metadata and keys, filled on first use.
 //!
-//! Invariant: one fetch runs at a time, for everybody who waits, and the next one does not begin before its pause is
-//! over, whatever tokens are sent.
+//! Invariant: at most one fetch runs at a time and is shared by all waiters. The next one does not start before the
+//! minimum interval has passed, whatever tokens are presented.
 
 use std::{sync::Arc, time::Duration};
 
@@ -16,18 +16,18 @@ use super::{
     metadata::{self, Metadata},
 };
 
-/// How long keys count before they are fetched again beside the work: one that was withdrawn counts no longer.
+/// Age after which the keys are refreshed in the background, so that withdrawn keys stop being accepted.
 const FRESH: Duration = Duration::from_secs(60 * 60);
-/// How long they count while the provider does not answer.
+/// Maximum age of cached keys while the provider is unreachable.
 const KEPT: Duration = Duration::from_secs(24 * 60 * 60);
-/// Between two fetches.
+/// Minimum interval between fetches.
 const PAUSE: Duration = Duration::from_secs(60);
-/// The same as long as there is nothing to go by.
+/// Minimum interval between fetches while the cache is empty.
 const SHORT_PAUSE: Duration = Duration::from_secs(5);
-/// How long a fetch may take, files included: less than a pause, so that none meets the next.
+/// Timeout of a fetch, including file reads. Shorter than `PAUSE`, so that fetches never overlap.
 const FETCH: Duration = Duration::from_secs(30);
 
-/// See the module.
+/// Shared cache of the provider's metadata and keys.
 #[derive(Clone)]
 pub(crate) struct Kept(Arc<Inner>);
 
@@ -42,20 +42,20 @@ struct State {
     latest: Option<Fetch>,
 }
 
-/// What the provider has said of itself.
+/// The provider's metadata and keys, as last fetched.
 pub(crate) struct Known {
     pub(crate) metadata: Metadata,
     pub(crate) keys: Keys,
     since: Instant,
 }
 
-/// The latest fetch: it runs, or its answer counts until the next one may begin.
+/// The latest fetch. It is either running, or its result is reused until the next one may start.
 struct Fetch {
     answer: Answer,
     next: Instant,
 }
 
-/// Goes on whether or not anybody waits: who has sent a token may give up at any moment.
+/// Result of a fetch. The fetch runs in its own task, because any waiting request may be cancelled.
 type Answer = Shared<BoxFuture<'static, Result<Arc<Known>, Rejected>>>;
 
 impl Kept {
@@ -63,7 +63,7 @@ impl Kept {
         Self(Arc::new(Inner { settings, state: Mutex::default() }))
     }
 
-    /// What is known, at most a day old.
+    /// Returns the metadata and keys, at most a day old.
     pub(crate) async fn current(&self) -> Result<Arc<Known>, Rejected> {
         let answer = {
             let mut state = self.0.state.lock();
@@ -71,7 +71,7 @@ impl Kept {
             match state.known.clone() {
                 Some(known) if known.since.elapsed() <= FRESH => return Ok(known),
                 Some(known) => {
-                    // Nobody waits for it.
+                    // Refresh in the background.
                     drop(self.fetch(&mut state));
                     return Ok(known);
                 }
@@ -81,7 +81,8 @@ impl Kept {
         answer.await
     }
 
-    /// What is known after `than`, which lacks a key. The same again if the provider was asked a moment ago.
+    /// Returns an entry newer than `than`, which is missing a key. Returns the same entry if the last fetch was too
+    /// recent.
     pub(crate) async fn newer(&self, than: &Arc<Known>) -> Result<Arc<Known>, Rejected> {
         let answer = {
             let mut state = self.0.state.lock();
@@ -93,7 +94,7 @@ impl Kept {
         answer.await
     }
 
-    /// The latest fetch, or the next one if its time has come.
+    /// Returns the latest fetch, or starts a new one if the minimum interval has passed.
     fn fetch(&self, state: &mut State) -> Answer {
         match &state.latest {
             Some(latest) if Instant::now() < latest.next => latest.answer.clone(),
@@ -110,7 +111,7 @@ impl Kept {
 fn begin(inner: Arc<Inner>) -> Answer {
     let running = tokio::spawn(async move {
         let fetched = timeout(FETCH, metadata::fetch(&inner.settings)).await;
-        let late = |_| Err(Rejected::Unavailable("it takes too long".to_owned()));
+        let late = |_| Err(Rejected::Unavailable("fetching its metadata and keys timed out".to_owned()));
         let fetched = fetched.unwrap_or_else(late);
         inner.state.lock().end(fetched)
     });
@@ -125,7 +126,7 @@ impl State {
         match &answer {
             Ok(known) => self.known = Some(Arc::clone(known)),
             Err(error) if self.known.is_some() => {
-                warn!(%error, "the keys of the OpenID Connect provider were not fetched; the known ones count on");
+                warn!(%error, "cannot refresh the keys of the OpenID Connect provider; using the cached keys");
             }
             Err(_) => {}
         }

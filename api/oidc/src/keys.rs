@@ -1,4 +1,4 @@
-//! The keys that the provider signs with (RFC 7517), and what they prove.
+//! The provider's signing keys (RFC 7517) and signature verification.
 
 use base64::{Engine, prelude::BASE64_URL_SAFE_NO_PAD};
 use jsonwebtoken::{
@@ -14,7 +14,7 @@ use super::{Reason, claims::Claims};
 /// The keys that verify signatures.
 pub(crate) struct Keys(Vec<Key>);
 
-/// The document that lists them.
+/// The JWKS document.
 #[derive(Deserialize)]
 pub(crate) struct KeySet {
     keys: Vec<Value>,
@@ -22,24 +22,24 @@ pub(crate) struct KeySet {
 
 struct Key {
     name: Option<String>,
-    /// Those that fit the key; all are asymmetric.
+    /// Algorithms that are valid for this key. All are asymmetric.
     algorithms: Vec<Algorithm>,
     key: DecodingKey,
 }
 
-/// What a token says of its signature.
+/// The parts of a token's header that identify its signature.
 pub(crate) struct Header {
     algorithm: Algorithm,
     key: Option<String>,
 }
 
 impl Keys {
-    /// Passes over what verifies no signature that we know: providers publish other keys beside.
+    /// Parses a key set, skipping unsupported keys: providers also publish keys for other purposes.
     pub(crate) fn of(set: KeySet) -> Self {
         Self(set.keys.into_iter().filter_map(Key::of).collect())
     }
 
-    /// The claims of a token that one of the keys has signed.
+    /// Verifies the token's signature and returns its claims.
     pub(crate) fn verify(&self, header: &Header, token: &str) -> Result<Claims, Reason> {
         let candidates = || self.0.iter().filter(|key| key.may_be(header));
         for key in candidates().filter(|key| key.algorithms.contains(&header.algorithm)) {
@@ -65,7 +65,7 @@ impl Key {
             AlgorithmParameters::OctetKeyPair(key) if key.curve == EllipticCurve::Ed25519 => {
                 vec![Algorithm::EdDSA]
             }
-            // Among them secrets, which whoever can read the document could sign with.
+            // This includes symmetric keys, with which anyone who can read the key set could sign tokens.
             _ => return None,
         };
         if let Some(only) = jwk.common.key_algorithm {
@@ -79,7 +79,7 @@ impl Key {
         is_for_signatures.then_some(Self { name: common.key_id, algorithms, key })
     }
 
-    /// Whether this may be the key that a token names. Both may leave the name out.
+    /// Returns true if the key ids match, or if the key or the token has none.
     fn may_be(&self, header: &Header) -> bool {
         match (&self.name, &header.key) {
             (Some(name), Some(named)) => name == named,
@@ -87,10 +87,10 @@ impl Key {
         }
     }
 
-    /// The claims, if this key has signed them.
+    /// Returns the claims if this key signed the token.
     fn verify(&self, algorithm: Algorithm, token: &str) -> Result<Option<Claims>, Reason> {
         let mut validation = Validation::new(algorithm);
-        // Claims are judged by `claims.rs`, which also knows of several audiences.
+        // Claims are validated in `claims.rs`, which also handles multiple audiences.
         validation.required_spec_claims.clear();
         (validation.validate_exp, validation.validate_aud) = (false, false);
         match decode(token, &self.key, &validation) {
@@ -102,7 +102,7 @@ impl Key {
 }
 
 impl Header {
-    /// Reads the first part of a token.
+    /// Parses the header of a token.
     pub(crate) fn of(token: &str) -> Result<Self, Reason> {
         #[derive(Deserialize)]
         struct Written {
@@ -124,8 +124,8 @@ impl Header {
     }
 }
 
-/// Whether a token is one of those that carry the name of their kind, and no access token: one that tells of a
-/// sign-out has the same issuer, subject and audience (RFC 8725, section 3.11).
+/// Returns true for explicitly typed JWTs other than access tokens. A logout token, for example, has the same issuer,
+/// subject and audience as an ID token (RFC 8725, section 3.11).
 fn is_of_another_kind(kind: &str) -> bool {
     let kind = kind.to_ascii_lowercase();
     let kind = kind.strip_prefix("application/").unwrap_or(&kind);

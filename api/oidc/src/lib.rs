@@ -1,10 +1,10 @@
-//! Knows people by an OpenID Connect provider: by a token that they send, or by having them sign in there.
+//! Authenticates users with an OpenID Connect provider, by bearer token or by browser sign-in.
 //!
-//! The code flow is our own (OpenID Connect Core 1.0, section 3.1, with PKCE, RFC 7636), because the crate
-//! `openidconnect` allows no leeway for clocks, never fetches keys again and brings a second set of cryptography.
+//! The authorization code flow (OpenID Connect Core 1.0, section 3.1, with PKCE, RFC 7636) is implemented here because
+//! the `openidconnect` crate allows no clock skew, never refreshes keys and brings a second cryptography stack.
 //!
-//! Invariants: a person is the issuer and the subject, never an email address. Nobody is known before the
-//! signature of the token was verified. No error and no `Debug` shows a token, a code or a secret.
+//! Invariants: a user is identified by issuer and subject, never by email address. No user is authenticated before the
+//! token's signature is verified. Errors and `Debug` output never contain a token, code or secret.
 
 mod address;
 mod callback;
@@ -35,64 +35,67 @@ pub use self::{
 };
 use self::{claims::Claims, exchange::Exchange, kept::Kept, keys::Header};
 
-/// The longest token that is read, in bytes.
+/// Maximum size of a token, in bytes.
 const LONGEST_TOKEN: usize = 16 << 10;
-/// How far the provider's clock may be from ours.
+/// Allowed clock skew between the provider and this node.
 const LEEWAY: Duration = Duration::from_secs(60);
 
-/// A provider whose word counts here. Cheap to clone; clones share what they know.
+/// A trusted OpenID Connect provider. Cheap to clone; clones share the key cache.
 #[derive(Clone)]
 pub struct Provider {
     settings: Arc<Settings>,
     kept: Kept,
 }
 
-/// Somebody whom the provider knows. Issuer and subject together say who it is, and stay the same.
+/// An authenticated user. Issuer and subject together form a stable identity.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Person {
-    /// The provider, as it calls itself.
+    /// Issuer URL of the provider.
     pub issuer: String,
-    /// The person's identifier there.
+    /// The user's id at the provider.
     pub subject: String,
-    /// What to call the person. Others may have the same name, and it may change.
+    /// Display name. It is neither unique nor stable.
     pub name: Option<String>,
-    /// The groups that the token names.
+    /// Groups listed in the token.
     pub groups: Vec<String>,
-    /// Until when the token counts, leeway included: by this machine's clock.
+    /// Expiry time of the token by the local clock, including the leeway.
     pub expires_at: SystemTime,
 }
 
-/// A sign-in that has begun.
+/// A sign-in in progress.
 #[derive(Debug)]
 pub struct Begun {
-    /// Where to send the browser.
+    /// Authorization URL to redirect the browser to.
     pub url: Url,
-    /// To be kept for this browser alone until it comes back, and used once.
+    /// Single-use secrets, to be stored for this browser only until it returns.
     pub secrets: Secrets,
 }
 
 impl Provider {
-    /// Knows the provider by its settings. Asks nobody yet, and reads no file.
+    /// Creates a provider from its settings, without any I/O.
     ///
     /// # Errors
-    /// Which setting cannot be right.
+    ///
+    /// Fails if a setting is invalid.
     pub fn new(settings: Settings) -> Result<Self, InvalidSettings> {
         let settings = Arc::new(settings.check()?);
         Ok(Self { kept: Kept::new(Arc::clone(&settings)), settings })
     }
 
-    /// Who has sent this token: an ID token or an access token (RFC 9068) of the provider.
+    /// Authenticates an ID token or access token (RFC 9068) issued by the provider.
     ///
     /// # Errors
-    /// [`Rejected`] says what to do next.
+    ///
+    /// See [`Rejected`] for how to handle each failure.
     pub async fn person(&self, token: &str) -> Result<Person, Rejected> {
         self.verified(token, None).await
     }
 
-    /// Begins a sign-in that returns to `redirect_uri`, which the provider must know.
+    /// Starts a sign-in that returns to `redirect_uri`, which must be registered with the provider.
     ///
     /// # Errors
-    /// [`Rejected`], but never for what somebody has sent.
+    ///
+    /// Fails if the provider is unreachable or misconfigured, never because of user input.
     pub async fn begin(&self, redirect_uri: &Url) -> Result<Begun, Rejected> {
         let known = self.kept.current().await?;
         let secrets = Secrets::new();
@@ -100,10 +103,11 @@ impl Provider {
         Ok(Begun { url, secrets })
     }
 
-    /// Ends a sign-in: who has come back. `redirect_uri` is the one that it began with.
+    /// Completes a sign-in and returns the user. `redirect_uri` must be the one passed to [`Provider::begin`].
     ///
     /// # Errors
-    /// [`Rejected`] says what to do next.
+    ///
+    /// See [`Rejected`] for how to handle each failure.
     pub async fn finish(
         &self,
         secrets: &Secrets,
@@ -123,8 +127,9 @@ impl Provider {
         }
         let now = SystemTime::now();
         let header = Header::of(token)?;
-        // What no signature could mend is refused first: an expired token of a key that is gone has expired, and is
-        // no reason to fetch keys. What counts is the look at the claims that are proven.
+        // Reject invalid claims before checking the signature, so that an expired token signed by a retired key is
+        // reported as expired and triggers no key fetch. The authoritative check is the one on the verified claims
+        // below.
         Claims::unproven(token)?.check(&self.settings, nonce, now)?;
         let known = self.kept.current().await?;
         let proven = match known.keys.verify(&header, token) {

@@ -1,4 +1,4 @@
-//! What the provider says of itself (OpenID Connect Discovery 1.0, section 3).
+//! Provider metadata (OpenID Connect Discovery 1.0, section 3).
 
 use serde::Deserialize;
 use url::Url;
@@ -7,32 +7,32 @@ use super::{Rejected, Settings, address, http, keys::Keys, secrets::Secrets};
 
 const WELL_KNOWN: &str = "/.well-known/openid-configuration";
 
-/// The discovery document, as far as it matters.
+/// The fields of the discovery document that are used here.
 #[derive(Debug, Deserialize)]
 pub(crate) struct Metadata {
     pub(crate) issuer: String,
     jwks_uri: String,
-    /// Issuers of machines' tokens alone have no place to sign in.
+    /// Absent for issuers that only issue machine tokens.
     authorization_endpoint: Option<String>,
     token_endpoint: Option<String>,
-    /// How clients say who they are; by HTTP Basic if absent.
+    /// Supported client authentication methods; HTTP Basic if absent.
     token_endpoint_auth_methods_supported: Option<Vec<String>>,
-    /// Whether it says who it is when it sends a browser back (RFC 9207).
+    /// True if authorization responses include `iss` (RFC 9207).
     #[serde(default, rename = "authorization_response_iss_parameter_supported")]
     pub(crate) names_itself: bool,
 }
 
-/// Fetches the document, and the keys at the place that it names.
+/// Fetches the discovery document and the key set that it points to.
 pub(crate) async fn fetch(settings: &Settings) -> Result<(Metadata, Keys), Rejected> {
     let client = http::client(settings).await?;
     let issuer = &settings.issuer_url;
     let at = [issuer.trim_end_matches('/'), WELL_KNOWN].concat();
-    let at = Url::parse(&at).map_err(|_| Rejected::Misconfigured(format!("{at} is no URL")))?;
+    let at = Url::parse(&at).map_err(|_| Rejected::Misconfigured(format!("{at} is not a valid URL; check issuer_url")))?;
     let metadata: Metadata = http::document(&client, &at).await?;
     if metadata.issuer != *issuer {
         let named = &metadata.issuer;
         let problem = format!(
-            "issuer_url is {issuer}, and the provider there calls itself {named}; write the same"
+            "issuer_url is {issuer}, but the provider reports its issuer as {named}; the two must match exactly"
         );
         return Err(Rejected::Misconfigured(problem));
     }
@@ -42,7 +42,7 @@ pub(crate) async fn fetch(settings: &Settings) -> Result<(Metadata, Keys), Rejec
 }
 
 impl Metadata {
-    /// Where a browser is sent to sign in (OpenID Connect Core 1.0, section 3.1.2.1).
+    /// Builds the authorization URL (OpenID Connect Core 1.0, section 3.1.2.1).
     pub(crate) fn sign_in(
         &self,
         settings: &Settings,
@@ -63,12 +63,12 @@ impl Metadata {
         Ok(url)
     }
 
-    /// Where a code is given for a token.
+    /// Returns the URL at which codes are exchanged for tokens.
     pub(crate) fn token_endpoint(&self) -> Result<Url, Rejected> {
         self.place("token_endpoint", self.token_endpoint.as_deref())
     }
 
-    /// Whether clients may say who they are in this way.
+    /// Returns true if the provider may support this client authentication method.
     pub(crate) fn takes(&self, method: &str) -> bool {
         let methods = self.token_endpoint_auth_methods_supported.as_ref();
         methods.is_none_or(|methods| methods.iter().any(|offered| offered == method))
@@ -76,7 +76,7 @@ impl Metadata {
 
     fn place(&self, name: &str, place: Option<&str>) -> Result<Url, Rejected> {
         place.and_then(|place| address::endpoint(place, &self.issuer)).ok_or_else(|| {
-            let problem = format!("the metadata of {} name no {name} behind TLS", self.issuer);
+            let problem = format!("the metadata of {} has no {name} with an https:// URL", self.issuer);
             Rejected::Misconfigured(problem)
         })
     }

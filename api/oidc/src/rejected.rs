@@ -1,69 +1,70 @@
-//! Why somebody is not known.
+//! Authentication errors.
 
 use super::LONGEST_TOKEN;
 
-/// What the caller does next.
+/// An authentication failure, classified by how the caller should handle it.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Rejected {
-    /// Refuse what was sent, and say why: the reason is safe to show to whoever sent it.
+    /// The credentials are invalid. The reason is safe to return to the client.
     #[error("{0}")]
     Invalid(#[from] Reason),
-    /// Ask to come back later. The text is for the log.
-    #[error("the OpenID Connect provider cannot be asked: {0}")]
+    /// The client should retry later. The text is for the log only.
+    #[error("the OpenID Connect provider is unavailable: {0}")]
     Unavailable(String),
-    /// Tell the administrator: nobody can sign in before a setting is changed. The text is for the log.
-    #[error("sign-in by OpenID Connect is not set up well: {0}")]
+    /// Sign-in cannot work until an administrator changes a setting. The text is for the log only.
+    #[error("OpenID Connect is misconfigured: {0}")]
     Misconfigured(String),
-    /// Refuse this person, who is known but whose groups are not, and show why: an administrator can help.
+    /// The user is authenticated, but the token omits their groups. Show the message, so that an administrator can fix
+    /// it.
     #[error(
-        "the OpenID Connect provider has left out the groups of this person, as Entra ID does above 200; have it send \
-         only groups that are assigned to this application, or name app roles in groups_claim"
+        "the OpenID Connect provider omitted this user's groups, as Entra ID does above 200 groups; configure it \
+         to send only groups assigned to this application, or use app roles in groups_claim"
     )]
     GroupsLeftOut,
 }
 
-/// What is wrong with what somebody sent. Holds nothing of it but what the provider says of an error.
+/// The reason why credentials are invalid. Contains no client input, except for the provider's error text.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Reason {
-    /// It was not read.
+    /// The token exceeds the size limit and was not parsed.
     #[error(
-        "the token is longer than {} KiB; have the provider name fewer groups in it",
+        "the token is larger than {} KiB; configure the provider to include fewer groups",
         LONGEST_TOKEN >> 10
     )]
     TooLong,
-    /// Nothing that a provider issues.
-    #[error("this is no whole, signed token (JWT) that says who somebody is")]
+    /// The token is not a well-formed ID or access token.
+    #[error("the token is not a complete, signed ID or access token (JWT)")]
     Malformed,
-    /// `none`, a secret that two would share, or one that we do not know.
+    /// The algorithm is `none`, symmetric or unknown.
     #[error(
-        "the token is signed by an algorithm that does not count here; have the provider use RS256, ES256 or EdDSA"
+        "the token's signature algorithm is not supported; configure the provider to use RS256, ES256 or EdDSA"
     )]
     Algorithm,
-    /// It may be forged, or the provider has changed its keys a moment ago.
+    /// The token is forged, or the provider has just rotated its keys.
     #[error(
-        "the provider publishes no key that this token is signed by; if it has just changed its keys, try again in a \
-         minute"
+        "the token is signed with a key that the provider does not publish; if the keys were just rotated, retry \
+         in a minute"
     )]
     UnknownKey,
-    /// It is forged or damaged.
-    #[error("the token is not signed by the key that it names")]
+    /// The token is forged or corrupted.
+    #[error("the token's signature is invalid")]
     Signature,
-    /// Of somebody whom we do not ask.
+    /// The issuer is not the configured one.
     #[error("the token is from another issuer")]
     Issuer,
-    /// It tells another application who somebody is.
+    /// The audience does not include this client.
     #[error("the token is meant for another application")]
     Audience,
-    /// It has counted.
+    /// The token has expired.
     #[error("the token has expired: sign in again")]
     Expired,
-    /// It will count.
-    #[error("the token does not count yet: the clocks of the provider and of this machine differ")]
+    /// The token's `iat` or `nbf` is in the future.
+    #[error("the token is not valid yet: check the clocks of the provider and of this node")]
     NotYetValid,
-    /// The answer does not belong to what this browser has begun.
-    #[error("this is the answer to another sign-in: begin again")]
+    /// The response does not match the sign-in that this browser started.
+    #[error("this response belongs to a different sign-in: sign in again")]
     OtherSignIn,
-    /// The provider's own words.
-    #[error("the provider has refused the sign-in: {0}")]
+    /// The provider returned this error.
+    #[error("the provider rejected the sign-in: {0}")]
     Refused(String),
 }

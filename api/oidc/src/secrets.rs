@@ -1,4 +1,4 @@
-//! What ties an answer to the browser that began, and to nobody else.
+//! Secrets that bind an authorization response to the browser that started the sign-in.
 
 use std::fmt;
 
@@ -6,14 +6,14 @@ use base64::{Engine, prelude::BASE64_URL_SAFE_NO_PAD};
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
-/// The secrets of one sign-in. Whoever had them, and the answer of the provider, could take the person's place.
+/// The secrets of one sign-in. Together with the provider's response, they are enough to impersonate the user.
 #[derive(Clone, Serialize, Deserialize)]
 pub struct Secrets {
-    /// Comes back with the browser.
+    /// Returned in the callback.
     state: String,
-    /// Comes back in the token.
+    /// Returned in the ID token.
     nonce: String,
-    /// Proves to the provider that who asks for the token is who began (PKCE, RFC 7636).
+    /// Proves to the provider that the token request comes from the client that started the sign-in (PKCE, RFC 7636).
     verifier: String,
 }
 
@@ -22,7 +22,7 @@ impl Secrets {
         Self { state: random(), nonce: random(), verifier: random() }
     }
 
-    /// What the browser comes back with, by which a server may find these secrets again.
+    /// Returns the `state` parameter, by which a server can look up these secrets on callback.
     #[must_use]
     pub fn state(&self) -> &str {
         &self.state
@@ -36,7 +36,7 @@ impl Secrets {
         &self.verifier
     }
 
-    /// What the provider may know of the verifier before (RFC 7636, section 4.2).
+    /// Returns the PKCE code challenge (RFC 7636, section 4.2).
     pub(crate) fn challenge(&self) -> String {
         BASE64_URL_SAFE_NO_PAD.encode(Sha256::digest(&self.verifier))
     }
@@ -48,7 +48,7 @@ impl fmt::Debug for Secrets {
     }
 }
 
-/// 256 bits that nobody can guess.
+/// Returns 256 random bits, Base64-encoded.
 fn random() -> String {
     BASE64_URL_SAFE_NO_PAD.encode(rand::random::<[u8; 32]>())
 }

@@ -1,48 +1,47 @@
-//! What an administrator says of the provider.
+//! Configuration of the provider.
 
 use std::path::PathBuf;
 
 use super::address;
 
-/// The scope that makes a request one of OpenID Connect.
+/// The scope that marks a request as OpenID Connect.
 const OPENID: &str = "openid";
 
-/// The provider, and who we are to it.
+/// Provider and client settings.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Settings {
-    /// The issuer exactly as its own documents write it. A text, because to a parsed URL `https://HOST` and
-    /// `https://HOST/` are the same, and to a provider they are not.
+    /// The issuer, exactly as in its discovery document. Stored as a string because providers distinguish
+    /// `https://HOST` from `https://HOST/`, and a parsed URL does not.
     pub issuer_url: String,
-    /// What the provider calls us.
+    /// Client id registered with the provider.
     pub client_id: String,
-    /// The file that holds the secret between us; absent for a public client. It is read at each sign-in.
+    /// File with the client secret; absent for a public client. It is read at each sign-in.
     pub client_secret_file: Option<PathBuf>,
-    /// What is asked for at a sign-in; `openid` always is.
+    /// Scopes to request; `openid` is always included.
     pub scopes: Vec<String>,
-    /// The claim that names a person's groups; usually `groups`.
+    /// The claim that lists a user's groups; usually `groups`.
     pub groups_claim: String,
-    /// The authorities that the provider's certificate may be of, in PEM; those of the system if absent. It is read
-    /// at each use.
+    /// CA certificates (PEM) used to verify the provider; the system's if absent. The file is read at each use.
     pub ca_file: Option<PathBuf>,
-    /// Audiences, beside `client_id`, whose tokens count here: of a command line's own client, say.
+    /// Audiences to accept in addition to `client_id`, such as the client of a command-line tool.
     pub also_audiences: Vec<String>,
 }
 
-/// A setting that cannot be right.
+/// An invalid setting.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum InvalidSettings {
-    /// It is not shown, because it may hold a password.
+    /// The issuer URL is invalid. It is not quoted, because it may contain a password.
     #[error(
-        "issuer_url is no address of a provider; write it as its own documents do: https://HOST/…, without a user, a \
-         query or a fragment (http:// only for a provider on this machine)"
+        "issuer_url is invalid; use the issuer from the provider's discovery document: https://HOST/…, without a \
+         user, query or fragment (http:// is allowed only on loopback)"
     )]
     Issuer,
-    /// Nothing would be meant for us.
-    #[error("client_id is empty; write what the provider calls this application")]
+    /// The client id is empty.
+    #[error("client_id is empty; set it to the client id registered with the provider")]
     ClientId,
-    /// Nobody would have groups.
+    /// The groups claim is empty.
     #[error(
-        "groups_claim is empty; write the name of the claim that lists groups, usually `groups`"
+        "groups_claim is empty; set it to the claim that lists groups, usually `groups`"
     )]
     GroupsClaim,
 }
@@ -64,7 +63,7 @@ impl Settings {
         Ok(self)
     }
 
-    /// Whether an application that a token names is this one.
+    /// Returns true if tokens for `audience` are accepted.
     pub(crate) fn is_us(&self, audience: &str) -> bool {
         self.client_id == audience || self.also_audiences.iter().any(|also| also == audience)
     }

@@ -1,4 +1,4 @@
-//! When the provider is asked, and what counts while it does not answer.
+//! Tests of key fetching, caching and provider outages.
 
 use std::time::Duration;
 
@@ -46,7 +46,7 @@ async fn a_new_key_counts_within_a_minute_and_a_withdrawn_one_for_an_hour() {
     mock.publishes(&[new.public()]);
     provider.person(&by_former).await.unwrap();
     pass(HOUR).await;
-    // Who comes then does not wait for the new keys.
+    // This request is served from the cache while the keys are refreshed.
     provider.person(&by_former).await.unwrap();
     mock.until_asked(KEYS, 3).await;
     while provider.person(&by_former).await.is_ok() {
@@ -98,12 +98,12 @@ async fn answers_without_an_end_are_cut_off() {
     let token = signer.token(&claims(&mock.url));
     mock.says(KEYS, Answer::Endless);
     let rejected = provider(&mock.url).person(&token).await.unwrap_err();
-    assert!(rejected.to_string().contains("longer than 1 MiB"), "{rejected}");
+    assert!(rejected.to_string().contains("larger than 1 MiB"), "{rejected}");
     mock.says(KEYS, Answer::Never);
     let provider = provider(&mock.url);
     let waiting = tokio::spawn(async move { provider.person(&token).await });
     mock.until_asked(KEYS, 2).await;
-    // From here on, time passes as fast as nobody has anything to do.
+    // From here on, the clock advances whenever the runtime is idle.
     tokio::time::pause();
     let began = tokio::time::Instant::now();
     let rejected = waiting.await.unwrap().unwrap_err();

@@ -1,4 +1,4 @@
-//! Sign-in and tokens, at a real provider and at one that answers what no good provider would.
+//! Tests of sign-in and tokens, against a real provider and against a misbehaving mock.
 
 mod fetching;
 mod mock;
@@ -12,7 +12,7 @@ use std::time::Duration;
 
 use bellwether_oidc::{Provider, Settings};
 
-/// What `Settings` of a test say, but for what it is about.
+/// Default settings for tests.
 fn settings(issuer: &str) -> Settings {
     Settings {
         issuer_url: issuer.to_owned(),
@@ -29,7 +29,7 @@ fn provider(issuer: &str) -> Provider {
     Provider::new(settings(issuer)).unwrap()
 }
 
-/// Lets time pass for what is tested, without waiting for it.
+/// Advances the Tokio clock without waiting.
 async fn pass(time: Duration) {
     tokio::time::pause();
     tokio::time::advance(time).await;

@@ -1,4 +1,4 @@
-//! A provider that answers what a test wants, and remembers what it was asked.
+//! A mock provider that returns configured responses and records requests.
 
 use std::{
     collections::HashMap,
@@ -26,7 +26,7 @@ pub(crate) enum Answer {
     Never,
 }
 
-/// See the module. It ends with the test.
+/// The mock provider. It stops when dropped.
 pub(crate) struct Mock {
     pub(crate) url: String,
     record: Arc<Record>,
@@ -44,7 +44,7 @@ trait Stream: AsyncRead + AsyncWrite + Send + Unpin {}
 impl<S: AsyncRead + AsyncWrite + Send + Unpin> Stream for S {}
 
 impl Mock {
-    /// One that publishes these keys.
+    /// Starts a mock that publishes `keys`.
     pub(crate) async fn start(keys: &[Value]) -> Self {
         Self::behind(None, keys).await
     }
@@ -79,20 +79,20 @@ impl Mock {
         self.record.answers.lock().unwrap().insert(path.to_owned(), answer);
     }
 
-    /// All requests to a path, heads and bodies.
+    /// Returns all requests to `path`, with headers and body.
     pub(crate) fn asked(&self, path: &str) -> Vec<String> {
         let asked = self.record.asked.lock().unwrap();
         asked.iter().filter(|request| path_of(request) == path).cloned().collect()
     }
 
-    /// Waits until it was asked so often for a path.
+    /// Waits until `path` has been requested `times` times.
     pub(crate) async fn until_asked(&self, path: &str, times: usize) {
         while self.asked(path).len() < times {
             self.record.arrived.notified().await;
         }
     }
 
-    /// Nobody answers any more.
+    /// Stops the server.
     pub(crate) async fn stop(&mut self) {
         self.server.abort();
         assert!((&mut self.server).await.unwrap_err().is_cancelled());
@@ -116,7 +116,7 @@ async fn serve(listener: TcpListener, tls: Option<TlsAcceptor>, record: Arc<Reco
                     Err(_) => return,
                 },
             };
-            // Who gives up reads no further, which is an error here and none of the test.
+            // A write error only means that the client disconnected.
             let _ = record.answer(stream).await;
         });
     }
@@ -160,7 +160,7 @@ fn path_of(request: &str) -> &str {
     request.split(' ').nth(1).unwrap_or_default()
 }
 
-/// A request with its body.
+/// Reads one request, including its body.
 async fn read(stream: &mut dyn Stream) -> std::io::Result<String> {
     let mut text = String::new();
     loop {

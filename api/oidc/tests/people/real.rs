@@ -1,4 +1,4 @@
-//! At a certified provider, as a browser signs in (`scripts/components oidc-provider`).
+//! Browser sign-in against a certified provider (`scripts/components oidc-provider`).
 
 use std::time::{Duration, SystemTime};
 
@@ -21,7 +21,7 @@ struct Scene {
     _directory: tempfile::TempDir,
 }
 
-/// None, and a line that says why, if this machine cannot have the provider.
+/// Starts the provider. Reports a skip and returns `None` if it is not available on this machine.
 async fn begin(name: &str) -> Option<Scene> {
     let program = match IdentityProvider::available().await {
         Ok(program) => program,
@@ -43,7 +43,7 @@ impl Scene {
         Provider::new(self.settings.clone()).unwrap()
     }
 
-    /// What a browser comes back with that signs in to this account.
+    /// Signs in to `account` and returns the callback parameters.
     async fn callback(&self, begun: &Begun, account: &str) -> Callback {
         let mut browser = Browser::new().unwrap();
         let back = browser.sign_in(&begun.url, account, &self.back).await.unwrap();
@@ -58,9 +58,9 @@ impl Scene {
         }
     }
 
-    /// An ID token as a command line gets one that signs people in by itself.
+    /// Obtains an ID token the way a command-line tool with its own sign-in would.
     async fn id_token(&self, account: &str) -> String {
-        // Another node, so that those under test learn nothing by it.
+        // Use a separate `Provider`, so that the cache of the one under test is not filled.
         let begun = self.provider().begin(&self.back).await.unwrap();
         let callback = self.callback(&begun, account).await;
         let secrets = serde_json::to_value(&begun.secrets).unwrap();
@@ -82,7 +82,7 @@ impl Scene {
 
 #[tokio::test]
 async fn integration_oidc_somebody_signs_in() {
-    let Some(scene) = begin("oidc::somebody_signs_in").await else { return };
+    let Some(scene) = begin("oidc::user_signs_in").await else { return };
     let provider = scene.provider();
     let begun = provider.begin(&scene.back).await.unwrap();
     let callback = scene.callback(&begun, "operator").await;
@@ -91,7 +91,7 @@ async fn integration_oidc_somebody_signs_in() {
     assert_eq!(person.name.as_deref(), Some("The operator"));
     assert_eq!(person.groups, ["operators", "everybody"]);
     assert!(person.expires_at > SystemTime::now());
-    // A code counts once.
+    // A code can be used only once.
     let again = provider.finish(&begun.secrets, &scene.back, &callback).await.unwrap_err();
     assert!(matches!(again, Rejected::Invalid(Reason::Refused(_))), "{again:?}");
     assert!(!again.to_string().contains(&callback.code.unwrap()), "{again}");
@@ -103,7 +103,7 @@ async fn integration_oidc_somebody_signs_in() {
 
 #[tokio::test]
 async fn integration_oidc_tokens_count_while_keys_change_and_while_the_provider_is_down() {
-    let Some(mut scene) = begin("oidc::tokens_count_while_keys_change").await else { return };
+    let Some(mut scene) = begin("oidc::tokens_stay_valid_during_key_rotation").await else { return };
     let provider = scene.provider();
     let former = scene.id_token("viewer").await;
     assert_eq!(provider.person(&former).await.unwrap().groups, ["viewers", "everybody"]);

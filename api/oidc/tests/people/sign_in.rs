@@ -1,4 +1,4 @@
-//! Sign-ins that do not go as they should, and what they send.
+//! Tests of the requests sent during sign-in, and of failed sign-ins.
 
 use std::path::PathBuf;
 
@@ -44,14 +44,14 @@ impl Scene {
         self.provider.finish(secrets, &self.back, &callback).await.map(drop)
     }
 
-    /// The provider gives a token for the next code.
+    /// Makes the provider return a token for the next code.
     fn grants(&self, nonce: &Value) {
         let token = self.signer.token(&but(&self.mock.url, &json!({"nonce": nonce})));
         self.mock.says(TOKEN, Answer::Json(200, json!({"id_token": token, "access_token": "a"})));
     }
 }
 
-/// What a server would keep of the secrets.
+/// Returns a field of the secrets as a server would store it.
 fn kept(secrets: &Secrets, name: &str) -> String {
     serde_json::to_value(secrets).unwrap()[name].as_str().unwrap().to_owned()
 }
@@ -183,7 +183,7 @@ async fn what_an_administrator_has_to_mend_is_named() {
     for content in ["", "\n", "two\nlines"] {
         std::fs::write(&scene.secret_file, content).unwrap();
         let unread = scene.finish(&secrets, back_with(&secrets)).await.unwrap_err();
-        assert!(unread.to_string().contains("holds no secret on one line"), "{unread}");
+        assert!(unread.to_string().contains("must contain the secret on a single line"), "{unread}");
     }
     std::fs::remove_file(&scene.secret_file).unwrap();
     let gone = scene.finish(&secrets, back_with(&secrets)).await.unwrap_err();

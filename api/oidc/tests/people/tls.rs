@@ -1,4 +1,4 @@
-//! The authorities that the provider's certificate may be of.
+//! Tests of verifying the provider's certificate.
 
 use std::sync::Arc;
 
@@ -37,5 +37,5 @@ async fn a_provider_is_believed_by_its_certificate() {
     assert!(rejected.to_string().contains("certificate"), "{rejected}");
     let rejected = trusting("none.pem", "nothing").person(&token).await.unwrap_err();
     assert!(matches!(rejected, Rejected::Misconfigured(_)), "{rejected:?}");
-    assert!(rejected.to_string().contains("none.pem holds no PEM certificate"), "{rejected}");
+    assert!(rejected.to_string().contains("none.pem contains no PEM certificate"), "{rejected}");
 }

@@ -1,4 +1,4 @@
-//! Tokens, good and bad, and the keys that sign them.
+//! Helpers that build valid and invalid tokens, and their signing keys.
 
 use std::{
     sync::LazyLock,
@@ -10,16 +10,16 @@ use jsonwebtoken::{Algorithm, EncodingKey, crypto::sign, jwk::Jwk};
 use rcgen::{KeyPair, PKCS_RSA_SHA256, RsaKeySize};
 use serde_json::{Value, json};
 
-/// Where the key itself begins within PKCS #8, for RSA keys of 2048 bits.
+/// Offset of the key within PKCS #8, for 2048-bit RSA keys.
 const RSA_WITHIN: usize = 26;
 
-/// Takes a moment to make.
+/// Shared between tests, because it is slow to generate.
 static RSA: LazyLock<EncodingKey> = LazyLock::new(|| {
     let key = KeyPair::generate_rsa_for(&PKCS_RSA_SHA256, RsaKeySize::_2048).unwrap();
     EncodingKey::from_rsa_der(&key.serialize_der()[RSA_WITHIN..])
 });
 
-/// A key with a name.
+/// A signing key with a key id.
 pub(crate) struct Signer {
     name: &'static str,
     key: EncodingKey,
@@ -32,12 +32,12 @@ impl Signer {
         Self { name, key, algorithm: Algorithm::ES256 }
     }
 
-    /// One of those that most providers sign with.
+    /// Returns an RS256 signer, as most providers use.
     pub(crate) fn rsa(name: &'static str) -> Self {
         Self { name, key: RSA.clone(), algorithm: Algorithm::RS256 }
     }
 
-    /// What the provider publishes of it.
+    /// Returns the public key as a JWK.
     pub(crate) fn public(&self) -> Value {
         let mut key =
             serde_json::to_value(Jwk::from_encoding_key(&self.key, self.algorithm).unwrap())
@@ -55,7 +55,7 @@ impl Signer {
         self.with(&self.header(), claims)
     }
 
-    /// A token whose header says what it wants.
+    /// Signs a token with an arbitrary header.
     pub(crate) fn with(&self, header: &Value, claims: &Value) -> String {
         let message = message(header, claims);
         let signature = sign(message.as_bytes(), &self.key, self.algorithm).unwrap();
@@ -63,7 +63,7 @@ impl Signer {
     }
 }
 
-/// A token that is signed with a shared secret, or not at all if there is none.
+/// Builds a token signed with a shared secret, or unsigned if the secret is empty.
 pub(crate) fn by_secret(header: &Value, claims: &Value, secret: &[u8]) -> String {
     let message = message(header, claims);
     let signature = EncodingKey::from_secret(secret)
@@ -76,7 +76,7 @@ fn message(header: &Value, claims: &Value) -> String {
     [header, claims].map(|part| BASE64_URL_SAFE_NO_PAD.encode(part.to_string())).join(".")
 }
 
-/// Claims that count for five minutes.
+/// Returns claims that are valid for five minutes.
 pub(crate) fn claims(issuer: &str) -> Value {
     json!({
         "iss": issuer,
@@ -89,7 +89,7 @@ pub(crate) fn claims(issuer: &str) -> Value {
     })
 }
 
-/// The same with some of them changed; null takes one away.
+/// Returns the default claims with `changes` applied; null removes a claim.
 pub(crate) fn but(issuer: &str, changes: &Value) -> Value {
     let mut claims = claims(issuer);
     for (name, value) in changes.as_object().unwrap() {
@@ -99,7 +99,7 @@ pub(crate) fn but(issuer: &str, changes: &Value) -> Value {
     claims
 }
 
-/// So many seconds from now, since 1970.
+/// Returns the Unix time `from_now` seconds from now.
 pub(crate) fn seconds(from_now: i64) -> i64 {
     let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap().as_secs();
     i64::try_from(now).unwrap() + from_now

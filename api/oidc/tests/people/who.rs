@@ -1,4 +1,4 @@
-//! Whose token counts, and why another does not.
+//! Tests of which tokens are accepted, and of the reasons for rejection.
 
 use std::time::{Duration, UNIX_EPOCH};
 
@@ -11,7 +11,7 @@ use super::{
     tokens::{Signer, but, by_secret, claims, seconds},
 };
 
-/// A provider with one key, and somebody who asks it.
+/// Starts a mock with one key, and a client for it.
 async fn begin() -> (Mock, Signer, Provider) {
     let signer = Signer::new("a");
     let mock = Mock::start(&[signer.public()]).await;
@@ -110,7 +110,7 @@ async fn only_a_private_key_signs() {
         let token = by_secret(&json!({"alg": none, "kid": "a"}), &claims, b"");
         assert_eq!(refused(&provider, &token).await, Reason::Algorithm, "{none}");
     }
-    // What everybody can read is no secret.
+    // The public key must not be usable as an HMAC secret.
     let public = signer.public();
     for secret in [public["n"].to_string(), public.to_string()] {
         let token = by_secret(&json!({"alg": "HS256", "kid": "a"}), &claims, secret.as_bytes());
@@ -177,7 +177,7 @@ async fn a_token_that_names_nobody_is_none_of_a_person() {
         let token = signer.token(&but(&mock.url, &json!({"sub": nobody})));
         assert_eq!(refused(&provider, &token).await, Reason::Malformed, "{nobody}");
     }
-    // It tells that somebody has signed out.
+    // A logout token.
     let header = json!({"alg": "ES256", "kid": "a", "typ": "logout+jwt"});
     let token = signer.with(&header, &claims(&mock.url));
     assert_eq!(refused(&provider, &token).await, Reason::Malformed);
@@ -192,7 +192,7 @@ async fn groups_are_none_or_left_out() {
     let rejected = provider.person(&signer.token(&claims)).await.unwrap_err();
     assert_eq!(rejected, Rejected::GroupsLeftOut);
     assert!(rejected.to_string().contains("assigned to this application"), "{rejected}");
-    // Nobody else can have an administrator told so.
+    // A forged token must not trigger this message.
     assert_eq!(refused(&provider, &Signer::new("a").token(&claims)).await, Reason::Signature);
 }
 
