@@ -1,7 +1,7 @@
-//! Who asks, and what they may: the same for REST and gRPC.
+//! Authentication and authorization, shared by REST and gRPC.
 //!
-//! Without `auth:` in the configuration anybody may do everything. With it nobody may do anything that [`table`] does
-//! not give them.
+//! Without `auth:` in the configuration, every caller may do everything. With it, callers may do only what [`table`]
+//! grants them.
 
 mod admit;
 mod asked;

@@ -1,5 +1,5 @@
-//! Alerts, silences and incidents. What is under `/api/v2` has the form of Alertmanager's API, and so the description
-//! of this node's API leaves it out.
+//! Alerts, silences and incidents. The routes under `/api/v2` implement Alertmanager's API and are therefore not part
+//! of the OpenAPI document.
 
 pub(crate) mod alertmanager;
 mod incidents;
@@ -27,7 +27,7 @@ use crate::{
     state::ApiState,
 };
 
-/// Each route that others describe, with the call that it is.
+/// Returns the routes that are not in the OpenAPI document, each with its call.
 pub(crate) fn routes() -> Vec<(Call, &'static str, MethodRouter<ApiState>)> {
     vec![
         (Call::ListAlerts, "/api/v2/status", get(alertmanager::status)),
@@ -43,12 +43,12 @@ pub(crate) fn routes() -> Vec<(Call, &'static str, MethodRouter<ApiState>)> {
     ]
 }
 
-/// The alerting of the node.
+/// Returns the node's alerting service.
 pub(crate) fn pager(api: &ApiState) -> Result<&Pager, ApiError> {
     api.hooks()
         .pager
         .as_ref()
-        .ok_or_else(|| ApiError::new(Kind::NotFound, "this node has no alerting"))
+        .ok_or_else(|| ApiError::new(Kind::NotFound, "alerting is not enabled on this node"))
 }
 
 impl From<Trouble> for ApiError {
@@ -60,7 +60,7 @@ impl From<Trouble> for ApiError {
     }
 }
 
-/// An error as Alertmanager tells it: a text in JSON.
+/// An error in Alertmanager's format: a JSON string.
 struct Refusal(StatusCode, String);
 
 impl Refusal {
@@ -87,7 +87,7 @@ impl IntoResponse for Refusal {
     }
 }
 
-/// A body of at most so many bytes. Keys that are not known are passed over, as Alertmanager does.
+/// Parses a JSON body of limited size. Unknown keys are ignored, as in Alertmanager.
 async fn lenient<T: DeserializeOwned>(
     api: &ApiState,
     request: Request,
@@ -98,39 +98,39 @@ async fn lenient<T: DeserializeOwned>(
         .map_err(|why| Refusal::bad(format!("the body cannot be read: {why}")))
 }
 
-/// The values of a parameter.
+/// Returns all values of a query parameter.
 fn values(query: Option<&str>, name: &str) -> Vec<String> {
     let pairs = url::form_urlencoded::parse(query.unwrap_or_default().as_bytes());
     pairs.filter(|(key, _)| key == name).map(|(_, value)| value.into_owned()).collect()
 }
 
-/// The matchers of the parameter `filter`.
+/// Parses the matchers in the `filter` parameter.
 fn filter(query: Option<&str>) -> Result<alerts::Matchers, Refusal> {
     let all = values(query, "filter");
     if all.concat().len() > 8_192 || all.concat().matches('~').count() > 20 {
-        return Err(Refusal::bad("a filter has at most 8,192 bytes and 20 patterns"));
+        return Err(Refusal::bad("a filter may have at most 8,192 bytes and 20 regular expressions"));
     }
     let all = all.iter().map(|one| one.parse::<alerts::Matchers>()).collect::<Result<Vec<_>, _>>();
     Ok(alerts::Matchers(all.map_err(Refusal::bad)?.into_iter().flat_map(|one| one.0).collect()))
 }
 
-/// A time that a client has sent. Go's zero time is none.
+/// Parses a timestamp from a client. Go's zero time is treated as absent.
 fn time(text: Option<&str>) -> Result<Option<WallTime>, String> {
     let given = text.filter(|text| !text.is_empty() && !text.starts_with("0001-"));
     given
         .map(|text| {
             WallTime::parse_rfc3339(text)
-                .ok_or_else(|| format!("{text:.40?} is no time in RFC 3339"))
+                .ok_or_else(|| format!("{text:.40?} is not an RFC 3339 timestamp"))
         })
         .transpose()
 }
 
-/// Text that stays text in a page.
+/// Escapes text for HTML.
 pub(crate) fn escaped(text: &str) -> String {
     text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;").replace('"', "&quot;")
 }
 
-/// A page that loads nothing and runs nothing.
+/// Builds an HTML page whose content security policy forbids scripts and external resources.
 pub(crate) fn html(title: &str, body: &str) -> Response {
     let headers = [
         ("content-type", "text/html; charset=utf-8"),

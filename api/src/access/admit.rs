@@ -1,4 +1,4 @@
-//! Lets in who may make a call, before anything of its body is read.
+//! Authenticates and authorizes a call before its body is read.
 
 use axum::{
     extract::{Request, State},
@@ -17,10 +17,10 @@ use crate::{
     state::ApiState,
 };
 
-/// As much of credentials as is looked at.
+/// Maximum size of a credential, in bytes.
 const LONGEST: usize = 16 * 1024;
 
-/// Around the handler of each route.
+/// Middleware that wraps the handler of every route.
 pub(crate) async fn guard(
     State((api, call)): State<(ApiState, Call)>,
     mut request: Request,
@@ -36,10 +36,11 @@ pub(crate) async fn guard(
     }
 }
 
-/// Who makes a call, if they may.
+/// Authenticates the caller and checks that it may make `call`.
 ///
 /// # Errors
-/// 401 if that is not known, 403 if they may not, 429 if they ask too much.
+///
+/// 401 if it is not authenticated, 403 if it is not authorized, 429 if it is rate-limited.
 pub(crate) async fn admit(
     api: &ApiState,
     call: Call,
@@ -68,7 +69,7 @@ async fn who(
     let needs = call.needs();
     let known = match identify(api, headers, from).await {
         Ok(known) => known,
-        // Whoever asks whether the node is well is told so, whatever else they say.
+        // Public calls such as health checks succeed even with invalid credentials.
         Err(_) if needs == Needs::Nothing => None,
         Err(error) => return Err(api.pace().refused(from).err().unwrap_or(error)),
     };
@@ -88,7 +89,7 @@ async fn who(
 
 type Identity = (Who, Role, Reach);
 
-/// Who has sent these credentials; nobody if there are none.
+/// Authenticates the request. Returns `None` if it has no credentials.
 async fn identify(
     api: &ApiState,
     headers: &HeaderMap,
@@ -100,7 +101,7 @@ async fn identify(
     let text = credentials(headers)?.or_else(|| cookie(headers, Cookie::Session.name(api)));
     let Some(text) = text else { return Ok(None) };
     let people = api.hooks().access.as_ref().and_then(|access| access.people.as_ref());
-    // Tokens of this cluster have no dot, and those of a provider have two (RFC 7519).
+    // Cluster tokens contain no dot; a provider's JWTs contain two (RFC 7519).
     if let Some(people) = people.filter(|_| text.contains('.')) {
         return people.known(text).await.map(Some);
     }
@@ -110,7 +111,7 @@ async fn identify(
     Ok(Some((who, token.role, Reach::new(token.within.clone()))))
 }
 
-/// What the caller says of itself.
+/// Returns the bearer token from the `Authorization` header, if there is one.
 pub(super) fn credentials(headers: &HeaderMap) -> Result<Option<&str>, ApiError> {
     let mut lines = headers.get_all(AUTHORIZATION).iter();
     let Some(line) = lines.next() else { return Ok(None) };
@@ -125,7 +126,7 @@ pub(super) fn credentials(headers: &HeaderMap) -> Result<Option<&str>, ApiError>
     Err(unknown("expected `Authorization: Bearer` and a token"))
 }
 
-/// A cookie of a browser.
+/// Returns the value of the cookie named `wanted`.
 pub(super) fn cookie<'a>(headers: &'a HeaderMap, wanted: &str) -> Option<&'a str> {
     let lines = headers.get_all(COOKIE).iter().filter_map(|line| line.to_str().ok());
     let mut cookies = lines.flat_map(|line| line.split(';'));
@@ -145,12 +146,12 @@ pub(super) fn allow(call: Call, role: Role, reach: &Reach) -> Result<(), ApiErro
         let roles: Vec<&str> =
             Role::ALL.into_iter().filter(|role| role.has(right)).map(Role::as_str).collect();
         let detail =
-            format!("the role {role} may not {}; that takes {}", verb(right), roles.join(" or "));
+            format!("the role {role} may not {}; this requires {}", verb(right), roles.join(" or "));
         return Err(ApiError::new(Kind::Forbidden, detail));
     }
     if whole && !reach.is_all() {
         let detail = format!(
-            "this cannot be had for the resources that match {} alone; it takes a token without a selector",
+            "this call cannot be limited to the resources that match {}; use a token without a selector",
             reach.selector()
         );
         return Err(ApiError::new(Kind::Forbidden, detail));
@@ -160,14 +161,14 @@ pub(super) fn allow(call: Call, role: Role, reach: &Reach) -> Result<(), ApiErro
 
 const fn verb(right: Right) -> &'static str {
     match right {
-        Right::See => "see resources",
-        Right::Report => "report how resources are",
-        Right::Change => "change resources or announce maintenance",
+        Right::See => "view resources",
+        Right::Report => "report observations",
+        Right::Change => "change resources or schedule maintenance",
         Right::Manage => "manage the cluster",
     }
 }
 
-/// Nobody knows who it is (RFC 9110, section 15.5.2).
+/// Builds a 401 error with a `WWW-Authenticate` challenge (RFC 9110, section 15.5.2).
 pub(super) fn unknown(why: impl Into<String>) -> ApiError {
     let challenge = [(WWW_AUTHENTICATE, HeaderValue::from_static("Bearer realm=\"bellwether\""))];
     ApiError::new(Kind::Unknown, why).with_headers(challenge.into_iter().collect())

@@ -1,4 +1,4 @@
-//! The context of a handler, and for whom it works.
+//! Extractor that gives a handler the API state, bound to the caller.
 
 use axum::{extract::FromRequestParts, http::request::Parts};
 
@@ -8,7 +8,7 @@ use crate::{
     state::ApiState,
 };
 
-/// What a handler asks, in its caller's name.
+/// The API state, acting on behalf of the authorized caller.
 pub(crate) struct Asked(pub(crate) ApiState);
 
 impl FromRequestParts<ApiState> for Asked {
@@ -17,8 +17,8 @@ impl FromRequestParts<ApiState> for Asked {
     async fn from_request_parts(parts: &mut Parts, state: &ApiState) -> Result<Self, ApiError> {
         match parts.extensions.get::<Caller>() {
             Some(caller) => Ok(Self(state.asked_by(caller.clone()))),
-            // Nobody has let it in: there is no way here but through the guard.
-            None => Err(ApiError::new(Kind::Internal, "the call has no guard")),
+            // Unreachable unless a route was added without the authorization middleware.
+            None => Err(ApiError::new(Kind::Internal, "the route has no authorization middleware")),
         }
     }
 }

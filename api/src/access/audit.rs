@@ -1,7 +1,7 @@
-//! `/api/v1/audit`: who has changed what.
+//! `/api/v1/audit`: the audit log.
 //!
-//! Each shard and `meta` keep a log of their own, whose entries are chained by digests. The list merges them by time; the
-//! export gives one as it is stored, so that anybody can verify it.
+//! Each shard and `meta` has its own hash-chained log. The list endpoint merges them by time. The export endpoint
+//! returns one log as stored, so that it can be verified independently.
 
 use axum::{
     Json,
@@ -22,19 +22,19 @@ use crate::{
 
 const ROWS: u64 = 100;
 const MAX_ROWS: u64 = 1_000;
-/// Entries of an export unless told otherwise, and the most.
+/// Default and maximum number of entries in an export.
 const LINES: u64 = 1_000;
 const MAX_LINES: u64 = 5_000;
 const LAST: &str = "bellwether-audit-last";
 
-/// Lists changes, the newest first: who, what, from where, and how it was before and after.
+/// Lists audit log entries, newest first: the caller, the call, the client address, and the state before and after.
 #[utoipa::path(
     get, path = "/api/v1/audit", tag = "access", operation_id = "listAudit",
     params(
-        ("since" = Option<String>, Query, description = "How far back, such as `24h`; all that is kept if absent", format = "bellwether-span"),
-        ("limit" = Option<u64>, Query, description = "The most changes: 100 unless told", minimum = 1, maximum = 1000),
+        ("since" = Option<String>, Query, description = "How far back to list, such as `24h`. Default: all retained entries", format = "bellwether-span"),
+        ("limit" = Option<u64>, Query, description = "Maximum number of entries. Default: 100", minimum = 1, maximum = 1000),
     ),
-    responses((status = 200, description = "The changes", body = Vec<Object>))
+    responses((status = 200, description = "The audit log entries", body = Vec<Object>))
 )]
 pub(crate) async fn list_audit(Asked(api): Asked, mut query: Query) -> Result<Response, ApiError> {
     let since = query.take("since", str::parse::<Millis>);
@@ -52,7 +52,7 @@ pub(crate) async fn list_audit(Asked(api): Asked, mut query: Query) -> Result<Re
     Ok((Stamp::own(api.own_revision()), Json(entries)).into_response())
 }
 
-/// `meta`'s, and that of each shard.
+/// Returns the ids of all audit logs: `None` for `meta`, then each shard.
 fn logs(shards: &Shards) -> impl Iterator<Item = Option<ShardId>> + use<> {
     std::iter::once(None).chain(shards.shard_ids().map(Some))
 }
@@ -63,17 +63,17 @@ async fn newest(shards: &Shards, log: Option<ShardId>, limit: u64) -> Result<Aud
     shards.audited(log, last.saturating_sub(limit), most).await
 }
 
-/// Gives entries of one log as they are stored, a line each: `{"sha256":"…","entry":{…}}`. The digest is that of the
-/// entry's text, and each entry names that of the one before in `previous`.
+/// Exports one audit log as stored, one entry per line: `{"sha256":"…","entry":{…}}`. The digest covers the entry's
+/// text, and each entry has the digest of its predecessor in `previous`.
 #[utoipa::path(
     get, path = "/api/v1/audit/export", tag = "access", operation_id = "exportAudit",
     params(
-        ("shard" = Option<u32>, Query, description = "Of this shard; of the cluster itself if absent", minimum = 0),
-        ("after" = Option<u64>, Query, description = "Only entries with a greater number", minimum = 0),
-        ("limit" = Option<u64>, Query, description = "The most entries: 1000 unless told", minimum = 1, maximum = 5000),
+        ("shard" = Option<u32>, Query, description = "The shard whose log to export. Default: the cluster-wide log", minimum = 0),
+        ("after" = Option<u64>, Query, description = "Return only entries with a greater number", minimum = 0),
+        ("limit" = Option<u64>, Query, description = "Maximum number of entries. Default: 1000", minimum = 1, maximum = 5000),
     ),
     responses((status = 200, description = "The entries", body = String, content_type = "text/plain",
-        headers(("Bellwether-Audit-Last" = u64, description = "The number of the last entry there is"))))
+        headers(("Bellwether-Audit-Last" = u64, description = "Number of the last entry in the log"))))
 )]
 pub(crate) async fn export_audit(
     Asked(api): Asked,

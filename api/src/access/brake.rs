@@ -1,4 +1,5 @@
-//! Has somebody wait for a refusal who asks too much: each connection then asks little, whatever its client does.
+//! Delays responses to rate-limited callers by 0.5 to 1.5 s. This limits the request rate of each connection even if
+//! the client ignores `Retry-After`.
 
 use std::{
     sync::{
@@ -10,13 +11,13 @@ use std::{
 
 use tokio::time::sleep;
 
-/// About what `Retry-After` asks for: the least, and how much more it may be.
+/// Minimum delay and maximum jitter, in milliseconds; roughly the value of `Retry-After`.
 const PAUSE: [u64; 2] = [500, 1_000];
-/// Steps by the golden ratio are spread evenly, so that those who were refused together do not come back together.
+/// Golden-ratio steps spread the jitter evenly, so that callers rejected together do not retry together.
 const STEP: u64 = 618;
 static REFUSED: AtomicU64 = AtomicU64::new(0);
 
-/// Goes with a request, and is asked once there is an answer.
+/// Request extension that marks the response as one to delay.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Brake(Arc<AtomicBool>);
 
@@ -25,7 +26,7 @@ impl Brake {
         self.0.store(true, Relaxed);
     }
 
-    /// Waits if it was pulled.
+    /// Sleeps if the request was rate-limited.
     pub(crate) async fn hold(&self) {
         if self.0.load(Relaxed) {
             let [least, more] = PAUSE;

@@ -1,4 +1,4 @@
-//! Who asks.
+//! The identity of a caller.
 
 use std::{fmt, net::IpAddr, sync::Arc};
 
@@ -9,54 +9,54 @@ use serde_json::{Value, json};
 use super::{Call, Reach, admit};
 use crate::error::ApiError;
 
-/// Where a request comes from.
+/// The origin of a request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Peer {
-    /// Another machine, a proxy, or this one.
+    /// A TCP client or proxy.
     Address(IpAddr),
-    /// A user of this machine, by the node's own socket.
+    /// A local user (by uid) on the node's Unix socket.
     Local(u32),
 }
 
-/// Somebody who has made a call. Where access is not limited, that may be anybody.
+/// The caller of a request. Holds `None` if authentication is disabled.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Caller(Option<Arc<Known>>);
 
-/// What is known of a caller.
+/// Identity and permissions of a caller.
 #[derive(Debug)]
 struct Known {
     who: Who,
-    /// None of a stranger, who may make few calls.
+    /// `None` for an anonymous caller, who may only make public calls.
     role: Option<Role>,
     reach: Reach,
     from: Option<Peer>,
     call: Call,
 }
 
-/// By what somebody is known.
+/// The authenticated principal.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Who {
-    /// Nothing.
+    /// No credentials.
     Stranger,
-    /// A token.
+    /// A cluster token.
     Token {
-        /// Its public part.
+        /// Public id of the token.
         id: String,
-        /// Whom it is for.
+        /// Name of the token's holder.
         name: String,
-        /// Whether that is somebody who has signed in, maybe more than once.
+        /// True for a sign-in session. One user can have several.
         is_session: bool,
     },
-    /// A provider, for as long as its word counts.
+    /// A user with a token from the OpenID Connect provider.
     Person {
-        /// The provider and the person's number there: names and addresses change hands.
+        /// Subject and issuer. Names and email addresses are not used, because they can be reassigned.
         id: String,
-        /// The name, for people.
+        /// Display name.
         name: String,
-        /// Until then.
+        /// Expiry time of the token.
         until: WallTime,
     },
-    /// The socket in the node's data directory.
+    /// A user of the Unix socket in the node's data directory.
     Local(u32),
 }
 
@@ -69,17 +69,17 @@ impl Caller {
         Self(Some(Arc::new(Known { who, role, reach, from, call })))
     }
 
-    /// The resources that are there for it.
+    /// Returns the set of resources that the caller can access.
     pub(crate) fn reach(&self) -> &Reach {
         self.0.as_ref().map_or(Reach::ALL, |known| &known.reach)
     }
 
-    /// Whether it may be told more than whether the node is well.
+    /// Returns true unless the caller is anonymous and thus limited to basic health information.
     pub(crate) fn is_known(&self) -> bool {
         self.0.as_ref().is_none_or(|known| known.who != Who::Stranger)
     }
 
-    /// Refuses another call than the one that it was let in for, unless it may make that, too.
+    /// Authorizes an additional call, other than the one that the request was admitted for.
     pub(crate) fn may(&self, call: Call) -> Result<(), ApiError> {
         match self.0.as_ref().map(|known| known.role) {
             None => Ok(()),
@@ -88,7 +88,7 @@ impl Caller {
         }
     }
 
-    /// Whether its credentials still count: streams outlast them.
+    /// Returns true if the credentials are still valid. Streams can outlive them.
     pub(crate) fn still_counts(&self, shards: &Shards) -> bool {
         match self.0.as_ref().map(|known| &known.who) {
             Some(Who::Token { id, .. }) => {
@@ -100,7 +100,7 @@ impl Caller {
         }
     }
 
-    /// How people call it; empty where access is not limited.
+    /// Returns the display name; empty if authentication is disabled.
     pub(crate) fn name(&self) -> String {
         let known = self.0.as_ref();
         known.map_or_else(String::new, |known| match known.who.name() {
@@ -109,7 +109,7 @@ impl Caller {
         })
     }
 
-    /// Who is counted together with it; nobody where access is not limited.
+    /// Returns the key under which the caller is rate-limited; `None` if authentication is disabled.
     pub(crate) fn payer(&self) -> Option<String> {
         self.0.as_ref().map(|known| match &known.who {
             Who::Token { name, is_session: true, .. } => name.clone(),
@@ -117,7 +117,7 @@ impl Caller {
         })
     }
 
-    /// Where it asks from, as far as that is known.
+    /// Returns the origin of the request, if known.
     pub(super) fn from(&self) -> Option<Peer> {
         self.0.as_ref()?.from
     }
@@ -126,7 +126,7 @@ impl Caller {
         self.0.as_ref().map(|known| &known.who)
     }
 
-    /// What is remembered of it, if anything is.
+    /// Returns the caller's fields for an audit record; `None` if authentication is disabled.
     pub(super) fn remembered(&self) -> Option<Value> {
         let Known { who, role, reach, from, call } = &**self.0.as_ref()?;
         Some(json!({
@@ -139,7 +139,7 @@ impl Caller {
         }))
     }
 
-    /// For the caller itself.
+    /// Returns the id, name and role, for showing to the caller.
     pub(super) fn shown(&self) -> Option<(String, &str, Option<Role>)> {
         let known = self.0.as_ref()?;
         Some((known.who.id(known.from), known.who.name(), known.role))
@@ -147,7 +147,7 @@ impl Caller {
 }
 
 impl Who {
-    /// What tells it from all others; of a stranger the address.
+    /// Returns a unique id. For an anonymous caller this is its address.
     fn id(&self, from: Option<Peer>) -> String {
         match self {
             Self::Stranger => from.map_or_else(|| "stranger".to_owned(), |from| from.to_string()),

@@ -1,4 +1,4 @@
-//! What is remembered of a change: who asked for it, from where, and how it was before and is after.
+//! Builds audit records: the caller, its address, and the state before and after a change.
 
 use model::{Resource, ResourceSpec, hexadecimal};
 use raft::Deed;
@@ -10,22 +10,22 @@ use crate::{
     state::ApiState,
 };
 
-/// The longest declaration that is remembered as a whole, in bytes; of longer ones it is the digest.
+/// Maximum size of a document in an audit record, in bytes. Larger ones are replaced by their digest.
 const LONGEST: usize = 16 * 1024;
 
-/// What is changed, for the audit log.
+/// The changed object, for the audit log.
 #[derive(Debug, Default)]
 pub(crate) struct Object<'a> {
-    /// Such as the id of a resource.
+    /// Name of the object, such as a resource id.
     pub(crate) name: &'a str,
-    /// Null if there was none.
+    /// Null if the object is being created.
     pub(crate) before: Value,
-    /// Null if there will be none.
+    /// Null if the object is being deleted.
     pub(crate) after: Value,
 }
 
 impl ApiState {
-    /// What is remembered of the caller and what it changes; nothing if access is not limited.
+    /// Builds the audit record for a change by the caller; `None` if authentication is disabled.
     pub(crate) fn deed(&self, object: Object<'_>) -> Option<Deed> {
         let mut deed = self.caller().remembered()?;
         deed["object"] = json!(object.name);
@@ -35,26 +35,26 @@ impl ApiState {
         Some(Deed { text: deed.to_string(), within })
     }
 
-    /// Has it remembered that the caller asks for something that no group does.
+    /// Writes an audit record for an action that does not go through a Raft group.
     pub(crate) async fn remember(&self, object: Object<'_>) -> Result<(), ApiError> {
         let Some(deed) = self.deed(object) else { return Ok(()) };
         let kept = self.shards().by(Some(deed)).remember().await?;
         kept.map_err(|why| refusal(&why, &"audit log"))
     }
 
-    /// Whether changes are remembered at all: what was before is read for that alone.
+    /// Returns true if changes are audited. The previous state is read only in that case.
     pub(crate) fn remembers(&self) -> bool {
         self.hooks().access.is_some()
     }
 
-    /// A declaration as the audit log has it: without secrets.
+    /// Serializes a declaration for the audit log, with secrets redacted.
     pub(crate) fn as_declared(&self, spec: &ResourceSpec) -> Value {
         let mut shown = spec.to_json();
         shown["check"] = self.kinds().shown(&spec.check);
         shown
     }
 
-    /// The same of one that there may be.
+    /// Serializes a resource's generation and declaration for the audit log; null if it does not exist.
     pub(crate) fn as_it_was(&self, resource: Option<&Resource>) -> Value {
         resource.map_or(Value::Null, |resource| {
             let generation = resource.identity.generation.0;

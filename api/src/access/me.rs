@@ -1,4 +1,4 @@
-//! `GET /api/v1/me`: who the caller is to this node.
+//! `GET /api/v1/me`: the caller's identity.
 
 use axum::{
     Json,
@@ -10,22 +10,22 @@ use utoipa::ToSchema;
 use super::Asked;
 use crate::{error::ApiError, headers::Stamp, query::NoQuery};
 
-/// Who asks, and what they may.
+/// The caller's identity and permissions.
 #[derive(Serialize, Deserialize, ToSchema)]
 #[schema(as = Caller)]
 pub struct CallerView {
-    /// What the audit log calls them, such as `token:3f9a1c0b2d4e`; null if access is not limited.
+    /// The caller's id in the audit log, such as `token:3f9a1c0b2d4e`; null if authentication is disabled.
     #[schema(required)]
     pub id: Option<String>,
-    /// Their name, or that of their token.
+    /// Name of the user or token.
     pub name: String,
     /// `viewer`, `reporter`, `operator` or `admin`.
     pub role: String,
-    /// The resources that are there for them; all if empty.
+    /// Label selector for the resources that the caller can access; empty for all.
     pub selector: String,
 }
 
-/// Says who the caller is to this node, and what they may.
+/// Returns the caller's identity and permissions.
 #[utoipa::path(
     get, path = "/api/v1/me", tag = "access", operation_id = "getCaller",
     responses((status = 200, description = "The caller", body = CallerView))

@@ -1,4 +1,4 @@
-//! How much one caller may ask of a node, so that nobody is slower for another.
+//! Per-caller rate and concurrency limits, so that one caller cannot slow down the others.
 
 use std::{
     net::{IpAddr, Ipv6Addr},
@@ -16,26 +16,26 @@ use crate::{
     limits::Limits,
 };
 
-/// Refused calls of one address in a minute, beyond which it has to wait. Who mistypes a token does not come so far.
+/// Failed authentications allowed per address and minute. High enough that a mistyped token does not reach it.
 const REFUSALS: NonZeroU32 = NonZeroU32::new(60).unwrap();
-/// A proxy or an office can send many people at nine in the morning.
+/// Sign-in steps allowed per address and minute. Many users can share the address of a proxy or an office.
 const SIGN_INS: NonZeroU32 = NonZeroU32::new(600).unwrap();
-/// Callers that are counted, beyond which those that were silent of late are forgotten.
+/// Number of tracked keys above which idle ones are evicted.
 const KNOWN: usize = 10_000;
 
-/// See the module.
+/// The per-caller limits of a node.
 pub(crate) struct Pace {
     calls: DefaultKeyedRateLimiter<String>,
     refusals: DefaultKeyedRateLimiter<IpAddr>,
-    /// Sign-ins by address: each asks the provider.
+    /// Sign-ins by address. Each one causes a request to the provider.
     sign_ins: DefaultKeyedRateLimiter<IpAddr>,
-    /// The calls of each caller that are worked on.
+    /// In-flight calls per caller.
     busy: Shares<String>,
-    /// Its writes of many resources.
+    /// In-flight bulk writes per caller.
     large: Shares<String>,
-    /// The streams that each caller has open.
+    /// Open streams per caller.
     streams: Shares<String>,
-    /// The connections of each network.
+    /// Open connections per network.
     connections: Shares<IpAddr>,
 }
 
@@ -44,22 +44,23 @@ impl Pace {
         let calls = NonZeroU32::new(limits.calls_per_second).unwrap_or(NonZeroU32::MIN);
         let at_once = NonZeroU32::new(calls.get() / 10).unwrap_or(NonZeroU32::MIN);
         Self {
-            // Who was refused comes back to a few calls, and not to all of a second at once.
+            // The burst is a tenth of the rate, so that a throttled caller cannot send a full second's calls at once.
             calls: RateLimiter::keyed(Quota::per_second(calls).allow_burst(at_once)),
             refusals: RateLimiter::keyed(Quota::per_minute(REFUSALS)),
             sign_ins: RateLimiter::keyed(Quota::per_minute(SIGN_INS)),
             busy: Shares::new(limits.in_flight / 4),
             large: Shares::new(limits.large_writes / 2),
-            // There is room for others, whoever takes all that they can.
+            // No single caller can use all of the capacity.
             streams: Shares::new(limits.watches / 2),
             connections: Shares::new(limits.connections / 2),
         }
     }
 
-    /// Counts a call.
+    /// Counts a call against the caller's rate limit.
     ///
     /// # Errors
-    /// There were too many of late.
+    ///
+    /// Fails if the limit is exceeded.
     pub(crate) fn asks(&self, caller: &Caller) -> Result<(), ApiError> {
         let Some(payer) = caller.payer() else { return Ok(()) };
         if self.calls.check_key(&payer).is_ok() {
@@ -67,76 +68,82 @@ impl Pace {
         }
         forget(&self.calls);
         let detail =
-            "these credentials are used for too many calls a second; come back in a moment";
+            "too many calls per second with these credentials; retry in a moment";
         Err(ApiError::new(Kind::TooMany, detail))
     }
 
-    /// Counts a call that was refused. What comes through one proxy counts as one address: with credentials that are
-    /// right nobody is refused for others.
+    /// Counts a failed authentication. Clients behind one proxy share an address, but requests with valid credentials
+    /// are never affected.
     ///
     /// # Errors
-    /// There were too many of late.
+    ///
+    /// Fails if the limit is exceeded.
     pub(super) fn refused(&self, from: Option<Peer>) -> Result<(), ApiError> {
         let Some(Peer::Address(address)) = from else { return Ok(()) };
         if self.refusals.check_key(&network(address)).is_ok() {
             return Ok(());
         }
         forget(&self.refusals);
-        let detail = "too many calls without valid credentials came from this address; come back in a minute";
+        let detail = "too many calls without valid credentials from this address; retry in a minute";
         Err(ApiError::new(Kind::TooMany, detail))
     }
 
-    /// Counts a step of a sign-in.
+    /// Counts a sign-in step.
     ///
     /// # Errors
-    /// There were too many of late.
+    ///
+    /// Fails if the limit is exceeded.
     pub(super) fn signs_in(&self, caller: &Caller) -> Result<(), ApiError> {
         let Some(Peer::Address(address)) = caller.from() else { return Ok(()) };
         if self.sign_ins.check_key(&network(address)).is_ok() {
             return Ok(());
         }
         forget(&self.sign_ins);
-        let detail = "too many people sign in from this address at once; come back in a minute";
+        let detail = "too many sign-ins from this address; retry in a minute";
         Err(ApiError::new(Kind::TooMany, detail))
     }
 
-    /// Room for one more call of a caller that is worked on.
+    /// Acquires a permit for one in-flight call.
     ///
     /// # Errors
-    /// It has a quarter of all that there can be.
+    ///
+    /// Fails if the caller already uses a quarter of the node's limit.
     pub(crate) fn call(&self, caller: &Caller) -> Result<Share<String>, ApiError> {
         share(
             &self.busy,
             caller,
-            "a quarter of all calls that are worked on came with these credentials; wait for some",
+            "too many concurrent calls with these credentials (a quarter of the node's limit); wait for some to finish",
         )
     }
 
-    /// The same for a write of many resources.
+    /// Acquires a permit for one bulk write.
     ///
     /// # Errors
-    /// It has half of all that there can be.
+    ///
+    /// Fails if the caller already uses half of the node's limit.
     pub(crate) fn large_write(&self, caller: &Caller) -> Result<Share<String>, ApiError> {
         share(
             &self.large,
             caller,
-            "another large write came with these credentials; come back when it is done",
+            "another bulk write with these credentials is in progress; retry when it has finished",
         )
     }
 
-    /// Room for one more stream of a caller.
+    /// Acquires a permit for one stream.
     ///
     /// # Errors
-    /// It has half of all that there can be.
+    ///
+    /// Fails if the caller already uses half of the node's limit.
     pub(crate) fn stream(&self, caller: &Caller) -> Result<Share<String>, ApiError> {
         share(
             &self.streams,
             caller,
-            "half of all streams are open with these credentials; close some",
+            "too many open streams with these credentials (half of the node's limit); close some",
         )
     }
 
-    /// Room for one more connection from an address, unless its network has half of all that there can be.
+    /// Acquires a permit for one connection. Returns `None` if the client's network already uses half of the node's
+    /// limit.
     pub(crate) fn connection(&self, from: IpAddr) -> Option<Share<IpAddr>> {
         self.connections.take(network(from))
     }
@@ -153,7 +160,7 @@ fn forget<K: Clone + Eq + std::hash::Hash>(limiter: &DefaultKeyedRateLimiter<K>)
     }
 }
 
-/// Who has one address of IPv6 has some 2^64 more beside it.
+/// Maps an IPv6 address to its /64 prefix, because one client usually controls the whole prefix.
 fn network(address: IpAddr) -> IpAddr {
     match address.to_canonical() {
         IpAddr::V6(address) => {
@@ -173,7 +180,7 @@ mod tests {
         let pace = Pace::new(&Limits::default());
         let at = |text: &str| Some(Peer::Address(text.parse().unwrap()));
         let refused = (0..100).filter(|n| pace.refused(at(&format!("2001:db8::{n:x}"))).is_err());
-        assert_eq!(refused.count(), 40, "they are of one network");
+        assert_eq!(refused.count(), 40, "the addresses are in the same /64");
         assert!(pace.refused(at("2001:db8:0:1::1")).is_ok());
         assert!(pace.refused(at("::ffff:10.0.0.1")).is_ok());
         assert!(pace.refused(None).is_ok());

@@ -1,4 +1,4 @@
-//! People whom a provider of OpenID Connect knows, and what their groups may do here.
+//! Users authenticated by OpenID Connect, and the mapping from their groups to roles.
 
 use model::{WallTime, access::Role, selector::Selector};
 use oidc::{Person, Provider, Rejected};
@@ -7,33 +7,34 @@ use url::Url;
 use super::{Reach, Who, admit::unknown};
 use crate::error::{ApiError, Kind};
 
-/// Who signs in by a provider, and what they may.
+/// OpenID Connect authentication and role mapping.
 #[derive(Debug, Clone)]
 pub struct People {
-    /// Who knows them.
+    /// The identity provider.
     pub provider: Provider,
-    /// What groups may do; of those that a person is in, the first counts.
+    /// Role mappings. The first one that matches one of the user's groups applies.
     pub groups: Vec<Group>,
-    /// Where the provider sends browsers back to; if absent, to `/auth/callback` of the host that they asked.
+    /// Redirect URI for sign-ins. Defaults to `/auth/callback` on the requested host.
     pub redirect_url: Option<Url>,
 }
 
-/// What the members of a group may do.
+/// The permissions of a group's members.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Group {
-    /// Its name, as the provider has it.
+    /// Group name at the provider.
     pub name: String,
-    /// What its members may do.
+    /// Role of the members.
     pub role: Role,
-    /// The resources that they reach.
+    /// The resources that the members can access.
     pub within: Selector,
 }
 
 impl People {
-    /// Who has sent a token of the provider.
+    /// Authenticates a token issued by the provider.
     ///
     /// # Errors
-    /// Nobody whom it knows, or who may do anything here.
+    ///
+    /// Fails if the token is invalid or the user has no role.
     pub(super) async fn known(&self, token: &str) -> Result<(Who, Role, Reach), ApiError> {
         let person = self.provider.person(token).await.map_err(refused)?;
         let group = self.group(&person)?;
@@ -43,26 +44,27 @@ impl People {
         Ok((who, group.role, Reach::new(group.within.clone())))
     }
 
-    /// What a person may do.
+    /// Returns the role mapping that applies to a user.
     ///
     /// # Errors
-    /// Nothing, for no group of theirs has a role.
+    ///
+    /// Fails if none of the user's groups has a role.
     pub(super) fn group(&self, person: &Person) -> Result<&Group, ApiError> {
         let found = self.groups.iter().find(|group| person.groups.contains(&group.name));
         found.ok_or_else(|| {
             let detail = match person.groups.len() {
-                0 => "the provider names no group of yours".to_owned(),
+                0 => "the provider lists no groups for you".to_owned(),
                 count => format!("none of your {count} groups has a role here"),
             };
             ApiError::new(
                 Kind::Forbidden,
-                format!("{detail}; an administrator can give one a role in `auth.oidc.roles`"),
+                format!("{detail}; an administrator can assign a role in `auth.oidc.roles`"),
             )
         })
     }
 }
 
-/// What tells a person from all others: addresses and names change hands.
+/// Returns a stable, unique id for a user. Names and email addresses can be reassigned.
 pub(super) fn id(person: &Person) -> String {
     format!("{} at {}", person.subject, person.issuer)
 }
@@ -71,15 +73,14 @@ pub(super) fn name(person: &Person) -> String {
     person.name.clone().unwrap_or_else(|| person.subject.clone())
 }
 
-/// What somebody is told whom the provider does not know, or who cannot be asked for.
+/// Converts an OpenID Connect failure to the error that the client receives.
 pub(super) fn refused(why: Rejected) -> ApiError {
     match why {
         Rejected::Invalid(reason) => unknown(reason.to_string()),
         Rejected::GroupsLeftOut => ApiError::new(Kind::Forbidden, why.to_string()),
         Rejected::Unavailable(_) | Rejected::Misconfigured(_) => {
             tracing::error!("{why}");
-            let detail = "people cannot be known now, and the node's log says why; tokens of this cluster count \
-                          meanwhile";
+            let detail = "OpenID Connect authentication is unavailable (see the node's log); cluster tokens still work";
             ApiError::new(Kind::Unavailable, detail)
         }
     }

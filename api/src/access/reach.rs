@@ -1,4 +1,4 @@
-//! The part of the resources that is there for a caller. All others are as if there were none.
+//! The subset of resources that a caller can access. All others appear not to exist.
 
 use std::sync::Arc;
 
@@ -8,7 +8,7 @@ use model::{
 };
 use raft::{Filter, Row, Shards};
 
-/// See the module.
+/// A caller's scope, defined by a label selector.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct Reach(Selector);
 
@@ -32,30 +32,29 @@ impl Reach {
         self.0.matches(labels)
     }
 
-    /// A row, if it is there.
+    /// Returns the row if it is in scope.
     pub(crate) fn find(&self, row: Option<Row>) -> Option<Row> {
         row.filter(|row| self.includes(&row.resource.spec.labels))
     }
 
-    /// The same question, about these resources alone.
+    /// Restricts a filter to this scope.
     pub(crate) fn narrow(&self, filter: Filter) -> Filter {
         Filter { labels: filter.labels.and(&self.0), ..filter }
     }
 
-    /// Whether a resource is there.
+    /// Returns true if the resource is in scope.
     pub(crate) fn is_there(&self, shards: &Shards, id: &ResourceId) -> bool {
         self.is_all()
             || shards.here(id).is_some_and(|resource| self.includes(&resource.spec.labels))
     }
 
-    /// Takes the ids of resources out of an event that are not there; and the state that it was decided from, which
-    /// can name them.
+    /// Removes out-of-scope resource ids from an event, and its `decided_from` state, which can contain such ids.
     pub(crate) fn clean(&self, shards: &Shards, event: &mut Event) {
         event.suppressed_by.take_if(|(id, _)| !self.is_there(shards, id));
         event.decided_from = event.decided_from.take().filter(|_| self.is_all());
     }
 
-    /// What is left of a row that has gone to others: which resource it was.
+    /// If a row is out of scope, returns a stub with only its identity, to report that it left the scope.
     pub(crate) fn farewell(&self, row: &Row) -> Option<Row> {
         if self.includes(&row.resource.spec.labels) {
             return None;
@@ -71,7 +70,7 @@ impl Reach {
         Some(Row { resource: Arc::new(resource), ..row.clone() })
     }
 
-    /// A row without the ids of resources that are not there; none where it has none of those.
+    /// Returns a copy of the row without out-of-scope resource ids, or `None` if it contains none.
     pub(crate) fn cleaned(&self, shards: &Shards, row: &Row) -> Option<Row> {
         if self.is_all() {
             return None;
@@ -88,7 +87,7 @@ impl Reach {
         Some(Row { resource: Arc::new(resource), ..row.clone() })
     }
 
-    /// The same for rows of a list.
+    /// Removes out-of-scope resource ids from each row.
     pub(crate) fn all_shown(&self, shards: &Shards, rows: Vec<Row>) -> Vec<Row> {
         if self.is_all() {
             return rows;
@@ -96,7 +95,7 @@ impl Reach {
         rows.into_iter().map(|row| self.shown(shards, row)).collect()
     }
 
-    /// The same for a row that is to be shown.
+    /// Removes out-of-scope resource ids from a row.
     pub(crate) fn shown(&self, shards: &Shards, row: Row) -> Row {
         self.cleaned(shards, &row).unwrap_or(row)
     }

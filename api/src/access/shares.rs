@@ -1,10 +1,10 @@
-//! How much of something each one has, so that nobody has all of it.
+//! Per-key concurrency quotas, so that no caller can use all of a limited resource.
 
 use std::{collections::HashMap, hash::Hash, sync::Arc};
 
 use parking_lot::Mutex;
 
-/// See the module.
+/// Counts the permits that each key holds, up to a maximum.
 pub(crate) struct Shares<K> {
     held: Held<K>,
     most: usize,
@@ -12,7 +12,7 @@ pub(crate) struct Shares<K> {
 
 type Held<K> = Arc<Mutex<HashMap<K, usize>>>;
 
-/// One piece that somebody has, until this is dropped.
+/// A permit, released on drop.
 #[derive(Debug)]
 pub(crate) struct Share<K: Eq + Hash>(Option<(K, Held<K>)>);
 
@@ -21,7 +21,7 @@ impl<K: Clone + Eq + Hash> Shares<K> {
         Self { held: Arc::default(), most: most.max(1) }
     }
 
-    /// One more for this one, unless it has the most that it may.
+    /// Acquires a permit for `by`. Returns `None` if it already holds the maximum.
     pub(crate) fn take(&self, by: K) -> Option<Share<K>> {
         let mut held = self.held.lock();
         let has = held.entry(by.clone()).or_default();
@@ -34,7 +34,7 @@ impl<K: Clone + Eq + Hash> Shares<K> {
 }
 
 impl<K: Eq + Hash> Share<K> {
-    /// Of what is not counted.
+    /// A permit that is not counted.
     pub(crate) const FREE: Self = Self(None);
 }
 
@@ -64,6 +64,6 @@ mod tests {
         assert!(shares.take('b').is_some());
         drop(held);
         assert!(shares.take('a').is_some());
-        assert_eq!(shares.held.lock().len(), 0, "nobody is remembered for nothing");
+        assert_eq!(shares.held.lock().len(), 0, "keys without permits are removed");
     }
 }

@@ -1,7 +1,8 @@
-//! `/auth/…`: people sign in with a browser, and are known by a cookie for an hour.
+//! `/auth/…`: browser sign-in, with a session cookie that is valid for one hour.
 //!
-//! The session is a token as others are, so that any node knows it and an administrator can revoke it. After an hour the
-//! provider is asked again, which takes its word on the person's groups; who is signed in there notices nothing.
+//! A session is an ordinary cluster token, so every node accepts it and an administrator can revoke it. After an hour
+//! the browser goes through the provider again, which refreshes the user's groups. This is transparent to a user who is
+//! still signed in there.
 
 use axum::{
     Json,
@@ -36,29 +37,29 @@ use crate::{
     state::ApiState,
 };
 
-/// How long a session lasts.
+/// Lifetime of a session.
 const SESSION: Millis = Millis::from_secs(3_600);
-/// Sessions that one person has, beyond which the oldest ends.
+/// Maximum number of sessions per user. Beyond it, the oldest is revoked.
 const SESSIONS: usize = 20;
-/// How long somebody may take at the provider, in seconds.
+/// Time allowed for signing in at the provider, in seconds.
 const PATIENCE: u32 = 600;
-/// How long a browser keeps a token that was typed in, in seconds.
+/// Lifetime of the cookie for a manually entered token, in seconds.
 const WEEK: u32 = 7 * 86_400;
 const CALLBACK: &str = "/auth/callback";
 
-/// What a browser keeps while its user is at the provider.
+/// State stored in a cookie while the user is at the provider.
 #[derive(Serialize, Deserialize)]
 struct Pending {
     secrets: Secrets,
-    /// Where it wants to go then.
+    /// Path to return to after signing in.
     to: String,
 }
 
-/// Sends a browser to the provider.
+/// Starts a sign-in by redirecting the browser to the OpenID Connect provider.
 #[utoipa::path(
     get, path = "/auth/sign-in", tag = "access", operation_id = "signIn",
-    params(("to" = Option<String>, Query, description = "Where to go afterwards: a path of this node", max_length = 2000, pattern = "^/([!-.0-\\[\\]-~][!-~]*)?$")),
-    responses((status = 303, description = "To the provider"))
+    params(("to" = Option<String>, Query, description = "Path on this node to return to after signing in", max_length = 2000, pattern = "^/([!-.0-\\[\\]-~][!-~]*)?$")),
+    responses((status = 303, description = "Redirect to the provider"))
 )]
 pub(crate) async fn sign_in(
     Asked(api): Asked,
@@ -78,11 +79,11 @@ pub(crate) async fn sign_in(
     Ok(sent_on(begun.url.as_str(), [kept]))
 }
 
-/// Takes somebody back from the provider, and has them known by a cookie.
+/// Completes a sign-in and sets the session cookie. The provider redirects the browser here.
 #[utoipa::path(
     get, path = "/auth/callback", tag = "access", operation_id = "signedIn",
-    params(("state" = Option<String>, Query, description = "Of the provider's answer, as all others")),
-    responses((status = 303, description = "To where the sign-in was begun"))
+    params(("state" = Option<String>, Query, description = "Set by the provider, like all other parameters")),
+    responses((status = 303, description = "Redirect to the page where the sign-in started"))
 )]
 pub(crate) async fn signed_in(
     Asked(api): Asked,
@@ -96,7 +97,7 @@ pub(crate) async fn signed_in(
     let pending = pending.and_then(|text| URL_SAFE_NO_PAD.decode(text).ok());
     let pending = pending.and_then(|text| serde_json::from_slice::<Pending>(&text).ok());
     let Some(Pending { secrets, to }) = pending else {
-        let detail = "this browser has begun no sign-in of late; begin at /auth/sign-in";
+        let detail = "this browser has no sign-in in progress; start at /auth/sign-in";
         return Err(ApiError::new(Kind::Unknown, detail));
     };
     let back = back(people, (&headers, &uri), &outside, &api)?;
@@ -108,15 +109,15 @@ pub(crate) async fn signed_in(
     Ok(sent_on(&outside.path(&to), [known, set_cookie(&api, Cookie::Pending, "", 0)]))
 }
 
-/// How people can sign in besides with a token.
+/// The available sign-in methods, in addition to tokens.
 #[derive(Serialize, utoipa::ToSchema)]
 #[schema(as = SignInMethods)]
 pub(crate) struct MethodsView {
-    /// Whether `/auth/sign-in` leads to a provider.
+    /// True if OpenID Connect is configured, so that `/auth/sign-in` can be used.
     provider: bool,
 }
 
-/// Says how people can sign in.
+/// Returns the available sign-in methods.
 #[utoipa::path(
     get, path = "/auth/methods", tag = "access", operation_id = "getSignInMethods",
     responses((status = 200, description = "The methods", body = MethodsView))
@@ -125,10 +126,10 @@ pub(crate) async fn sign_in_methods(Asked(api): Asked, _: NoQuery) -> Json<Metho
     Json(MethodsView { provider: people(&api).is_ok() })
 }
 
-/// Has a browser keep the token of this request for a week, in a cookie that no script can read.
+/// Stores this request's token in an HttpOnly cookie for one week.
 #[utoipa::path(
     post, path = "/auth/token", tag = "access", operation_id = "keepToken",
-    responses((status = 204, description = "The browser is known by the token"))
+    responses((status = 204, description = "The cookie is set"))
 )]
 pub(crate) async fn keep_token(
     Asked(api): Asked,
@@ -137,7 +138,7 @@ pub(crate) async fn keep_token(
 ) -> Result<Response, ApiError> {
     let is_ours = matches!(api.caller().who(), Some(Who::Token { .. }));
     let Some(token) = is_ours.then(|| credentials(&headers)).transpose()?.flatten() else {
-        let detail = "there is no token of this cluster to keep; send `Authorization: Bearer bw_…`";
+        let detail = "the request has no cluster token to store; send `Authorization: Bearer bw_…`";
         return Err(ApiError::new(Kind::Unprocessable, detail));
     };
     let kept = [(SET_COOKIE, set_cookie(&api, Cookie::Session, token, WEEK))];
@@ -147,7 +148,7 @@ pub(crate) async fn keep_token(
 /// Ends the caller's session.
 #[utoipa::path(
     post, path = "/auth/sign-out", tag = "access", operation_id = "signOut",
-    responses((status = 204, description = "The browser is not known any more"))
+    responses((status = 204, description = "The session has ended and the cookie is cleared"))
 )]
 pub(crate) async fn sign_out(Asked(api): Asked, _: NoQuery) -> Result<Response, ApiError> {
     if let Some(id) = api.caller().session(api.shards()) {
@@ -160,12 +161,12 @@ pub(crate) async fn sign_out(Asked(api): Asked, _: NoQuery) -> Result<Response, 
 fn people(api: &ApiState) -> Result<&People, ApiError> {
     let people = api.hooks().access.as_ref().and_then(|access| access.people.as_ref());
     people.ok_or_else(|| {
-        let detail = "nobody signs in here: the configuration has no `auth.oidc`";
+        let detail = "sign-in is not available: the configuration has no `auth.oidc`";
         ApiError::new(Kind::NotFound, detail)
     })
 }
 
-/// Makes a token for a person, which their browser keeps.
+/// Creates a session token for a user.
 async fn session(api: &ApiState, people: &People, person: &Person) -> Result<String, ApiError> {
     let group = people.group(person)?;
     let fresh = Fresh::new().map_err(|error| ApiError::new(Kind::Internal, error.to_string()))?;
@@ -188,7 +189,7 @@ async fn session(api: &ApiState, people: &People, person: &Person) -> Result<Str
     Ok(fresh.text())
 }
 
-/// Ends the oldest session of somebody who has many: tokens are kept in memory.
+/// Revokes the user's oldest session if they are at the limit, because tokens are held in memory.
 async fn make_room(api: &ApiState, person: &str) -> Result<(), ApiError> {
     let whose = format!(" ({person})");
     let tokens = api.shards().tokens().await?;
@@ -200,7 +201,7 @@ async fn make_room(api: &ApiState, person: &str) -> Result<(), ApiError> {
     }
 }
 
-/// Where the provider sends the browser back to. The name was checked before: it is one of this node's.
+/// Returns the redirect URI. The host name has already been validated as one of this node's.
 fn back(
     people: &People,
     (headers, uri): (&HeaderMap, &Uri),
@@ -218,14 +219,14 @@ fn back(
         .ok_or_else(|| ApiError::invalid_at("Host", "expected a host"))
 }
 
-/// A path of this node. What begins with two slashes, or with one and a backslash, is another host to a browser.
+/// Validates a local redirect path. Browsers treat a leading `//` or `/\` as another host.
 fn own_path(text: &str) -> Result<String, String> {
     let is_own = text.starts_with('/') && !text[1..].starts_with(['/', '\\']);
     let is_plain = !text.chars().any(|c| c.is_control() || c.is_whitespace() || !c.is_ascii());
     if is_own && is_plain {
         Ok(text.to_owned())
     } else {
-        Err("expected a path of this node".to_owned())
+        Err("expected a path on this node".to_owned())
     }
 }
 
@@ -237,17 +238,17 @@ fn sent_on<const N: usize>(to: &str, cookies: [HeaderValue; N]) -> Response {
     (StatusCode::SEE_OTHER, headers).into_response()
 }
 
-/// What browsers keep of ours.
+/// The cookies that the API sets.
 #[derive(Clone, Copy)]
 pub(super) enum Cookie {
-    /// Who has signed in.
+    /// The session token.
     Session,
-    /// A sign-in that was begun.
+    /// A sign-in in progress.
     Pending,
 }
 
 impl Cookie {
-    /// Over TLS a name that no other host and no plain connection can set.
+    /// Returns the cookie name. With TLS, the `__Host-` prefix prevents other hosts and plain HTTP from setting it.
     pub(super) fn name(self, api: &ApiState) -> &'static str {
         match (self, is_secure(api)) {
             (Self::Session, true) => "__Host-bellwether",
@@ -272,7 +273,7 @@ fn set_cookie(api: &ApiState, cookie: Cookie, value: &str, seconds: u32) -> Head
 }
 
 impl super::Caller {
-    /// The public part of the token that the caller's browser is known by, if it is known by one.
+    /// Returns the id of the caller's session token, if it uses one.
     fn session(&self, shards: &raft::Shards) -> Option<String> {
         let Who::Token { id, .. } = self.who()? else { return None };
         shards.token(id).filter(|token| token.is_session).map(|token| token.id.clone())

@@ -1,27 +1,27 @@
-//! Who may make which call. A call that has no line here does not compile: REST names it where it adds a route, and
-//! for gRPC the build names each method of the description.
+//! The permission that each call requires. A call without an entry here does not compile: REST routes name their call
+//! when they are registered, and the build script names the call of each gRPC method.
 
 use model::access::{
     Right::{self, Change, Manage, Report, See},
     Role,
 };
 
-/// What a call asks of who makes it.
+/// The permission that a call requires.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Needs {
-    /// Nothing: it tells how the node is, and no more.
+    /// Public: no credentials are required.
     Nothing,
-    /// To be known, whatever the role.
+    /// Any authenticated caller, whatever its role.
     Name,
-    /// A right. Who is limited by a selector sees and changes only what it selects.
+    /// A right. A caller with a selector can view and change only matching resources.
     Some(Right),
-    /// A right without a limit: what is asked for cannot be had for a part of the resources.
+    /// A right without a selector, because the call cannot be limited to a subset of resources.
     All(Right),
 }
 
 macro_rules! calls {
     ($($call:ident: $needs:expr,)+) => {
-        /// Something that can be asked for.
+        /// An API operation.
         #[derive(Debug, Clone, Copy, PartialEq, Eq)]
         pub(crate) enum Call { $($call,)+ }
 
@@ -41,7 +41,7 @@ macro_rules! calls {
 }
 
 calls! {
-    // Resources, and how they are.
+    // Reading resources and their health.
     GetResource: Needs::Some(See),
     ListResources: Needs::Some(See),
     WatchResources: Needs::Some(See),
@@ -59,9 +59,9 @@ calls! {
     GetMaintenance: Needs::Some(See),
     GetUptime: Needs::Some(See),
     GetSituation: Needs::Some(See),
-    // Each field is a call of its own, too.
+    // Each field is also authorized as a separate call.
     AskGraphql: Needs::Some(See),
-    // What is said and changed of them.
+    // Reporting on and changing resources.
     PushObservation: Needs::Some(Report),
     PushObservations: Needs::Some(Report),
     PutResource: Needs::Some(Change),
@@ -69,25 +69,25 @@ calls! {
     DeleteResource: Needs::Some(Change),
     PutMaintenance: Needs::Some(Change),
     DeleteMaintenance: Needs::Some(Change),
-    // A bill has charges that belong to no resource.
+    // Bills include charges that belong to no resource.
     GetCost: Needs::All(See),
-    // Most series belong to no resource, either.
+    // Most series belong to no resource.
     QuerySamples: Needs::All(See),
     WriteSamples: Needs::All(Report),
     CompactHistory: Needs::All(Manage),
     GetDashboards: Needs::All(See),
     PutDashboard: Needs::All(Change),
     DeleteDashboard: Needs::All(Change),
-    // Nor do most alerts.
+    // Most alerts belong to no resource.
     ListAlerts: Needs::All(See),
     PostAlerts: Needs::All(Report),
     PutSilence: Needs::All(Change),
     ExpireSilence: Needs::All(Change),
     AcknowledgeIncident: Needs::All(Change),
     ReleaseIncident: Needs::All(Change),
-    // The link in a notification has a key of its own.
+    // Links in notifications carry their own key.
     FollowLink: Needs::Nothing,
-    // The monitor itself.
+    // Administration of Bellwether itself.
     GetMetrics: Needs::All(See),
     GetCluster: Needs::All(See),
     ListSinks: Needs::All(See),
@@ -103,13 +103,13 @@ calls! {
     ReplaceNode: Needs::All(Manage),
     TakeTurn: Needs::All(Manage),
     EndTurn: Needs::All(Manage),
-    // A part of it would restore no cluster, and all of it holds every secret.
+    // A partial backup could not restore a cluster, and a full one contains every secret.
     GetBackup: Needs::All(Manage),
     ResetSink: Needs::All(Manage),
     CreateSubscription: Needs::All(Manage),
     DeleteSubscription: Needs::All(Manage),
     ResetSubscription: Needs::All(Manage),
-    // Who may do what, and who has done it.
+    // Tokens, the audit log and sessions.
     CreateToken: Needs::All(Manage),
     ListTokens: Needs::All(Manage),
     RevokeToken: Needs::All(Manage),
@@ -119,11 +119,11 @@ calls! {
     SignOut: Needs::Name,
     KeepToken: Needs::Name,
     SignIn: Needs::Nothing,
-    // What describes the API, and tells whether the node can be asked.
+    // API documentation and health endpoints.
     GetOpenApi: Needs::Nothing,
     GetDocs: Needs::Nothing,
     GetPages: Needs::Nothing,
-    // The first message of a socket says who asks.
+    // A WebSocket authenticates with its first message.
     OpenGraphql: Needs::Nothing,
     Reflection: Needs::Name,
     Health: Needs::Nothing,
@@ -132,7 +132,7 @@ calls! {
 include!(concat!(env!("OUT_DIR"), "/methods.rs"));
 
 impl Call {
-    /// Who may make it, and whether also for a part of the resources; none if anybody may.
+    /// Returns the roles that may make this call, and whether a caller with a selector may. `None` for a public call.
     pub(crate) fn roles(self) -> Option<(Vec<Role>, bool)> {
         let of = |right| Role::ALL.into_iter().filter(move |role| role.has(right)).collect();
         match self.needs() {
@@ -143,7 +143,7 @@ impl Call {
         }
     }
 
-    /// What a method of gRPC is, by its path. One that there is not is answered as such.
+    /// Returns the call for a gRPC method path, or `None` if the method is unknown.
     pub(crate) fn of_method(path: &str) -> Option<Self> {
         if path.starts_with("/grpc.health.") {
             return Some(Self::Health);

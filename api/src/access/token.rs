@@ -1,5 +1,4 @@
-//! Tokens as their bearers have them: `bw_ID_SECRET_SUM`. What begins so and has the right sum is one, which tools that
-//! look for leaked credentials can tell.
+//! The token format: `bw_ID_SECRET_SUM`. The prefix and checksum let secret scanners recognize leaked tokens.
 
 use std::{fmt, sync::Arc};
 
@@ -9,11 +8,11 @@ use sha2::{Digest, Sha256};
 use subtle::ConstantTimeEq;
 
 const PREFIX: &str = "bw";
-/// Of the public part, in bytes; the secret has as many bits as its digest.
+/// Sizes of the public id and of the secret, in bytes. The secret is as long as its digest.
 const ID: usize = 6;
 const SECRET: usize = 32;
 
-/// A new one. It is shown once: the cluster keeps a digest.
+/// A newly generated token. It is displayed once; the cluster stores only a digest.
 pub(super) struct Fresh {
     pub(super) id: String,
     pub(super) digest: [u8; 32],
@@ -21,8 +20,11 @@ pub(super) struct Fresh {
 }
 
 impl Fresh {
+    /// Generates a token.
+    ///
     /// # Errors
-    /// The system has no randomness.
+    ///
+    /// Fails if the system's random number generator is unavailable.
     pub(super) fn new() -> Result<Self, getrandom::Error> {
         let (mut id, mut secret) = ([0; ID], [0; SECRET]);
         getrandom::fill(&mut id)?;
@@ -31,43 +33,44 @@ impl Fresh {
         Ok(Self { id: hexadecimal(&id), digest: digest(&secret), secret })
     }
 
-    /// For its bearer.
+    /// Returns the full token, including the secret.
     pub(super) fn text(&self) -> String {
         let text = format!("{PREFIX}_{}_{}", self.id, self.secret);
         format!("{text}_{}", sum(&text))
     }
 }
 
-/// Nothing of the secret.
+/// Omits the secret.
 impl fmt::Debug for Fresh {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "token {}", self.id)
     }
 }
 
-/// Whose token this is.
+/// Verifies a token and returns its record.
 ///
 /// # Errors
-/// Says why it opens nothing.
+///
+/// Fails if the token is malformed, unknown or expired.
 pub(super) fn known(shards: &Shards, text: &str) -> Result<Arc<Token>, &'static str> {
     let (id, secret) = parts(text)?;
     let token = shards.token(id).filter(|token| {
         let is_same = token.digest.ct_eq(&digest(secret));
         bool::from(is_same)
     });
-    let token = token.ok_or("the token is not known here; it may have been revoked")?;
+    let token = token.ok_or("the token is unknown; it may have been revoked")?;
     if token.expires_at.is_some_and(|at| at <= shards.now()) {
-        return Err("the token has expired; ask an administrator for another");
+        return Err("the token has expired; request a new one from an administrator");
     }
     Ok(token)
 }
 
 fn parts(text: &str) -> Result<(&str, &str), &'static str> {
     let rest = text.strip_prefix(PREFIX).and_then(|rest| rest.strip_prefix('_'));
-    let rest = rest.ok_or("this is no token of Bellwether; those begin with bw_")?;
+    let rest = rest.ok_or("this is not a Bellwether token; those start with bw_")?;
     let whole = text.rsplit_once('_').filter(|(text, found)| sum(text) == *found);
     let parts = whole.and_then(|_| rest.rsplit_once('_')?.0.split_once('_'));
-    parts.ok_or("a part of the token is missing or mistyped; copy it again")
+    parts.ok_or("the token is incomplete or mistyped; copy it again")
 }
 
 fn digest(secret: &str) -> [u8; 32] {

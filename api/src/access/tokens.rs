@@ -1,4 +1,4 @@
-//! `/api/v1/tokens`: made, shown and revoked.
+//! `/api/v1/tokens`: create, list and revoke tokens.
 
 use axum::{
     Json,
@@ -27,51 +27,51 @@ use crate::{
 };
 
 const MAX_NAME: usize = 100;
-/// The longest that a token may last: ten years.
+/// Maximum lifetime of a token: ten years.
 const LONGEST: Millis = Millis::from_secs(3_653 * 86_400);
 
 /// A token, without its secret.
 #[derive(Debug, Serialize, Deserialize, ToSchema)]
 #[schema(as = Token)]
 pub struct TokenView {
-    /// Its public part.
+    /// Public id of the token.
     #[schema(examples("3f9a1c0b2d4e"))]
     pub id: String,
-    /// Whom it is for.
+    /// The user or application that the token is for.
     pub name: String,
     /// `viewer`, `reporter`, `operator` or `admin`.
     pub role: String,
-    /// The resources that its bearer reaches; all if empty.
+    /// Label selector for the resources that the token can access; empty for all.
     pub selector: String,
-    /// When it was made.
+    /// Creation time.
     #[schema(value_type = String, format = DateTime)]
     pub made_at: WallTime,
-    /// From then on it opens nothing; null if it does not end by itself.
+    /// Expiry time; null if the token does not expire.
     #[schema(required, value_type = Option<String>, format = DateTime)]
     pub expires_at: Option<WallTime>,
-    /// Whether it is that of somebody who has signed in.
+    /// True if the token is a sign-in session.
     pub session: bool,
-    /// The token itself, which is shown this once.
+    /// The secret token. Returned only when it is created.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub token: Option<String>,
 }
 
-/// A token as it is asked for.
+/// Request to create a token.
 #[derive(ToSchema)]
 #[schema(as = TokenRequest, examples(json!({"name": "ci", "role": "operator", "selector": "team=shop", "expires_in": "90d"})))]
 #[expect(dead_code, reason = "describes what `read` reads")]
 pub(crate) struct TokenRequest {
-    /// Whom or what it is for.
+    /// The user or application that the token is for.
     #[schema(min_length = 1, max_length = 100, pattern = "^[^\\u0000-\\u001f\\u007f-\\u009f]+$")]
     name: String,
-    /// What its bearer may do.
+    /// The role to grant.
     #[schema(pattern = "^(viewer|reporter|operator|admin)$")]
     role: String,
-    /// The resources that its bearer reaches; all if absent. An admin reaches all.
+    /// Label selector for the resources that the token can access. Default: all. Not allowed for `admin`.
     #[schema(format = "label-selector", max_length = 8192)]
     selector: Option<String>,
-    /// How long it lasts, such as `90d`; until it is revoked if absent.
+    /// Lifetime, such as `90d`. Default: valid until revoked.
     #[schema(pattern = "^([0-9]+(y|w|d|h|m|s|ms))+$")]
     expires_in: Option<String>,
 }
@@ -91,7 +91,7 @@ impl TokenView {
     }
 }
 
-/// Makes a token. Its secret is in this answer and nowhere else.
+/// Creates a token. The secret is returned only in this response.
 #[utoipa::path(
     post, path = "/api/v1/tokens", tag = "access", operation_id = "createToken",
     request_body = TokenRequest,
@@ -125,7 +125,7 @@ fn read(body: &Value, fresh: &Fresh, now: WallTime) -> Result<Token, ApiError> {
         let within = within.unwrap_or_default();
         let lasts = fields.optional("expires_in", duration(Millis(1_000), LONGEST));
         if role.is_some_and(|role| role.has(Right::Manage)) && !within.is_empty() {
-            fields.problem("selector", "an admin reaches all resources; leave it out");
+            fields.problem("selector", "not allowed for an admin, who can access all resources; remove it");
         }
         fields.finish();
         Some((name?, role?, within, lasts))
@@ -156,12 +156,12 @@ pub(crate) async fn list_tokens(Asked(api): Asked, _: NoQuery) -> Result<Respons
     Ok((Stamp::own(api.own_revision()), Json(views)).into_response())
 }
 
-/// Revokes a token. Nodes that can be reached know it at once, and end the streams that were opened with it.
+/// Revokes a token. It takes effect immediately on all reachable nodes, which also close streams opened with the token.
 #[utoipa::path(
     delete, path = "/api/v1/tokens/{id}", tag = "access", operation_id = "revokeToken",
-    params(("id" = String, Path, description = "Its public part", pattern = "^[0-9a-f]{1,64}$")),
+    params(("id" = String, Path, description = "Public id of the token", pattern = "^[0-9a-f]{1,64}$")),
     responses(
-        (status = 204, description = "It opens nothing any more"),
+        (status = 204, description = "The token is revoked"),
         (status = 404, description = "There is no such token",
             body = crate::error::ProblemView, content_type = "application/problem+json"),
     )
@@ -175,7 +175,7 @@ pub(crate) async fn revoke_token(
     Ok((StatusCode::NO_CONTENT, Stamp::own(api.own_revision()).headers()).into_response())
 }
 
-/// Revokes a token in the caller's name.
+/// Revokes a token on behalf of the caller.
 pub(super) async fn revoke(api: &ApiState, id: &str) -> Result<(), ApiError> {
     let before = api.shards().token(id).map_or(Value::Null, |token| json!(TokenView::of(&token)));
     let deed = api.deed(Object { name: id, before, after: Value::Null });
