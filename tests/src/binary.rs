@@ -1,7 +1,6 @@
-//! Finds the `bellwether` binary that the tests run.
+//! Locates the `bellwether` binary that the tests run.
 //!
-//! Invariant: a binary that is older than its sources is never run, because a test of
-//! yesterday's program proves nothing.
+//! Invariant: a binary older than its sources is never run, because testing a stale build proves nothing.
 
 use std::{
     fs,
@@ -13,15 +12,16 @@ use anyhow::{Context, Result, bail};
 
 const REMEDY: &str = "run: cargo build -p bellwether-node --bin bellwether";
 
-/// The binary in the profile of the program that asks: beside it, or above the `deps` of tests.
+/// Returns the binary built with the caller's cargo profile: next to the current executable, or above `deps` for tests.
 ///
 /// # Errors
-/// Says what to build where the binary is missing or older than one of its sources.
+///
+/// Fails, with the build command, if the binary is missing or older than one of its sources.
 pub fn path() -> Result<PathBuf> {
-    let own = std::env::current_exe().context("the program's own path is unknown")?;
-    let folder = own.parent().context("the program does not lie in a target directory")?;
+    let own = std::env::current_exe().context("cannot determine the path of the current executable")?;
+    let folder = own.parent().context("the executable is not in a target directory")?;
     let profile = if folder.ends_with("deps") { folder.parent() } else { Some(folder) };
-    let profile = profile.context("the test does not lie in a target directory")?;
+    let profile = profile.context("the test binary is not in a target directory")?;
     let binary = profile.join("bellwether");
     let Ok(built) = modified(&binary) else {
         bail!("{} is missing; {REMEDY}", binary.display());
@@ -32,7 +32,7 @@ pub fn path() -> Result<PathBuf> {
     Ok(binary)
 }
 
-/// cargo lists in a file of make's syntax what it compiled the binary from.
+/// Returns a source file modified after `built`. cargo lists the binary's sources in a dep-info file, in make syntax.
 fn newer_source(dep_info: &Path, built: SystemTime) -> Option<PathBuf> {
     let text = fs::read_to_string(dep_info).ok()?;
     sources(&text).into_iter().find(|source| modified(source).is_ok_and(|time| time > built))

@@ -1,4 +1,4 @@
-//! A standalone Apache Pulsar of a test's own, on loopback or a network of the test's own.
+//! A standalone Apache Pulsar broker for one test, on loopback or on the test's private network.
 
 mod gate;
 
@@ -22,15 +22,15 @@ use crate::{
     wait::eventually,
 };
 
-/// How long it may take until it serves, on a busy machine.
+/// Startup timeout, with headroom for a busy machine.
 const START: Duration = Duration::from_secs(90);
-/// The lines of its log that a failed start shows.
+/// Maximum number of log lines shown after a failed start.
 const MOST_FAULTS: usize = 20;
-/// How long it may take to answer.
+/// Timeout for admin API requests.
 const ANSWER: Duration = Duration::from_secs(20);
 const LOOPBACK: IpAddr = IpAddr::V4(Ipv4Addr::LOCALHOST);
 
-/// See the module. It is killed when the value is dropped, and when this process ends.
+/// A running broker. It is killed on drop, and when this process exits.
 #[derive(Debug)]
 pub struct Broker {
     process: Option<Process>,
@@ -43,42 +43,47 @@ pub struct Broker {
 }
 
 impl Broker {
-    /// Whether Pulsar is to be had here; fetches it once.
+    /// Returns the path of the Pulsar launcher, downloading it on first use.
     ///
     /// # Errors
-    /// Why not.
+    ///
+    /// Fails if Pulsar is not available on this machine.
     pub async fn available() -> Result<PathBuf, Missing> {
         component::find("pulsar").await
     }
 
-    /// Starts one with nothing in it.
+    /// Starts an empty broker on loopback.
     ///
     /// # Errors
-    /// Where it does not come to serve.
+    ///
+    /// Fails if the broker does not become ready.
     pub async fn start(program: PathBuf) -> Result<Self> {
         Self::start_at(program, LOOPBACK).await
     }
 
-    /// The same at an address of this machine that others reach.
+    /// Starts an empty broker on the given local address.
     ///
     /// # Errors
-    /// Where it does not come to serve.
+    ///
+    /// Fails if the broker does not become ready.
     pub async fn start_at(program: PathBuf, ip: IpAddr) -> Result<Self> {
         Self::begin(program, ip, tempfile::tempdir()?, |_| Ok(None)).await
     }
 
-    /// The same with its data in a directory of the caller's choice.
+    /// Starts a broker that stores its data in `directory`.
     ///
     /// # Errors
-    /// Where it does not come to serve.
+    ///
+    /// Fails if the broker does not become ready.
     pub async fn start_in(program: PathBuf, directory: tempfile::TempDir) -> Result<Self> {
         Self::begin(program, LOOPBACK, directory, |_| Ok(None)).await
     }
 
-    /// Starts one that lets in only whom it knows.
+    /// Starts a broker that requires token authentication and serves TLS.
     ///
     /// # Errors
-    /// Where it does not come to serve.
+    ///
+    /// Fails if the broker does not become ready.
     pub async fn secured(program: PathBuf) -> Result<Self> {
         Self::begin(program, LOOPBACK, tempfile::tempdir()?, |directory| {
             Gate::new(directory).map(Some)
@@ -99,18 +104,20 @@ impl Broker {
         Ok(broker)
     }
 
-    /// How to get into one that lets in only whom it knows.
+    /// Returns the TLS and authentication settings of a secured broker.
     ///
     /// # Errors
-    /// It lets in everybody.
+    ///
+    /// Fails if the broker was started without authentication.
     pub fn gate(&self) -> Result<&Gate> {
-        self.gate.as_ref().context("the broker lets in everybody")
+        self.gate.as_ref().context("the broker was started without authentication")
     }
 
-    /// Starts it again with what it has on its disk.
+    /// Starts or restarts the broker with its existing data.
     ///
     /// # Errors
-    /// Where it does not come to serve.
+    ///
+    /// Fails if the broker does not become ready.
     pub async fn launch(&mut self) -> Result<()> {
         let mut command = Command::new("nice");
         command.args(["-n", &raised().to_string()]).arg(&self.program);
@@ -120,11 +127,11 @@ impl Broker {
         command.args(self.gate.as_ref().map(Gate::settings).transpose()?.unwrap_or_default());
         let output = self.directory.path().join("output");
         self.process = Some(Process::start("the broker", &mut command, &output)?);
-        let serves = eventually("the broker serves", START, || self.is_well()).await;
+        let serves = eventually("the broker is ready", START, || self.is_well()).await;
         serves.with_context(|| self.last_words())
     }
 
-    /// What went wrong, by its own account.
+    /// Returns the errors and warnings from the broker's log, followed by its output.
     fn last_words(&self) -> String {
         let read = |path: &str| {
             let text = std::fs::read_to_string(self.directory.path().join(path));
@@ -138,40 +145,42 @@ impl Broker {
         format!("{}\n{}", faults.join("\n"), read("output"))
     }
 
-    /// Whether it serves, and has made the namespace that everybody uses: one that begins with nothing is healthy
-    /// before that.
+    /// Checks that the broker is healthy and has created the default namespace. A new broker reports healthy before the
+    /// namespace exists.
     async fn is_well(&self) -> Result<()> {
         let answer = self.get("brokers/health").await?.text().await?;
         if answer.trim() != "ok" {
-            bail!("it says {answer}");
+            bail!("the health check returned {answer}");
         }
         self.get("namespaces/public/default").await?.error_for_status()?;
         Ok(())
     }
 
-    /// Ends it at once.
+    /// Kills the broker.
     ///
     /// # Errors
-    /// Where it cannot be waited for.
+    ///
+    /// Fails if waiting for the process fails.
     pub fn kill(&mut self) -> Result<()> {
         self.process.take().map_or(Ok(()), |mut process| process.kill())
     }
 
-    /// Its process, while it runs.
+    /// The process id, while the broker is running.
     #[must_use]
     pub fn pid(&self) -> Option<rustix::process::Pid> {
         let id = self.process.as_ref()?.pid();
         rustix::process::Pid::from_raw(i32::try_from(id).ok()?)
     }
 
-    /// Makes a topic with partitions, `TENANT/NAMESPACE/NAME`, where it is not there yet.
+    /// Creates the partitioned topic `TENANT/NAMESPACE/NAME` unless it exists.
     ///
     /// # Errors
-    /// What it answers in the end.
+    ///
+    /// Returns the broker's last error once retries time out.
     pub async fn create(&self, topic: &str, partitions: u32) -> Result<()> {
         let url = self.admin(&format!("persistent/{topic}/partitions"));
         let put = || reqwest::Client::new().put(&url).header("content-type", "application/json");
-        eventually("the topic is made", ANSWER, async || {
+        eventually("the topic is created", ANSWER, async || {
             let answer = put().body(partitions.to_string()).timeout(ANSWER).send().await?;
             if answer.status() != reqwest::StatusCode::CONFLICT {
                 answer.error_for_status()?;
@@ -181,31 +190,33 @@ impl Broker {
         .await
     }
 
-    /// How many partitions a topic has.
+    /// Returns a topic's partition count.
     ///
     /// # Errors
-    /// What it answers; there may be no such topic.
+    ///
+    /// Fails if the request fails, for example because the topic does not exist.
     pub async fn partitions(&self, topic: &str) -> Result<u64> {
         let answer = self.get(&format!("persistent/{topic}/partitions")).await?;
         let answer: Value = answer.error_for_status()?.json().await?;
-        answer["partitions"].as_u64().context("it does not say how many")
+        answer["partitions"].as_u64().context("the response has no partition count")
     }
 
-    /// Deletes a topic with all its partitions, whoever uses it.
+    /// Deletes a topic and all its partitions, even if it is in use.
     ///
     /// # Errors
-    /// What it answers.
+    ///
+    /// Fails if the request fails.
     pub async fn delete(&self, topic: &str) -> Result<()> {
         let url = self.admin(&format!("persistent/{topic}/partitions?force=true"));
         reqwest::Client::new().delete(url).timeout(ANSWER).send().await?.error_for_status()?;
         Ok(())
     }
 
-    /// The names of all subscriptions that somebody has come with to a topic, those that are gone included: they are in
-    /// the broker's log.
+    /// Returns the names of all subscriptions ever made to a topic, including deleted ones, from the broker's log.
     ///
     /// # Errors
-    /// Where the log cannot be read.
+    ///
+    /// Fails if the log cannot be read.
     pub fn subscribed(&self, topic: &str) -> Result<Vec<String>> {
         let log = std::fs::read_to_string(self.directory.path().join("pulsar/pulsar.log"))?;
         let begin = format!("Subscribing on topic persistent://{topic}-partition-");
@@ -216,33 +227,34 @@ impl Broker {
         Ok(log.lines().filter_map(name).collect())
     }
 
-    /// Forgets everything that it holds. It must not run.
+    /// Deletes all of the broker's data. The broker must be stopped.
     ///
     /// # Errors
-    /// Where the directory cannot be removed.
+    ///
+    /// Fails if the directory cannot be removed.
     pub fn wipe(&self) -> Result<()> {
         Ok(std::fs::remove_dir_all(self.directory.path().join("pulsar"))?)
     }
 
-    /// Where clients find it.
+    /// The service URL for clients.
     #[must_use]
     pub fn url(&self) -> String {
         format!("pulsar://{}:{}", self.ip, self.port)
     }
 
-    /// The port of that.
+    /// The port of the service URL.
     #[must_use]
     pub fn port(&self) -> u16 {
         self.port
     }
 
-    /// Where it is administered.
+    /// The base URL of the admin API.
     #[must_use]
     pub fn admin_url(&self) -> String {
         format!("http://{}:{}", self.ip, self.http)
     }
 
-    /// A path of its administrative interface.
+    /// The URL of a path in the admin API.
     #[must_use]
     pub fn admin(&self, path: &str) -> String {
         format!("{}/admin/v2/{path}", self.admin_url())
@@ -256,33 +268,36 @@ impl Broker {
         Ok(request.timeout(ANSWER).send().await?)
     }
 
-    /// How many messages a topic holds, by the broker's own count.
+    /// Returns the number of messages in a topic, as counted by the broker.
     ///
     /// # Errors
-    /// What it answers.
+    ///
+    /// Fails if the request fails.
     pub async fn messages(&self, topic: &str) -> Result<u64> {
         let stats = self.get(&format!("persistent/{topic}/internalStats")).await?;
         let stats: Value = stats.error_for_status()?.json().await?;
-        stats["numberOfEntries"].as_u64().context("it does not say how many")
+        stats["numberOfEntries"].as_u64().context("the response has no message count")
     }
 
-    /// One property of the n-th message of a topic, from 1, as the broker shows it.
+    /// Returns a property of a topic's `n`-th message, counting from 1.
     ///
     /// # Errors
-    /// What it answers.
+    ///
+    /// Fails if the request fails or the property is missing.
     pub async fn property(&self, topic: &str, n: u64, name: &str) -> Result<String> {
         let query = format!("initialPosition=earliest&messagePosition={n}");
         let answer = self.get(&format!("persistent/{topic}/examinemessage?{query}")).await?;
         let answer = answer.error_for_status()?;
         let properties =
-            answer.headers().get("X-Pulsar-PROPERTY").context("it has no properties")?;
+            answer.headers().get("X-Pulsar-PROPERTY").context("the message has no properties")?;
         let properties: Value = serde_json::from_slice(properties.as_bytes())?;
-        let value = properties[name].as_str().with_context(|| format!("it has no {name}"))?;
+        let value = properties[name].as_str().with_context(|| format!("the message has no property {name}"))?;
         Ok(value.to_owned())
     }
 }
 
-/// How far this process is put above others. A broker, which is busy while it starts, must not have that of it.
+/// Returns how far this process's priority is raised. The broker is CPU-heavy at startup and must not inherit that
+/// priority.
 fn raised() -> i32 {
     rustix::process::getpriority_process(None).map_or(0, |priority| (-priority).max(0))
 }

@@ -1,4 +1,4 @@
-//! A client of the REST contract, as an outsider would write it.
+//! A REST API client that relies only on the public contract.
 
 use std::time::{Duration, Instant};
 
@@ -14,10 +14,10 @@ use crate::watch::Watch;
 const RESOURCES: &str = "/api/v1/infrastructure/resources";
 const MAINTENANCE: &str = "/api/v1/infrastructure/maintenance";
 const TIMEOUT: Duration = Duration::from_secs(10);
-/// The most pages that a list is followed for.
+/// Maximum number of pages fetched for one list.
 const MAX_PAGES: usize = 1_000;
 
-/// A client of one node.
+/// A client for one node.
 #[derive(Debug, Clone)]
 pub struct Client {
     base: String,
@@ -25,19 +25,19 @@ pub struct Client {
     patience: Duration,
 }
 
-/// An answer of any status.
+/// An HTTP response with any status.
 #[derive(Debug, Clone)]
 pub struct Answer {
     /// The HTTP status.
     pub status: StatusCode,
     /// The headers.
     pub headers: HeaderMap,
-    /// The body as it came.
+    /// The raw body.
     pub text: String,
 }
 
 impl Answer {
-    /// The body as JSON, null where it is none.
+    /// Parses the body as JSON; null if it is not valid JSON.
     #[must_use]
     pub fn json(&self) -> Value {
         serde_json::from_str(&self.text).unwrap_or(Value::Null)
@@ -49,16 +49,17 @@ impl Answer {
         self.headers.get(name)?.to_str().ok()
     }
 
-    /// Whether the same request may succeed later.
+    /// Returns true if a retry of the request may succeed.
     #[must_use]
     pub fn may_succeed_later(&self) -> bool {
         matches!(self.status.as_u16(), 429 | 502 | 503 | 504 | 507)
     }
 
-    /// The answer itself where its status is 2xx.
+    /// Returns the response if its status is 2xx.
     ///
     /// # Errors
-    /// Shows status and body where it is not.
+    ///
+    /// Fails with the status and body otherwise.
     pub fn success(self) -> Result<Self> {
         ensure!(self.status.is_success(), "{}: {}", self.status, self.text);
         Ok(self)
@@ -66,42 +67,45 @@ impl Answer {
 }
 
 impl Client {
-    /// A client of the node at `base`, such as `http://127.0.0.1:7420`.
+    /// Creates a client for the node at `base`, such as `http://127.0.0.1:7420`.
     ///
     /// # Panics
-    /// Where the machine has no TLS roots, which a client wants even for plain HTTP.
+    ///
+    /// Panics if the machine has no TLS root certificates, which reqwest needs even for plain HTTP.
     #[must_use]
     pub fn new(base: &str) -> Self {
-        let http = reqwest::Client::builder().no_proxy().build().expect("a plain client is built");
+        let http = reqwest::Client::builder().no_proxy().build().expect("the default HTTP client can be built");
         Self::by(http, base)
     }
 
-    /// One that asks in a way of the caller's own.
+    /// Creates a client that uses a custom HTTP client.
     #[must_use]
     pub fn by(http: reqwest::Client, base: &str) -> Self {
         Self { base: base.to_owned(), http, patience: TIMEOUT }
     }
 
-    /// One that shows a token with each request.
+    /// Returns a client that sends a bearer token with each request.
     ///
     /// # Errors
-    /// If that is no text for a header.
+    ///
+    /// Fails if the token is not a valid header value.
     pub fn with_token(&self, token: &str) -> Result<Self> {
         let shown = HeaderMap::from_iter([(AUTHORIZATION, format!("Bearer {token}").parse()?)]);
         let http = reqwest::Client::builder().no_proxy().default_headers(shown).build()?;
         Ok(Self { http, ..self.clone() })
     }
 
-    /// One that waits so long for an answer.
+    /// Returns a client with the given request timeout.
     #[must_use]
     pub fn patient(&self, patience: Duration) -> Self {
         Self { patience, ..self.clone() }
     }
 
-    /// Any request.
+    /// Sends a request.
     ///
     /// # Errors
-    /// Where no answer came.
+    ///
+    /// Fails if no response is received.
     pub async fn send(
         &self,
         method: Method,
@@ -122,15 +126,16 @@ impl Client {
         Ok(Answer { status, headers, text: response.text().await? })
     }
 
-    /// A GET.
+    /// Sends a GET request.
     ///
     /// # Errors
-    /// Where no answer came.
+    ///
+    /// Fails if no response is received.
     pub async fn get(&self, path: &str) -> Result<Answer> {
         self.send(Method::GET, path, &[], None).await
     }
 
-    /// Whether the node says that it is ready.
+    /// Returns true if `/readyz` succeeds.
     pub async fn is_ready(&self) -> bool {
         self.get("/readyz").await.is_ok_and(|answer| answer.status.is_success())
     }
@@ -138,18 +143,20 @@ impl Client {
     /// Declares a resource.
     ///
     /// # Errors
-    /// Where no answer came, which says nothing about what was done.
+    ///
+    /// Fails if no response is received; the write may still have been applied.
     pub async fn put(&self, id: &str, declaration: &Value, key: &str) -> Result<Answer> {
         let path = format!("{RESOURCES}/{id}");
         let headers = [("idempotency-key", key)];
         self.send(Method::PUT, &path, &headers, Some(declaration.to_string())).await
     }
 
-    /// Declares a resource and repeats the request with the same key until it is acknowledged,
-    /// through kills and restarts of the node. Returns how many tries it took.
+    /// Declares a resource, retrying with the same idempotency key until it is acknowledged, across node kills and
+    /// restarts. Returns the number of attempts.
     ///
     /// # Errors
-    /// Where the declaration is refused, or `limit` has passed.
+    ///
+    /// Fails if the declaration is rejected or `limit` elapses.
     pub async fn put_until_acknowledged(
         &self,
         id: &str,
@@ -162,36 +169,39 @@ impl Client {
             let why = match self.put(id, declaration, key).await {
                 Ok(answer) if answer.status.is_success() => return Ok(tries),
                 Ok(answer) if answer.may_succeed_later() => answer.text,
-                Ok(answer) => bail!("{id} is refused: {} {}", answer.status, answer.text),
+                Ok(answer) => bail!("{id} was rejected: {} {}", answer.status, answer.text),
                 Err(lost) => lost.to_string(),
             };
-            ensure!(started.elapsed() < limit, "{id} is not acknowledged in {limit:?}: {why}");
+            ensure!(started.elapsed() < limit, "{id} was not acknowledged within {limit:?}: {why}");
             tokio::time::sleep(Duration::from_millis(25)).await;
         }
-        bail!("{id} was tried too often")
+        bail!("too many attempts for {id}")
     }
 
-    /// Removes a resource.
+    /// Deletes a resource.
     ///
     /// # Errors
-    /// Where no answer came.
+    ///
+    /// Fails if no response is received.
     pub async fn delete(&self, id: &str, key: &str) -> Result<Answer> {
         let path = format!("{RESOURCES}/{id}");
         self.send(Method::DELETE, &path, &[("idempotency-key", key)], None).await
     }
 
-    /// One resource.
+    /// Fetches one resource.
     ///
     /// # Errors
-    /// Where there is none.
+    ///
+    /// Fails if it does not exist.
     pub async fn resource(&self, id: &str) -> Result<Value> {
         Ok(self.get(&format!("{RESOURCES}/{id}")).await?.success()?.json())
     }
 
-    /// All resources that a filter selects, such as `labels=team%3Dshop`, over all pages.
+    /// Fetches all pages of the resources that match a filter such as `labels=team%3Dshop`.
     ///
     /// # Errors
-    /// Where a page is not answered, or is no list.
+    ///
+    /// Fails if a request fails or a page is not a list.
     pub async fn list(&self, filter: &str) -> Result<Vec<Value>> {
         let mut path = format!("{RESOURCES}?{filter}");
         let mut rows = Vec::new();
@@ -207,30 +217,32 @@ impl Client {
         bail!("more than {MAX_PAGES} pages")
     }
 
-    /// The coverage of the last hour, of one resource or of all.
+    /// Fetches the last hour's coverage, for one resource or for all.
     ///
     /// # Errors
-    /// Where it is not answered.
+    ///
+    /// Fails if the request fails.
     pub async fn coverage(&self, id: Option<&str>) -> Result<Value> {
         let filter = id.map(|id| format!("&resource_id={id}")).unwrap_or_default();
         Ok(self.get(&format!("/api/v1/coverage?since=1h{filter}")).await?.success()?.json())
     }
 
-    /// The transitions of a resource after a sequence, oldest first.
+    /// Fetches a resource's transitions after a sequence number, oldest first.
     ///
     /// # Errors
-    /// Where they are not answered.
+    ///
+    /// Fails if the request fails.
     pub async fn events(&self, id: &str, after: u64) -> Result<Vec<Value>> {
         let path = format!("{RESOURCES}/{id}/events?after={after}&limit=1000");
         let answer = self.get(&path).await?.success()?;
         answer.json().as_array().cloned().context("not a list of events")
     }
 
-    /// Opens a watch, from a cursor or from the beginning. `filter` is a query such as
-    /// `resource_type=HOST`.
+    /// Opens a watch, from a cursor or from the beginning. `filter` is a query string such as `resource_type=HOST`.
     ///
     /// # Errors
-    /// Where it is refused; 410 means that the cursor is too old.
+    ///
+    /// Fails if the watch is rejected; 410 means that the cursor has expired.
     pub async fn watch(&self, cursor: Option<&str>, filter: &str) -> Result<Watch> {
         let url = format!("{}/api/v1/infrastructure/watch?{filter}", self.base);
         let mut request = self.http.get(url).header("accept", "text/event-stream");
@@ -245,19 +257,21 @@ impl Client {
         Ok(Watch::new(response))
     }
 
-    /// Tells what was seen of a push-fed resource.
+    /// Pushes an observation for a resource with a push check.
     ///
     /// # Errors
-    /// Where no answer came.
+    ///
+    /// Fails if no response is received.
     pub async fn observe(&self, id: &str, observation: &Value) -> Result<Answer> {
         let path = format!("{RESOURCES}/{id}/observations");
         self.send(Method::POST, &path, &[], Some(observation.to_string())).await
     }
 
-    /// Puts a maintenance window in force.
+    /// Creates or replaces a maintenance window.
     ///
     /// # Errors
-    /// Where no answer came.
+    ///
+    /// Fails if no response is received.
     pub async fn put_maintenance(&self, name: &str, window: &Value) -> Result<Answer> {
         let path = format!("{MAINTENANCE}/{name}");
         self.send(Method::PUT, &path, &[], Some(window.to_string())).await
@@ -266,15 +280,17 @@ impl Client {
     /// Ends a maintenance window.
     ///
     /// # Errors
-    /// Where no answer came.
+    ///
+    /// Fails if no response is received.
     pub async fn end_maintenance(&self, name: &str) -> Result<Answer> {
         self.send(Method::DELETE, &format!("{MAINTENANCE}/{name}"), &[], None).await
     }
 
-    /// The value of one of the node's own metrics that has no labels.
+    /// Returns the value of one of the node's own unlabelled metrics.
     ///
     /// # Errors
-    /// Where there is no such metric.
+    ///
+    /// Fails if the metric does not exist.
     pub async fn metric(&self, name: &str) -> Result<f64> {
         let text = self.get("/metrics").await?.success()?.text;
         let line = text.lines().find(|line| line.split([' ', '{']).next() == Some(name));

@@ -1,4 +1,4 @@
-//! Three clouds on loopback: moto, gcplocal and an Azure of our own, each behind a proxy that makes faults.
+//! Three mock clouds on loopback: moto, gcplocal and our own Azure mock, each behind a fault-injecting proxy.
 
 mod answers;
 pub mod aws;
@@ -34,7 +34,7 @@ use crate::{
     process::Process,
 };
 
-/// An environment in which every call to a cloud or a metadata service goes to a port of loopback that is closed.
+/// Environment variables that direct every call to a cloud or metadata service to a closed loopback port.
 pub const NOWHERE: [(&str, &str); 5] = [
     ("AWS_ENDPOINT_URL", "http://127.0.0.1:9"),
     ("AWS_EC2_METADATA_DISABLED", "true"),
@@ -42,11 +42,11 @@ pub const NOWHERE: [(&str, &str); 5] = [
     ("GCE_METADATA_HOST", "127.0.0.1:9"),
     ("AZURE_ENDPOINT_URL", "http://127.0.0.1:9"),
 ];
-/// What a node has to sign with at AWS, and its secret at Azure.
+/// The node's AWS secret access key and its Azure client secret.
 pub const SECRETS: [&str; 2] = ["aws-secret-of-the-node", "azure-secret-of-the-node"];
 const START: Duration = Duration::from_secs(90);
 
-/// One of the three.
+/// A cloud provider.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Cloud {
@@ -59,24 +59,24 @@ pub enum Cloud {
 }
 
 impl Cloud {
-    /// All of them.
+    /// All providers.
     pub const ALL: [Self; 3] = [Self::Aws, Self::Google, Self::Azure];
 
-    /// The kind of source that watches it.
+    /// The source kind that discovers this cloud's resources.
     #[must_use]
     pub fn kind(self) -> &'static str {
         ["aws", "google", "azure"][self as usize]
     }
 }
 
-/// The programs of moto and gcplocal.
+/// The paths of the moto and gcplocal executables.
 pub struct Programs([PathBuf; 2]);
 
-/// See the module. Everything ends with the value.
+/// The running mock clouds. They stop on drop.
 pub struct Clouds {
-    /// Asks moto itself, past the proxy.
+    /// A direct client for moto that bypasses the proxy.
     pub moto: Moto,
-    /// What nodes ask.
+    /// The proxy that nodes connect to.
     pub proxy: Proxy,
     google: Client,
     azure: Arc<Azure>,
@@ -85,18 +85,20 @@ pub struct Clouds {
 }
 
 impl Clouds {
-    /// Whether this machine can have them; fetches them once.
+    /// Locates moto and gcplocal, downloading them on first use.
     ///
     /// # Errors
-    /// Says why it cannot.
+    ///
+    /// Fails if one is not available on this machine.
     pub async fn available() -> Result<Programs, Missing> {
         Ok(Programs([component::find("moto").await?, component::find("gcplocal").await?]))
     }
 
-    /// Starts them, empty.
+    /// Starts the clouds without any resources.
     ///
     /// # Errors
-    /// One of them does not come up.
+    ///
+    /// Fails if one does not become ready.
     pub async fn start(Programs([moto, gcplocal]): Programs) -> Result<Self> {
         let directory = tempfile::Builder::new().prefix("bellwether-clouds-").tempdir()?;
         let aws = serve("moto", Command::new(moto), &[world::BUCKET], directory.path());
@@ -122,7 +124,7 @@ impl Clouds {
         })
     }
 
-    /// What a node needs to reach them, and to be let in.
+    /// Returns the environment variables that a node needs to reach the clouds and authenticate.
     #[must_use]
     pub fn environment(&self) -> Vec<(&'static str, String)> {
         let fixed = [
@@ -148,14 +150,15 @@ impl Clouds {
             .collect()
     }
 
-    /// The keys of a source that watches what [`Clouds::populate`] makes, with more of them.
+    /// Returns the configuration of a source that discovers the resources of [`Clouds::populate`], extended with the
+    /// keys in `more`.
     #[must_use]
     pub fn source(cloud: Cloud, more: &Value) -> Value {
         let mut keys = match cloud {
             Cloud::Aws => {
                 json!({"regions": ["eu-west-1", "us-east-1"], "accounts": ACCOUNTS.map(aws::role)})
             }
-            // gcplocal lists zone by zone.
+            // gcplocal can only list one zone at a time.
             Cloud::Google => {
                 json!({"projects": [PROJECT], "zones": ["europe-west1-b", "us-east1-c"]})
             }
@@ -166,7 +169,7 @@ impl Clouds {
     }
 }
 
-/// Starts a program that takes its port first, and returns its URL.
+/// Starts a server whose first argument is its port, and returns the process and its URL.
 async fn serve(
     name: &str,
     mut command: Command,

@@ -1,30 +1,31 @@
-//! Programs that the project's scripts build: `scripts/components NAME` prints their path.
+//! External programs built by the project's scripts. `scripts/components NAME` prints a program's path.
 
 use std::{
     path::{Path, PathBuf},
     process::{Command, Output, Stdio},
 };
 
-/// Why a component is not to be had here.
+/// The reason why a component is not available on this machine.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{0}")]
 pub struct Missing(pub String);
 
-/// The path of a component's program. Builds it where that was not done before, which can take
-/// minutes.
+/// Returns the path of a component's executable, building it on first use, which can take minutes.
 ///
 /// # Errors
-/// Says in a line why this machine cannot have it.
+///
+/// Fails with a one-line reason if the component is not available on this machine.
 pub async fn find(name: &str) -> Result<PathBuf, Missing> {
     let wanted = name.to_owned();
     let ran = tokio::task::spawn_blocking(move || find_now(&wanted)).await;
     ran.unwrap_or_else(|panic| Err(Missing(format!("{name}: {panic}"))))
 }
 
-/// The same for who may wait.
+/// Blocking version of [`find`].
 ///
 /// # Errors
-/// As [`find`].
+///
+/// Same as [`find`].
 pub fn find_now(name: &str) -> Result<PathBuf, Missing> {
     let output = ask(&scripts().join("components"), name);
     let output = output.map_err(|e| Missing(format!("{name}: cannot run the script: {e}")))?;
@@ -42,7 +43,7 @@ fn ask(script: &Path, name: &str) -> std::io::Result<Output> {
     command.arg(name).stdin(Stdio::null()).output()
 }
 
-/// The clone that this program was built from; `BELLWETHER_ROOT` where it has moved.
+/// The checkout that this program was built from. Set `BELLWETHER_ROOT` if it has moved.
 #[must_use]
 pub fn root() -> PathBuf {
     let built_in = || PathBuf::from(concat!(env!("CARGO_MANIFEST_DIR"), "/.."));

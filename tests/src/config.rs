@@ -1,4 +1,4 @@
-//! The configuration of a node under test, written as the YAML that people write.
+//! Builds the configuration of a node under test, as the YAML that users write.
 
 use std::{
     fmt::Write,
@@ -11,12 +11,12 @@ use serde_json::Value;
 
 use crate::ports::free_port;
 
-/// What differs between tests; ports and paths are filled in by [`crate::Node`].
+/// The settings that vary between tests; [`crate::Node`] fills in ports and paths.
 #[derive(Debug, Clone, Default)]
 pub struct Config {
     cluster: String,
     shards: Option<u32>,
-    /// What else stands below `cluster`.
+    /// Additional keys under `cluster`.
     clustered: String,
     region: Option<String>,
     grpc: Option<u16>,
@@ -29,18 +29,18 @@ pub struct Config {
     extra: String,
 }
 
-/// What a node of a cluster of several has beyond one that is alone.
+/// The additional settings of a node in a multi-node cluster.
 #[derive(Debug, Clone)]
 pub struct Membership {
-    /// Its name, which its certificate carries.
+    /// The node's name, as in its certificate.
     pub name: String,
-    /// Its zone.
+    /// The node's zone.
     pub zone: String,
-    /// Where others reach it.
+    /// The node's peer address.
     pub peer: SocketAddr,
-    /// Where those are that it is told of.
+    /// The addresses listed under `peers`.
     pub peers: Vec<SocketAddr>,
-    /// Where `ca.pem`, `NAME.pem` and `NAME.key` are.
+    /// The directory with `ca.pem`, `NAME.pem` and `NAME.key`.
     pub certificates: PathBuf,
 }
 
@@ -58,70 +58,70 @@ impl Membership {
 }
 
 impl Config {
-    /// A cluster `test` of one, without resources.
+    /// Creates a single-node cluster named `test`, without resources.
     #[must_use]
     pub fn new() -> Self {
         Self { cluster: "test".to_owned(), ..Self::default() }
     }
 
-    /// The cluster's name.
+    /// Sets the cluster name.
     #[must_use]
     pub fn cluster(mut self, name: &str) -> Self {
         name.clone_into(&mut self.cluster);
         self
     }
 
-    /// How many shards the cluster is founded with; 16 where nothing is said.
+    /// Sets the number of shards at bootstrap; 16 by default.
     #[must_use]
     pub fn shards(mut self, shards: u32) -> Self {
         self.shards = Some(shards);
         self
     }
 
-    /// The node that founds the cluster without being asked to.
+    /// Sets the node that bootstraps the cluster automatically.
     #[must_use]
     pub fn founder(mut self, name: &str) -> Self {
         self.clustered += &format!(", founder: {name}");
         self
     }
 
-    /// A node that has lost its disk is replaced without anybody's word.
+    /// Enables automatic replacement of a node that has lost its disk.
     #[must_use]
     pub fn replacing_the_lost(mut self) -> Self {
         self.clustered += ", replace_lost: true";
         self
     }
 
-    /// The node's region; `eu-1` where nothing is said.
+    /// Sets the node's region; `eu-1` by default.
     #[must_use]
     pub fn region(mut self, name: &str) -> Self {
         self.region = Some(name.to_owned());
         self
     }
 
-    /// Which port gRPC is served on; one that nobody is told where nothing is said.
+    /// Sets the gRPC port; an ephemeral port by default.
     #[must_use]
     pub fn grpc(mut self, port: u16) -> Self {
         self.grpc = Some(port);
         self
     }
 
-    /// What else stands below `listen`, as YAML in one line.
+    /// Adds keys under `listen`, as one line of YAML.
     #[must_use]
     pub fn listen(mut self, yaml: &str) -> Self {
         self.listen = format!(", {yaml}");
         self
     }
 
-    /// A node of a cluster of several.
+    /// Makes the node a member of a multi-node cluster.
     #[must_use]
     pub fn member(mut self, membership: Membership) -> Self {
         self.member = Some(membership);
         self
     }
 
-    /// How often to check by default, and how long a check may take: such as `1s` and `500ms`.
-    /// One failed check is enough, so that tests need not wait for a second.
+    /// Sets the default check interval and timeout, such as `1s` and `500ms`. A single result changes health, so that
+    /// tests need not wait for a second one.
     #[must_use]
     pub fn timing(mut self, interval: &str, timeout: &str) -> Self {
         self.defaults =
@@ -129,35 +129,35 @@ impl Config {
         self
     }
 
-    /// One more declaration.
+    /// Adds a resource declaration.
     #[must_use]
     pub fn resource(mut self, declaration: Value) -> Self {
         self.resources.push(declaration);
         self
     }
 
-    /// One more sink beside the file, as YAML in one line.
+    /// Adds a sink besides the file sink, as one line of YAML.
     #[must_use]
     pub fn sink(mut self, yaml: &str) -> Self {
         self.sinks.push(yaml.to_owned());
         self
     }
 
-    /// Leaves the file out: there are the other sinks alone.
+    /// Omits the file sink.
     #[must_use]
     pub fn without_file(mut self) -> Self {
         self.no_file = true;
         self
     }
 
-    /// Lines to add as they are, also wrong ones.
+    /// Appends lines verbatim; they may be invalid.
     #[must_use]
     pub fn extra(mut self, yaml: &str) -> Self {
         self.extra = format!("{yaml}\n");
         self
     }
 
-    /// The document for a node that keeps everything under `dir` and listens on `http`.
+    /// Renders the YAML for a node that stores everything under `dir` and listens on `http`.
     #[must_use]
     pub fn render(&self, dir: &Path, http: SocketAddr) -> String {
         let (name, zone, peer) = match &self.member {
@@ -196,35 +196,36 @@ impl Config {
         yaml.push_str("resources:");
         yaml.push_str(if self.resources.is_empty() { " []\n" } else { "\n" });
         for resource in &self.resources {
-            // JSON in one line is YAML, too.
+            // One line of JSON is valid YAML.
             let _ = writeln!(yaml, "  - {resource}");
         }
         yaml + &self.extra
     }
 }
 
-/// Where a node listens.
+/// The addresses that a node listens on.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Place {
-    /// For people and programs.
+    /// The HTTP listener.
     pub http: SocketAddr,
-    /// For programs.
+    /// The gRPC listener.
     pub grpc: SocketAddr,
-    /// For other nodes.
+    /// The listener for other nodes.
     pub peer: SocketAddr,
 }
 
 impl Place {
-    /// On ports of the loopback interface that nobody else has.
+    /// Allocates free loopback ports.
     ///
     /// # Errors
-    /// Where no port is left.
+    ///
+    /// Fails if no port is free.
     pub fn loopback() -> Result<Self> {
         let free = || Ok::<_, anyhow::Error>((Ipv4Addr::LOCALHOST, free_port()?).into());
         Ok(Self { http: free()?, grpc: free()?, peer: free()? })
     }
 
-    /// On the usual ports of an address that no other node has.
+    /// Uses the default ports on an IP address dedicated to this node.
     #[must_use]
     pub fn alone_at(ip: IpAddr) -> Self {
         let at = |port| (ip, port).into();

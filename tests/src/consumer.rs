@@ -1,4 +1,4 @@
-//! An independent consumer of a topic: Apache Pulsar's own client for Python, which knows nothing of us.
+//! An independent topic consumer, built on Apache Pulsar's Python client, that shares no code with Bellwether.
 
 use std::{
     collections::{BTreeMap, BTreeSet, btree_map::Entry},
@@ -19,51 +19,54 @@ use crate::{
 const PROGRAM: &str = include_str!("consumer.py");
 const STRANGER: &str = include_str!("stranger.py");
 
-/// See the module. It ends when the value is dropped.
+/// A running consumer. It is killed on drop.
 #[derive(Debug)]
 pub struct Consumer {
     python: PathBuf,
     url: String,
     topic: String,
     directory: TempDir,
-    /// How often it was started.
+    /// The number of times it was started.
     lives: u32,
     child: Option<Child>,
 }
 
-/// What a consumer got.
+/// The events that a consumer received.
 #[derive(Debug, Clone, Default)]
 pub struct Consumed {
-    /// What is left for one that drops what it has had, by shard and offset: in the order in which it came. Of what
-    /// differs from what came before at its place, nothing is dropped.
+    /// The events in arrival order, deduplicated by shard and offset. An event that differs from an earlier one at the
+    /// same position is retained.
     pub events: Vec<Told>,
-    /// How many were more than once in the topic.
+    /// The number of duplicates in the topic.
     pub repeats: usize,
 }
 
 impl Consumer {
-    /// Whether a Python with the client is to be had here; fetches it once.
+    /// Returns a Python interpreter that has the Pulsar client, installing it on first use.
     ///
     /// # Errors
-    /// Why not.
+    ///
+    /// Fails if it is not available on this machine.
     pub fn available() -> Result<PathBuf, Missing> {
         component::find_now("pulsar-client")
     }
 
-    /// Sends into these partitions what is no event of ours, by a program that knows nothing of us.
+    /// Publishes messages that are not Bellwether events to these partitions, from an independent producer.
     ///
     /// # Errors
-    /// It does not come to that.
+    ///
+    /// Fails if the producer fails.
     pub fn send_foreign(python: &Path, url: &str, partitions: &[String]) -> Result<()> {
         let sent = Command::new(python).args(["-c", STRANGER, url]).args(partitions).output()?;
         ensure!(sent.status.success(), "{}", String::from_utf8_lossy(&sent.stderr));
         Ok(())
     }
 
-    /// Subscribes, and reads on from the oldest message. Returns once it is subscribed.
+    /// Subscribes and reads from the oldest message. Returns once subscribed.
     ///
     /// # Errors
-    /// Where it does not come to that.
+    ///
+    /// Fails if the consumer cannot subscribe.
     pub fn start(python: &Path, url: &str, topic: &str) -> Result<Self> {
         let directory = tempfile::tempdir()?;
         std::fs::write(directory.path().join("consumer.py"), PROGRAM)?;
@@ -73,10 +76,11 @@ impl Consumer {
         Ok(consumer)
     }
 
-    /// Starts it again, where it has been stopped. It keeps what it got.
+    /// Restarts the consumer where it stopped. Messages received earlier are retained.
     ///
     /// # Errors
-    /// It does not come to subscribe.
+    ///
+    /// Fails if the consumer cannot subscribe.
     pub fn resume(&mut self) -> Result<()> {
         self.stop();
         self.lives += 1;
@@ -87,31 +91,32 @@ impl Consumer {
         command.arg(self.lives.to_string());
         command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(log);
         let child = self.child.insert(command.spawn().context("cannot start the consumer")?);
-        let output = child.stdout.take().context("it has no output")?;
+        let output = child.stdout.take().context("the consumer has no stdout")?;
         let mut line = String::new();
         BufReader::new(output).read_line(&mut line)?;
-        ensure!(line.trim() == "ready", "the consumer does not subscribe: {}", self.log());
+        ensure!(line.trim() == "ready", "the consumer failed to subscribe: {}", self.log());
         Ok(())
     }
 
-    /// Ends it at once.
+    /// Kills the consumer.
     pub fn stop(&mut self) {
         if let Some(mut child) = self.child.take() {
-            // It may have ended by itself, which is what is wanted.
+            // Ignore errors: the process may have exited already.
             let _ = child.kill().and_then(|()| child.wait());
         }
     }
 
-    /// What came until now.
+    /// Returns the events received so far.
     ///
     /// # Errors
-    /// What came is not as the contract says.
+    ///
+    /// Fails if a message violates the event contract.
     pub fn consumed(&self) -> Result<Consumed> {
         let read = |life| std::fs::read_to_string(self.file(life)).unwrap_or_default();
-        // Who was stopped in the middle of a line gets the message again.
+        // Drop a partial last line: a consumer killed while writing it receives that message again.
         let whole = |text: String| text[..text.rfind('\n').map_or(0, |end| end + 1)].to_owned();
         let whole: String = (1..=self.lives).map(|life| whole(read(life))).collect();
-        // Messages that were delivered again are no other messages.
+        // A redelivered message is not a duplicate in the topic.
         let (mut messages, mut lines) = (BTreeSet::new(), String::new());
         for line in whole.lines() {
             let value: Value = serde_json::from_str(line)?;

@@ -1,33 +1,32 @@
-//! What a person may set for a run, and what a run tells: rounds, scale, seed, skips.
+//! Environment settings for a test run (rounds, scale, seed), and reporting of notes and skips.
 
 use std::{io::Write, time::SystemTime};
 
 use rand::{SeedableRng, rngs::StdRng};
 
-/// Writes a line that libtest does not capture, so that `make test` shows it also for tests
-/// that pass.
+/// Prints a line that libtest does not capture, so that `make test` also shows it for passing tests.
 pub fn note(text: &str) {
     let _ = writeln!(std::io::stderr(), "{text}");
 }
 
-/// Says that a test cannot run here. `make test` counts it, and fails in CI.
+/// Reports that a test cannot run on this machine. `make test` counts skips, and fails on them in CI.
 pub fn skip(name: &str, why: &str) {
     note(&format!("skipped: {name}: {why}"));
 }
 
-/// How many rounds of faults to run: `BELLWETHER_ROUNDS`, or `default`.
+/// The number of fault injection rounds: `BELLWETHER_ROUNDS`, or `default`.
 #[must_use]
 pub fn rounds(default: u32) -> u32 {
     number("BELLWETHER_ROUNDS").and_then(|n| u32::try_from(n).ok()).unwrap_or(default)
 }
 
-/// Whether `BELLWETHER_SCALE=full` asks for the whole load.
+/// Returns true if `BELLWETHER_SCALE=full` selects the full load.
 #[must_use]
 pub fn full_scale() -> bool {
     std::env::var("BELLWETHER_SCALE").is_ok_and(|scale| scale == "full")
 }
 
-/// A random source whose seed is printed; `BELLWETHER_SEED` repeats a run's choices.
+/// Returns a random number generator and prints its seed. Set `BELLWETHER_SEED` to reproduce a run's choices.
 #[must_use]
 pub fn seeded(test: &str) -> (u64, StdRng) {
     let seed = number("BELLWETHER_SEED").unwrap_or_else(|| {

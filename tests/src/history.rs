@@ -1,4 +1,5 @@
-//! Samples for tests and benchmarks: made-up hosts, a real Prometheus, and a client of its API, which nodes have too.
+//! Metrics history support for tests and benchmarks: synthetic hosts, a real Prometheus, and a client for the
+//! Prometheus API, which nodes also serve.
 
 mod fleet;
 mod prometheus;
@@ -12,28 +13,28 @@ use crate::Answer;
 pub use fleet::{Fleet, INTERVAL};
 pub use prometheus::Prometheus;
 
-/// Milliseconds since 1970.
+/// The current Unix time in milliseconds.
 #[must_use]
 pub fn now() -> i64 {
     SystemTime::UNIX_EPOCH.elapsed().map_or(0, |since| since.as_millis() as i64)
 }
 
-/// A time as the API takes it.
+/// Formats a timestamp for the API.
 #[must_use]
 pub fn seconds(millis: i64) -> String {
     format!("{}.{:03}", millis / 1_000, millis % 1_000)
 }
 
-/// A server with Prometheus's API.
+/// A client for a server that implements the Prometheus API.
 #[derive(Debug, Clone)]
 pub struct Api {
-    /// Where it is.
+    /// The base URL.
     pub url: String,
     http: reqwest::Client,
 }
 
 impl Api {
-    /// The one at a host and port.
+    /// Creates a client for `HOST:PORT`.
     #[must_use]
     pub fn at(address: &str) -> Self {
         Self {
@@ -51,10 +52,11 @@ impl Api {
         })
     }
 
-    /// Posts a body.
+    /// Sends a POST request.
     ///
     /// # Errors
-    /// There is no answer.
+    ///
+    /// Fails if no response is received.
     pub async fn post(
         &self,
         path: &str,
@@ -68,10 +70,11 @@ impl Api {
         .await
     }
 
-    /// Sends a body of remote write 1.0.
+    /// Sends a remote write 1.0 request.
     ///
     /// # Errors
-    /// There is no answer.
+    ///
+    /// Fails if no response is received.
     pub async fn send_samples(&self, body: Vec<u8>) -> Result<Answer> {
         self.post(
             "/api/v1/write",
@@ -81,13 +84,14 @@ impl Api {
         .await
     }
 
-    /// The same until it is stored, as a sender does.
+    /// Sends a remote write request and retries on server errors, as a real sender does.
     ///
     /// # Errors
-    /// It is refused, or not stored within a minute.
+    ///
+    /// Fails if the samples are rejected, or not stored within a minute.
     pub async fn write(&self, body: &[u8]) -> Result<()> {
         let answer = crate::eventually(
-            "the samples are answered for",
+            "the remote write gets a final response",
             Duration::from_secs(60),
             async || {
                 let answer = self.send_samples(body.to_vec()).await?;
@@ -98,26 +102,29 @@ impl Api {
         answer.await?.success().map(drop)
     }
 
-    /// Asks below `/api/v1/`, with a form.
+    /// Posts a form to a path under `/api/v1/`.
     ///
     /// # Errors
-    /// There is no answer.
+    ///
+    /// Fails if no response is received.
     pub async fn ask(&self, path: &str, form: &[(&str, &str)]) -> Result<Answer> {
         Self::send(self.http.post(format!("{}/api/v1/{path}", self.url)).form(form)).await
     }
 
-    /// The same with GET.
+    /// Sends a GET request to a path under `/api/v1/`.
     ///
     /// # Errors
-    /// There is no answer.
+    ///
+    /// Fails if no response is received.
     pub async fn get(&self, path: &str, query: &[(&str, &str)]) -> Result<Answer> {
         Self::send(self.http.get(format!("{}/api/v1/{path}", self.url)).query(query)).await
     }
 
-    /// The result of a query at a time.
+    /// Runs an instant query and returns its result.
     ///
     /// # Errors
-    /// It fails, or has a warning.
+    ///
+    /// Fails if the query fails or returns a warning.
     pub async fn query(&self, query: &str, time: i64) -> Result<Value> {
         let mut answer = self
             .ask("query", &[("query", query), ("time", &seconds(time))])
@@ -128,21 +135,23 @@ impl Api {
         Ok(answer["data"]["result"].take())
     }
 
-    /// The value of a query that gives one series now.
+    /// Returns the current value of a query that yields exactly one series.
     ///
     /// # Errors
-    /// It gives none, or several.
+    ///
+    /// Fails if it yields none or several.
     pub async fn value(&self, query: &str) -> Result<f64> {
         let result = self.query(query, now()).await?;
-        ensure!(result.as_array().is_some_and(|all| all.len() == 1), "{query} gives {result}");
-        Ok(result[0]["value"][1].as_str().context("no float")?.parse()?)
+        ensure!(result.as_array().is_some_and(|all| all.len() == 1), "{query} returned {result}");
+        Ok(result[0]["value"][1].as_str().context("no float value")?.parse()?)
     }
 }
 
-/// Whether two results have the same series and times, and values that differ by at most this share.
+/// Checks that two results have the same series and timestamps, and values within a relative `tolerance`.
 ///
 /// # Errors
-/// Names the first difference.
+///
+/// Returns the first difference.
 pub fn same(ours: &Value, theirs: &Value, tolerance: f64) -> Result<()> {
     match (ours, theirs) {
         (Value::Array(ours), Value::Array(theirs)) => {
@@ -153,7 +162,7 @@ pub fn same(ours: &Value, theirs: &Value, tolerance: f64) -> Result<()> {
             });
             ensure!(
                 ours.len() == theirs.len(),
-                "{} items, not {}: {:.200} against {:.200}",
+                "{} items, expected {}: {:.200} versus {:.200}",
                 ours.len(),
                 theirs.len(),
                 format!("{:?}", ours.last()),

@@ -1,4 +1,4 @@
-//! An OpenID Connect provider of a test's own, on loopback, and a browser that signs in there.
+//! An OpenID Connect provider for one test, on loopback, and a minimal browser that signs in to it.
 
 mod browser;
 
@@ -20,13 +20,13 @@ use crate::{
     wait::eventually,
 };
 
-/// How long it may take until it serves, or has new keys, on a busy machine.
+/// Timeout for startup and key rotation, with headroom for a busy machine.
 const LIMIT: Duration = Duration::from_secs(60);
 
-/// See the module. It is killed when the value is dropped, and when this process ends.
+/// A running provider. It is killed on drop, and when this process exits.
 ///
-/// Its accounts are `admin`, `operator`, `viewer` and `guest`. Each but the last is in the groups `everybody` and that
-/// of its name with an `s`.
+/// Its accounts are `admin`, `operator`, `viewer` and `guest`. All but `guest` are in the group `everybody` and in a
+/// group named after the account, such as `admins`.
 #[derive(Debug)]
 pub struct IdentityProvider {
     process: Process,
@@ -35,23 +35,25 @@ pub struct IdentityProvider {
 }
 
 impl IdentityProvider {
-    /// What it calls its one client.
+    /// The id of the only registered client.
     pub const CLIENT_ID: &str = "bellwether";
-    /// The secret that it shares with that.
+    /// That client's secret.
     pub const CLIENT_SECRET: &str = "a secret of the tests";
 
-    /// Whether it is to be had here; fetches it once.
+    /// Returns the path of the provider, downloading it on first use.
     ///
     /// # Errors
-    /// Why not.
+    ///
+    /// Fails if it is not available on this machine.
     pub async fn available() -> Result<PathBuf, Missing> {
         component::find("oidc-provider").await
     }
 
-    /// Starts one that sends people back to this address, at any port.
+    /// Starts a provider that accepts this redirect URI, on any port.
     ///
     /// # Errors
-    /// If it does not come to serve.
+    ///
+    /// Fails if it does not become ready.
     pub async fn start(program: &Path, redirect_uri: &str) -> Result<Self> {
         let (port, directory) = (free_port()?, tempfile::tempdir()?);
         let mut command = Command::new(program);
@@ -65,31 +67,33 @@ impl IdentityProvider {
         Ok(started)
     }
 
-    /// What it calls itself.
+    /// The issuer URL.
     #[must_use]
     pub fn issuer(&self) -> &str {
         &self.issuer
     }
 
-    /// Has it sign with a new key, and publish the former one beside. It goes on meanwhile.
+    /// Rotates the signing key without a restart. The previous key stays published.
     ///
     /// # Errors
-    /// If it does not.
+    ///
+    /// Fails if the published keys do not change.
     pub async fn change_keys(&mut self) -> Result<()> {
         let place = self.keys_at();
         let former = text(&place).await?;
         self.process.signal(Signal::HUP)?;
         eventually("the identity provider has a new key", LIMIT, async || {
-            ensure!(text(&place).await? != former, "the keys are the same");
+            ensure!(text(&place).await? != former, "the keys are unchanged");
             anyhow::Ok(())
         })
         .await
     }
 
-    /// Ends it at once.
+    /// Kills the provider.
     ///
     /// # Errors
-    /// If it cannot be waited for.
+    ///
+    /// Fails if waiting for the process fails.
     pub fn kill(&mut self) -> Result<()> {
         self.process.kill()
     }

@@ -1,5 +1,5 @@
-//! A real Kubernetes control plane of a test's own, on loopback: etcd and the API server; controllers, a scheduler and
-//! simulated nodes where they are asked for.
+//! A real Kubernetes control plane for one test, on loopback: etcd and the API server, and optionally controllers, a
+//! scheduler and simulated nodes.
 
 mod access;
 mod api;
@@ -29,24 +29,24 @@ use crate::{
 use access::Access;
 use part::Settings;
 
-/// How long a program of it may take until it serves, on a busy machine.
+/// Startup timeout for each component, with headroom for a busy machine.
 const START: Duration = Duration::from_secs(90);
 
-/// Where its programs are.
+/// The paths of the control plane's executables.
 #[derive(Debug, Clone)]
 pub struct Programs {
     etcd: PathBuf,
-    /// A folder of several.
+    /// The directory with the Kubernetes executables.
     kubernetes: PathBuf,
     kwok: PathBuf,
 }
 
-/// See the module. Its programs are killed when the value is dropped, and when this process ends.
+/// A running control plane. Its processes are killed on drop, and when this process exits.
 #[derive(Debug)]
 pub struct ControlPlane {
     running: BTreeMap<Part, Process>,
     programs: Programs,
-    /// Where each part listens, for as long as this lives.
+    /// The port of each component, stable across restarts.
     ports: BTreeMap<Part, u16>,
     access: Access,
     api: Api,
@@ -54,10 +54,11 @@ pub struct ControlPlane {
 }
 
 impl ControlPlane {
-    /// Whether its programs are to be had here; builds them once, which takes some minutes.
+    /// Locates the executables, building them on first use, which takes several minutes.
     ///
     /// # Errors
-    /// Why not.
+    ///
+    /// Fails if they are not available on this machine.
     pub async fn available() -> Result<Programs, Missing> {
         Ok(Programs {
             etcd: component::find("etcd").await?,
@@ -66,10 +67,11 @@ impl ControlPlane {
         })
     }
 
-    /// Starts these parts, each after what it needs, with nothing in them.
+    /// Starts an empty control plane. `parts` must be in dependency order.
     ///
     /// # Errors
-    /// Where one does not come to serve.
+    ///
+    /// Fails if a component does not become ready.
     pub async fn start(programs: Programs, parts: &[Part]) -> Result<Self> {
         let directory = tempfile::tempdir()?;
         let ports = Part::ALL.into_iter().map(|part| Ok((part, free_port()?)));
@@ -84,12 +86,13 @@ impl ControlPlane {
         Ok(plane)
     }
 
-    /// Starts a part, again at the same address and with what etcd has.
+    /// Starts or restarts a component, on the same address and with etcd's existing data.
     ///
     /// # Errors
-    /// Where it runs already, or does not come to serve.
+    ///
+    /// Fails if it is already running or does not become ready.
     pub async fn launch(&mut self, part: Part) -> Result<()> {
-        ensure!(!self.running.contains_key(&part), "{} runs already", part.name());
+        ensure!(!self.running.contains_key(&part), "{} is already running", part.name());
         let port = self.ports[&part];
         let (directory, store) = (self.directory.path(), self.store());
         let settings = Settings { directory, access: &self.access, store: &store };
@@ -99,7 +102,7 @@ impl ControlPlane {
         let mut process = Process::start(part.name(), &mut command, &log)?;
         let health = part.health(port);
         let serves = async || {
-            // The server makes the namespace after it has begun to serve.
+            // The API server creates the default namespace after it becomes ready.
             self.api.is_well(&health).await
                 && (part != Part::Server
                     || self.api.get("/api/v1/namespaces/default").await.is_ok())
@@ -109,21 +112,22 @@ impl ControlPlane {
         Ok(())
     }
 
-    /// Ends a part at once.
+    /// Kills a component.
     ///
     /// # Errors
-    /// Where it does not run.
+    ///
+    /// Fails if it is not running.
     pub fn kill(&mut self, part: Part) -> Result<()> {
-        let mut process = self.running.remove(&part).context("it does not run")?;
+        let mut process = self.running.remove(&part).context("the component is not running")?;
         process.kill()
     }
 
-    /// Lets etcd forget all that is no more. Who goes on from an older revision is answered 410 (Gone): at once where it
-    /// reads a list page by page; where it watches, once the API server has been started again, which remembers the last
-    /// changes itself.
+    /// Compacts etcd to the current revision. Clients that resume from an older revision get 410 (Gone): immediately
+    /// for paginated lists, and for watches only after an API server restart, because the server caches recent changes.
     ///
     /// # Errors
-    /// What etcd answers.
+    ///
+    /// Fails if etcd returns an error.
     pub async fn compact(&self) -> Result<()> {
         let status = self.ask_store("maintenance/status", &json!({})).await?;
         let revision = &status["header"]["revision"];
@@ -141,54 +145,57 @@ impl ControlPlane {
         Ok(answer.error_for_status()?.json().await?)
     }
 
-    /// A client that may do everything.
+    /// An API client with admin rights.
     #[must_use]
     pub fn api(&self) -> &Api {
         &self.api
     }
 
-    /// A client that may do what a user may.
+    /// Returns an API client with the rights of `user`.
     ///
     /// # Errors
-    /// Where there is no client to be had.
+    ///
+    /// Fails if the client cannot be built.
     pub fn api_of(&self, user: User) -> Result<Api> {
         self.access.api(user)
     }
 
-    /// Where the API server listens: a [`Proxy`](crate::Proxy) may stand in front of it.
+    /// The address of the API server, for example to put a [`Proxy`](crate::Proxy) in front of it.
     #[must_use]
     pub fn address(&self) -> SocketAddr {
         ([127, 0, 0, 1], self.ports[&Part::Server]).into()
     }
 
-    /// A file by which programs come in as a user, through a proxy where one is named.
+    /// Writes a kubeconfig for `user`, optionally through a proxy.
     ///
     /// # Errors
-    /// Where it cannot be written.
+    ///
+    /// Fails if the file cannot be written.
     pub fn kubeconfig(&self, user: User, way: Option<SocketAddr>) -> Result<PathBuf> {
         self.access.kubeconfig_by(user, way)
     }
 
-    /// A file by which programs come in as a service account.
+    /// Writes a kubeconfig for a service account.
     ///
     /// # Errors
-    /// Where there is no such account.
+    ///
+    /// Fails if the account does not exist.
     pub fn kubeconfig_of_account(&self, namespace: &str, name: &str) -> Result<PathBuf> {
         let token = self.kubectl(&["create", "token", name, "--namespace", namespace])?;
         self.access.kubeconfig_with(name, token.trim())
     }
 
-    /// The file of a token that may do everything, and the certificate of the API server as PEM: for who has no
-    /// kubeconfig.
+    /// Returns the admin token file and the API server's certificate (PEM), for clients without a kubeconfig.
     #[must_use]
     pub fn credentials(&self) -> (PathBuf, &str) {
         self.access.credentials()
     }
 
-    /// Lets [`User::Reader`] do what the rules of a `ClusterRole` say, and nothing else.
+    /// Grants [`User::Reader`] exactly these `ClusterRole` rules.
     ///
     /// # Errors
-    /// What the API server answers.
+    ///
+    /// Fails if the API server returns an error.
     pub async fn allow(&self, rules: &Value) -> Result<()> {
         for object in objects::role("readers", rules) {
             self.api.apply(&object).await?;
@@ -196,10 +203,11 @@ impl ControlPlane {
         Ok(())
     }
 
-    /// What `kubectl` prints: for manifests in YAML, and for what takes more than one request.
+    /// Runs `kubectl` and returns its output. Useful for YAML manifests and multi-request operations.
     ///
     /// # Errors
-    /// What it says where it fails.
+    ///
+    /// Fails with kubectl's stderr.
     pub fn kubectl(&self, arguments: &[&str]) -> Result<String> {
         let mut command = self.command(&self.programs.kubernetes.join("kubectl"));
         let output = command.args(arguments).output()?;
@@ -208,7 +216,7 @@ impl ControlPlane {
         Ok(String::from_utf8(output.stdout)?)
     }
 
-    /// Programs look for settings, and keep caches, in the home directory.
+    /// Builds a command with a private home directory, where the programs read settings and write caches.
     fn command(&self, program: &Path) -> Command {
         let mut command = Command::new(program);
         command.env("HOME", self.directory.path()).env("KUBECONFIG", self.access.kubeconfig());

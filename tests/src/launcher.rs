@@ -1,7 +1,6 @@
-//! How a node's process is started: directly, or through a program that confines or traces it.
+//! Starts a node's process, directly or through a wrapper that confines or traces it.
 //!
-//! Invariant: every wrapper replaces itself by the node (`exec`), so that the process id which
-//! was spawned is the node's.
+//! Invariant: every wrapper `exec`s the node, so the spawned process id is the node's.
 
 use std::{
     ffi::OsString,
@@ -18,34 +17,34 @@ pub struct Launcher {
 }
 
 impl Launcher {
-    /// Starts this binary directly.
+    /// Creates a launcher that starts this binary directly.
     #[must_use]
     pub fn of(binary: PathBuf) -> Self {
         Self { binary, wrapper: Vec::new(), variables: Vec::new() }
     }
 
-    /// Another build of the node.
+    /// Switches to another build of the node.
     pub fn set_binary(&mut self, binary: PathBuf) {
         self.binary = binary;
     }
 
-    /// Puts a wrapper in front of those that are there, such as `prlimit --nofile=64`.
+    /// Adds an outermost wrapper, such as `prlimit --nofile=64`.
     pub fn wrap<I: IntoIterator<Item = S>, S: Into<OsString>>(&mut self, words: I) {
         self.wrapper.splice(0..0, words.into_iter().map(Into::into));
     }
 
-    /// Takes all wrappers away.
+    /// Removes all wrappers.
     pub fn unwrap_all(&mut self) {
         self.wrapper.clear();
     }
 
-    /// Sets an environment variable of the process; the last value of a name counts.
+    /// Sets an environment variable of the process, replacing any earlier value.
     pub fn set(&mut self, name: &str, value: &str) {
         self.unset(name);
         self.variables.push((name.to_owned(), value.to_owned()));
     }
 
-    /// Takes an environment variable away again.
+    /// Removes an environment variable.
     pub fn unset(&mut self, name: &str) {
         self.variables.retain(|(known, _)| known != name);
     }

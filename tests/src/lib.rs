@@ -1,7 +1,7 @@
-//! A harness that runs the real binary and judges it from outside.
+//! A black-box test harness that runs the real binary.
 //!
-//! Invariant: nothing here shares code with what it judges, except the vocabulary of `model`
-//! for making inputs (cursors, times). The event checker is a second, independent one.
+//! Invariant: the harness shares no code with the system under test, except `model` types used to build inputs
+//! (cursors, times). Its event checker is an independent implementation.
 
 pub mod binary;
 pub mod broker;

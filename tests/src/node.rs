@@ -1,6 +1,6 @@
-//! One node: the real binary as a process that tests start, kill and start again.
+//! One node: the real binary as a process that tests start, kill and restart.
 //!
-//! Invariant: a node ends with the value that owns it, also when its test panics.
+//! Invariant: the process is killed when its [`Node`] is dropped, even if the test panics.
 
 use std::{
     fs,
@@ -16,12 +16,12 @@ use tempfile::TempDir;
 
 use crate::{Client, Config, binary, launcher::Launcher, ports::free_port, wait::eventually};
 
-/// How long a node may take until it answers `/readyz`.
+/// Time limit for `/readyz` to succeed after a start.
 const READY: Duration = Duration::from_secs(60);
-/// How much of its log a failure shows, in lines.
+/// Number of log lines shown on failure.
 const TAIL: usize = 40;
 
-/// A node on a directory and an address of its own.
+/// A node with its own directory and address.
 #[derive(Debug)]
 pub struct Node {
     dir: TempDir,
@@ -32,26 +32,29 @@ pub struct Node {
 }
 
 impl Node {
-    /// A node that is not started yet.
+    /// Prepares a node without starting it.
     ///
     /// # Errors
-    /// Where there is no binary to run, or no directory or port to be had.
+    ///
+    /// Fails if the binary is missing, or a directory or port cannot be allocated.
     pub fn prepare(config: &Config) -> Result<Self> {
         Self::prepare_of(config, binary::path()?)
     }
 
-    /// The same with another build of the binary, whose age is the caller's business.
+    /// Like [`Node::prepare`], with the given binary, which is not checked for staleness.
     ///
     /// # Errors
-    /// Where there is no directory or port to be had.
+    ///
+    /// Fails if a directory or port cannot be allocated.
     pub fn prepare_of(config: &Config, binary: PathBuf) -> Result<Self> {
         Self::prepare_at((Ipv4Addr::LOCALHOST, free_port()?).into(), config, binary)
     }
 
-    /// The same at an address of the caller's choice.
+    /// Like [`Node::prepare_of`], with the given HTTP address.
     ///
     /// # Errors
-    /// Where there is no directory to be had.
+    ///
+    /// Fails if the directory cannot be created.
     pub fn prepare_at(http: SocketAddr, config: &Config, binary: PathBuf) -> Result<Self> {
         let dir = tempfile::Builder::new().prefix("bellwether-").tempdir()?;
         let node = Self { dir, http, child: None, launcher: Launcher::of(binary), quiet: false };
@@ -60,12 +63,12 @@ impl Node {
         Ok(node)
     }
 
-    /// Keeps its log to itself, where the caller reads it.
+    /// Suppresses printing the log on drop, for callers that read it themselves.
     pub fn keep_quiet(&mut self) {
         self.quiet = true;
     }
 
-    /// How its process is started from now on.
+    /// The launcher used for subsequent starts.
     pub fn launcher(&mut self) -> &mut Launcher {
         &mut self.launcher
     }
@@ -73,17 +76,19 @@ impl Node {
     /// Starts a node and waits until it is ready.
     ///
     /// # Errors
-    /// Shows the end of the node's log where it does not get ready.
+    ///
+    /// Fails with the tail of the node's log if it does not become ready.
     pub async fn start(config: &Config) -> Result<Self> {
         let mut node = Self::prepare(config)?;
         node.launch().await?;
         Ok(node)
     }
 
-    /// Starts a node with the quick start that is built into the binary.
+    /// Starts a node with the binary's built-in quick start configuration.
     ///
     /// # Errors
-    /// As [`Node::start`].
+    ///
+    /// Same as [`Node::start`].
     pub async fn quick_start() -> Result<Self> {
         let mut node = Self::prepare(&Config::new())?;
         fs::remove_file(node.config_file())?;
@@ -97,11 +102,11 @@ impl Node {
         Ok(node)
     }
 
-    /// Starts the process again, after a kill or an exit, and waits until it is ready.
-    /// Returns how long that took.
+    /// Starts or restarts the process and waits until it is ready. Returns the time taken.
     ///
     /// # Errors
-    /// As [`Node::start`].
+    ///
+    /// Same as [`Node::start`].
     pub async fn launch(&mut self) -> Result<Duration> {
         let started = Instant::now();
         self.start_process()?;
@@ -109,10 +114,11 @@ impl Node {
         Ok(started.elapsed())
     }
 
-    /// Starts the process and does not wait for it.
+    /// Starts the process without waiting for readiness.
     ///
     /// # Errors
-    /// Where it runs already or cannot be started.
+    ///
+    /// Fails if it is already running or cannot be spawned.
     pub fn start_process(&mut self) -> Result<()> {
         let mut command = self.clean(self.launcher.command());
         command.arg("run").arg("--config").arg(self.config_file());
@@ -125,19 +131,21 @@ impl Node {
         self.spawn(command)
     }
 
-    /// Writes the configuration; a running node sees it at its next reload.
+    /// Writes the configuration file; a running node picks it up at its next reload.
     ///
     /// # Errors
-    /// Where the file cannot be written.
+    ///
+    /// Fails if the file cannot be written.
     pub fn configure(&self, config: &Config) -> Result<()> {
         let yaml = config.render(&self.disk(), self.http);
         fs::write(self.config_file(), yaml).context("cannot write the configuration")
     }
 
-    /// Ends the process as a power cut would end it (kill -9).
+    /// Kills the process with SIGKILL, to simulate a crash.
     ///
     /// # Errors
-    /// Where it was not running.
+    ///
+    /// Fails if it is not running.
     pub fn kill(&mut self) -> Result<()> {
         let mut child = self.child.take().context("the node is not running")?;
         child.kill()?;
@@ -148,16 +156,18 @@ impl Node {
     /// Sends a signal.
     ///
     /// # Errors
-    /// Where it is not running.
+    ///
+    /// Fails if the process is not running.
     pub fn signal(&self, signal: Signal) -> Result<()> {
         let child = self.child.as_ref().context("the node is not running")?;
         Ok(kill_process(Pid::from_child(child), signal)?)
     }
 
-    /// Asks the process to end (SIGTERM) and waits for it.
+    /// Sends SIGTERM and waits for the process to exit.
     ///
     /// # Errors
-    /// Where it is still there after `limit`.
+    ///
+    /// Fails if it is still running after `limit`.
     pub async fn terminate(&mut self, limit: Duration) -> Result<ExitStatus> {
         self.signal(Signal::TERM)?;
         let status = self.exited(limit).await?;
@@ -165,18 +175,20 @@ impl Node {
         Ok(status)
     }
 
-    /// Runs the command line beside the node, pointed at it.
+    /// Runs a CLI command against this node.
     ///
     /// # Errors
-    /// Where it cannot be started.
+    ///
+    /// Fails if the command cannot be spawned.
     pub fn cli(&self, arguments: &[&str]) -> Result<Output> {
         Ok(self.cli_command(arguments).output()?)
     }
 
-    /// The same by the node's own socket, which asks nobody for credentials.
+    /// Runs a CLI command over the node's Unix socket, which needs no credentials, and returns its stdout.
     ///
     /// # Errors
-    /// Shows what a command says that fails.
+    ///
+    /// Fails with the command's stderr.
     pub fn locally(&self, arguments: &[&str]) -> Result<String> {
         let socket = format!("unix:{}", self.data_dir().display());
         let done = self.cli(&[&["--server", &socket], arguments].concat())?;
@@ -194,10 +206,11 @@ impl Node {
         Ok(created["token"].as_str().context("no token")?.to_owned())
     }
 
-    /// The command line as a process that goes on, its standard output in the file `name`.
+    /// Starts a long-running CLI command with its stdout redirected to the file `name`.
     ///
     /// # Errors
-    /// Where it cannot be started.
+    ///
+    /// Fails if the command cannot be spawned.
     pub fn follow(&self, arguments: &[&str], name: &str) -> Result<Follower> {
         let output = self.dir.path().join(name);
         let mut command = self.cli_command(arguments);
@@ -205,7 +218,7 @@ impl Node {
         Ok(Follower { child, output })
     }
 
-    /// A client of this node.
+    /// Returns a client for this node.
     #[must_use]
     pub fn client(&self) -> Client {
         Client::new(&format!("http://{}", self.address()))
@@ -217,14 +230,13 @@ impl Node {
         self.child.as_ref().map(Child::id)
     }
 
-    /// The directory of everything of this node.
+    /// The node's root directory.
     #[must_use]
     pub fn dir(&self) -> &Path {
         self.dir.path()
     }
 
-    /// The directory of everything that has to outlive the process: a file system that is to
-    /// fail is mounted here.
+    /// The directory for all persistent state. Fault tests mount a failing file system here.
     #[must_use]
     pub fn disk(&self) -> PathBuf {
         self.dir.path().join("disk")
@@ -248,13 +260,13 @@ impl Node {
         self.disk().join("events.jsonl")
     }
 
-    /// The last lines that the node wrote.
+    /// The last lines of the node's log.
     #[must_use]
     pub fn log_tail(&self) -> String {
         self.log(TAIL)
     }
 
-    /// So many of the last lines that the node wrote.
+    /// Returns up to `most` lines from the end of the node's log.
     #[must_use]
     pub fn log(&self, most: usize) -> String {
         let log = fs::read_to_string(self.log_file()).unwrap_or_default();
@@ -262,7 +274,7 @@ impl Node {
         lines[lines.len().saturating_sub(most)..].join("\n")
     }
 
-    /// The binary with nothing of the test's own settings in its environment.
+    /// Returns a command for the binary, without the test's own `BELLWETHER_*` variables.
     #[must_use]
     pub fn command(&self) -> Command {
         self.clean(Command::new(self.launcher.binary()))
@@ -274,7 +286,7 @@ impl Node {
                 command.env_remove(name);
             }
         }
-        // No node of a test finds the credentials of this machine, or reaches a cloud with them.
+        // Test nodes must not pick up this machine's cloud credentials or reach a real cloud.
         command.envs(crate::clouds::NOWHERE);
         command.current_dir(self.dir.path()).stdin(Stdio::null()).env("NO_COLOR", "1");
         command
@@ -297,17 +309,18 @@ impl Node {
     }
 
     fn spawn(&mut self, mut command: Command) -> Result<()> {
-        ensure!(self.child.is_none(), "the node is running already");
+        ensure!(self.child.is_none(), "the node is already running");
         let log = fs::File::options().create(true).append(true).open(self.log_file())?;
         let child = command.stdout(log.try_clone()?).stderr(log).spawn()?;
         self.child = Some(child);
         Ok(())
     }
 
-    /// How the process has ended; absent while it runs.
+    /// Returns the exit status, or `None` while the process is running.
     ///
     /// # Errors
-    /// Where the system does not say.
+    ///
+    /// Fails if the status cannot be queried.
     pub fn ended(&mut self) -> Result<Option<ExitStatus>> {
         let status = self.child.as_mut().map(Child::try_wait).transpose()?.flatten();
         if status.is_some() {
@@ -323,7 +336,7 @@ impl Node {
                 return Ok(());
             }
             if let Some(status) = self.ended()? {
-                bail!("the node ended with {status}:\n{}", self.log_tail());
+                bail!("the node exited with {status}:\n{}", self.log_tail());
             }
             if started.elapsed() > READY {
                 bail!("the node is not ready after {READY:?}:\n{}", self.log_tail());
@@ -333,10 +346,10 @@ impl Node {
     }
 
     async fn exited(&mut self, limit: Duration) -> Result<ExitStatus> {
-        let child = self.child.as_mut().context("it is not running")?;
-        eventually("the node ends", limit, || {
+        let child = self.child.as_mut().context("the node is not running")?;
+        eventually("the node exits", limit, || {
             let ended = child.try_wait();
-            async { ended?.context("it still runs") }
+            async { ended?.context("it is still running") }
         })
         .await
     }
@@ -348,15 +361,15 @@ impl Drop for Node {
             let _ = child.kill();
             let _ = child.wait();
         }
-        // libtest swallows this where the test has passed.
-        #[expect(clippy::print_stderr, reason = "belongs to the output of a test that fails")]
+        // libtest discards this output if the test passed.
+        #[expect(clippy::print_stderr, reason = "part of a failing test's output")]
         if self.log_file().exists() && !self.quiet {
             eprintln!("the node's log ends with:\n{}", self.log_tail());
         }
     }
 }
 
-/// A command that goes on until it is dropped.
+/// A long-running command that is killed on drop.
 #[derive(Debug)]
 pub struct Follower {
     child: Child,
@@ -364,7 +377,7 @@ pub struct Follower {
 }
 
 impl Follower {
-    /// What it printed so far.
+    /// Returns the output so far.
     #[must_use]
     pub fn printed(&self) -> String {
         fs::read_to_string(&self.output).unwrap_or_default()

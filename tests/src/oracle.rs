@@ -1,4 +1,4 @@
-//! Verdicts: what must hold whatever was killed. Each returns what is wrong, as text.
+//! Checkers for invariants that must hold after any crash. Each returns its violations as text.
 
 mod coverage;
 mod events;
@@ -10,13 +10,14 @@ pub use probes::{Bounds, within_bounds};
 
 use anyhow::{Result, bail};
 
-/// Most of the violations that one verdict shows.
+/// Maximum number of violations included in one error.
 const SHOWN: usize = 20;
 
-/// Turns violations into one error that shows the first of them.
+/// Combines violations into one error that lists the first few.
 ///
 /// # Errors
-/// Where there is any.
+///
+/// Fails if there are any violations.
 pub fn none(what: &str, violations: &[String]) -> Result<()> {
     if violations.is_empty() {
         return Ok(());

@@ -1,4 +1,5 @@
-//! Configuration files: YAML, templates and the shared sections. The node's unit tests mutate its own sections.
+//! Fuzzes configuration parsing: YAML, templates and the shared sections. The node's unit tests fuzz the node-only
+//! sections.
 
 #![no_main]
 
@@ -31,7 +32,7 @@ fn document(bytes: &[u8]) {
             lint: true,
         };
         let resources = context.resources(root, &scope);
-        // The corpus has sections of the node, which would otherwise reject most inputs.
+        // The corpus contains node-only sections; without this, most inputs would be rejected.
         root.ignore_rest();
         (defaults, secrets, sinks, resources)
     });

@@ -1,4 +1,4 @@
-//! Cursors, as clients give them back.
+//! Fuzzes the parsing of cursors sent by clients.
 
 #![no_main]
 

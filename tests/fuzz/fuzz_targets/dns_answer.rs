@@ -1,4 +1,4 @@
-//! Answers of name servers to DNS checks.
+//! Fuzzes the handling of name server responses in DNS checks.
 
 #![no_main]
 

@@ -1,4 +1,4 @@
-//! Durations such as `1h30m`.
+//! Fuzzes the parsing of durations such as `1h30m`.
 
 #![no_main]
 

@@ -1,4 +1,4 @@
-//! Answers of the targets of HTTP checks.
+//! Fuzzes the handling of target responses in HTTP checks.
 
 #![no_main]
 

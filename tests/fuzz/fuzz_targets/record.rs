@@ -1,4 +1,4 @@
-//! Stored records of every kind.
+//! Fuzzes the decoding of every kind of stored record.
 
 #![no_main]
 

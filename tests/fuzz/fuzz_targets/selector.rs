@@ -1,4 +1,4 @@
-//! Label selectors, as clients and configurations give them.
+//! Fuzzes the parsing of label selectors from clients and configuration files.
 
 #![no_main]
 

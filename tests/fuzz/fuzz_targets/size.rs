@@ -1,4 +1,4 @@
-//! Sizes such as `2GiB`.
+//! Fuzzes the parsing of sizes such as `2GiB`.
 
 #![no_main]
 

@@ -83,7 +83,7 @@ fn expand<'a>(text: &'a str, module: &[String], found: &mut Vec<Vec<String>>) ->
     if let Some(mut list) = text.strip_prefix('{') {
         while !list.trim_start().starts_with('}') {
             let rest = expand(list, module, found);
-            let end = rest.find([',', '}']).expect("a list has an end");
+            let end = rest.find([',', '}']).expect("a use list has a closing brace");
             list = rest[end..].trim_start_matches(',');
         }
         return &list.trim_start()[1..];

@@ -1,15 +1,15 @@
-//! The folders of `raft/src` are layers: each uses those below it alone.
+//! The directories of `raft/src` are layers: each may only use the layers below it.
 
 use std::fs;
 
 use bellwether_imports::{Source, src_of};
 
-/// From the bottom to the top.
+/// The layers, from bottom to top.
 const LAYERS: [&str; 9] =
     ["base", "command", "store", "state", "apply", "group", "node", "fleet", "shards"];
-/// Beside them: what puts the crate together, and what only tests and fuzzing have.
+/// Modules outside the layers: the crate root, and code used only by tests and fuzzing.
 const OTHERS: [&str; 4] = ["lib", "fixture", "fuzzing", "simulation"];
-/// Macros, which stand at the top of the crate wherever they are written.
+/// Macros, which are exported at the crate root wherever they are defined.
 const MACROS: [&str; 2] = ["bug", "failpoint"];
 
 #[test]
@@ -68,9 +68,9 @@ fn violations(source: &Source) -> Vec<String> {
             path[0],
             path.join("::")
         )),
-        None => Some(format!("{file}: crate::{} is imported past its layer", path.join("::"))),
+        None => Some(format!("{file}: crate::{} is imported through the crate root; import it from its layer", path.join("::"))),
     });
-    // Whoever has a type could call upward by a method that stands higher.
+    // An inherent method defined in a higher layer would let any user of the type call upward.
     let methods = source.text.lines().filter_map(|line| {
         let name = line.strip_prefix("impl ")?.split([' ', '<']).next()?;
         let owner = paths.iter().find(|path| path.last().is_some_and(|last| last == name))?;

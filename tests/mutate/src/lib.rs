@@ -1,11 +1,9 @@
-//! Short fuzzing for unit tests, on any toolchain: every file of a corpus, then mutations of
-//! them.
+//! Short fuzzing runs for unit tests, on any toolchain: replays every file of a corpus, then mutations of those files.
 //!
-//! The same properties run under a coverage-guided fuzzer with `make fuzz`, over the same
-//! corpus in `tests/fuzz/corpus/TARGET`.
+//! `make fuzz` runs the same properties under a coverage-guided fuzzer, with the same corpus in
+//! `tests/fuzz/corpus/TARGET`.
 //!
-//! Invariant: a run depends on nothing but its corpus, its number of mutations and its seed,
-//! so that what fails once fails again.
+//! Invariant: a run depends only on its corpus, mutation count and seed, so failures are reproducible.
 
 mod mutation;
 
@@ -22,9 +20,9 @@ use rand::{SeedableRng, rngs::StdRng};
 
 use mutation::mutate;
 
-/// The seed of every run, unless `BELLWETHER_SEED` gives another.
+/// The default seed; `BELLWETHER_SEED` overrides it.
 const SEED: u64 = 20_261_121;
-/// The longest that one input may take, on a machine that does other things too.
+/// Time limit for one input, with headroom for a busy machine.
 const PATIENCE: Duration = Duration::from_secs(10);
 
 /// One file of a corpus.
@@ -33,12 +31,12 @@ struct Sample {
     bytes: Vec<u8>,
 }
 
-/// Holds a property on every file of the corpus of `target`, then on `mutations` inputs made
-/// from them. Prints the seed.
+/// Checks a property on every file in the corpus of `target`, then on `mutations` inputs derived from them. Prints the
+/// seed.
 ///
 /// # Panics
-/// Where the property panics or takes more than 10 s, and says with which input; where there
-/// is no corpus.
+///
+/// Panics if the corpus is missing, or if the property panics or takes more than 10 s. The failing input is printed.
 pub fn short(target: &str, mutations: u32, property: impl Fn(&[u8])) {
     let samples = corpus(target);
     let seed = std::env::var("BELLWETHER_SEED").ok().and_then(|seed| seed.parse().ok());
@@ -58,9 +56,9 @@ pub fn short(target: &str, mutations: u32, property: impl Fn(&[u8])) {
     }
 }
 
-/// The files of a target's corpus, by name.
+/// Reads a target's corpus, sorted by file name.
 fn corpus(target: &str) -> Vec<Sample> {
-    // That of the crate under test: this one may have been built in another clone.
+    // Prefer the directory of the crate under test: this crate may have been built in another checkout.
     let crate_under_test = std::env::var_os("CARGO_MANIFEST_DIR").map(PathBuf::from);
     let start = crate_under_test.unwrap_or_else(|| env!("CARGO_MANIFEST_DIR").into());
     let mut folders = start.ancestors().map(|folder| folder.join("tests/fuzz/corpus").join(target));
@@ -69,9 +67,9 @@ fn corpus(target: &str) -> Vec<Sample> {
         .unwrap_or_else(|error| panic!("no corpus at {}: {error}", folder.display()));
     let mut samples: Vec<Sample> = entries
         .map(|entry| {
-            let path = entry.expect("a corpus can be listed").path();
+            let path = entry.expect("the corpus directory is readable").path();
             let name = path.file_name().unwrap_or_default().to_string_lossy().into_owned();
-            Sample { name, bytes: fs::read(&path).expect("a corpus can be read") }
+            Sample { name, bytes: fs::read(&path).expect("the corpus file is readable") }
         })
         .collect();
     assert!(!samples.is_empty(), "{} is empty", folder.display());
@@ -93,12 +91,12 @@ fn hold(property: &impl Fn(&[u8]), input: &[u8], origin: &str) {
     }
 }
 
-/// Shows an input so that it can be put into the corpus with `printf`.
+/// Prints an input escaped so that `printf` can add it to the corpus.
 fn report(input: &[u8], origin: &str, why: &str) {
     note(&format!("{origin}: {why} with b\"{}\"", input.escape_ascii()));
 }
 
-/// A line that libtest does not capture.
+/// Prints a line that libtest does not capture.
 fn note(text: &str) {
     let _ = writeln!(std::io::stderr(), "{text}");
 }
@@ -120,7 +118,7 @@ mod tests {
         let files = corpus("selector").len();
         let first = inputs(50);
         assert_eq!(first.len(), files + 50);
-        assert_eq!(first, inputs(50), "the same seed makes the same inputs");
+        assert_eq!(first, inputs(50), "the same seed produces the same inputs");
         let distinct: std::collections::BTreeSet<_> = first.iter().collect();
         assert!(distinct.len() > files + 30, "mutations differ");
     }

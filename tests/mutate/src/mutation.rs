@@ -1,19 +1,19 @@
-//! Makes an input from those of a corpus, without knowing what they mean.
+//! Format-agnostic mutation of corpus inputs.
 
 use rand::{RngExt, rngs::StdRng};
 
-/// The longest input that is made, in bytes.
+/// Maximum length of a generated input, in bytes.
 const MAX: usize = 16 * 1024;
-/// The most changes that are made to one input.
+/// Maximum number of mutations applied to one input.
 const CHANGES: usize = 6;
-/// The longest run that one change moves, repeats or takes out.
+/// Maximum length of the byte range that one mutation copies, repeats or removes.
 const RUN: usize = 64;
-/// Bytes that mean something in many a language, and those at the ends of ranges.
+/// Bytes that are syntax in many formats, and boundary values.
 const TELLING: &[u8] = b"\0\x01\x7f\x80\xc0\xff\t\n\r \"'`#$%&*/\\-_+.,:;!?=<>()[]{}|~^@019aAzZ";
-/// Numbers at which counts and lengths go over.
+/// Boundary values at which counts and lengths overflow.
 const EDGES: [u64; 8] = [0, 1, 0x7f, 0xff, 0x7fff_ffff, 0xffff_ffff, i64::MAX as u64, u64::MAX];
 
-/// One input: a seed with some changes.
+/// Generates one input by mutating a random seed.
 pub(crate) fn mutate(seeds: &[&[u8]], random: &mut StdRng) -> Vec<u8> {
     let mut input = pick(seeds, random).to_vec();
     for _ in 0..random.random_range(1..=CHANGES) {
@@ -54,7 +54,7 @@ fn change(input: &mut Vec<u8>, seeds: &[&[u8]], random: &mut StdRng) {
     }
 }
 
-/// Writes a number over what is there, in either order of bytes, or as digits.
+/// Overwrites bytes with a boundary value: little-endian, big-endian or decimal.
 fn edge(input: &mut Vec<u8>, at: usize, random: &mut StdRng) {
     let number = EDGES[random.random_range(0..EDGES.len())];
     let width = [1, 2, 4, 8][random.random_range(0..4)];

@@ -1,5 +1,5 @@
-//! Runs three clouds with a small company in them until it is told to stop. Once they serve, it prints what a shell
-//! needs to reach them. `AZURE_EXAMPLES` may name a folder with Microsoft's published example answers.
+//! Runs three mock clouds with sample resources until SIGINT or SIGTERM. Once they are ready, prints the shell exports
+//! needed to reach them. `AZURE_EXAMPLES` may name a directory with Microsoft's published example responses.
 
 use std::io::Write;
 

@@ -1,5 +1,5 @@
-//! Runs a Kubernetes control plane with simulated nodes until it is told to stop. Prints the path of a kubeconfig once
-//! everything serves.
+//! Runs a Kubernetes control plane with simulated nodes until SIGINT or SIGTERM. Prints the path of a kubeconfig once
+//! all components are ready.
 
 use std::io::Write;
 

@@ -1,5 +1,4 @@
-//! What a broker needs that lets in over TLS only whom it knows: a certificate, and tokens that it
-//! can tell (RFC 7519, signed by RSA).
+//! TLS and authentication for a secured broker: a certificate, and RSA-signed JWTs (RFC 7519).
 
 use std::{
     fs,
@@ -14,12 +13,12 @@ use serde_json::json;
 
 use crate::ports::free_port;
 
-/// The role that may do everything.
+/// The superuser role.
 const ADMIN: &str = "admin";
-/// The broker looks so often whether a token has expired, in seconds.
+/// Interval at which the broker checks for expired tokens, in seconds.
 const LOOKS: u32 = 1;
 
-/// See the module.
+/// The certificate, token signing key and TLS ports of a secured broker.
 #[derive(Debug)]
 pub struct Gate {
     directory: PathBuf,
@@ -42,28 +41,29 @@ impl Gate {
         Ok(Self { directory, issuer, port: free_port()?, http: free_port()? })
     }
 
-    /// Where clients find the broker.
+    /// The TLS service URL for clients.
     #[must_use]
     pub fn url(&self) -> String {
         format!("pulsar+ssl://127.0.0.1:{}", self.port)
     }
 
-    /// Where it is administered.
+    /// The HTTPS URL of the admin API.
     #[must_use]
     pub fn admin_url(&self) -> String {
         format!("https://127.0.0.1:{}", self.http)
     }
 
-    /// The authority that its certificate is of.
+    /// The CA file that verifies the broker's certificate.
     #[must_use]
     pub fn ca_file(&self) -> PathBuf {
         self.directory.join("cert.pem")
     }
 
-    /// A token that the broker takes for so long.
+    /// Returns a superuser token that is valid for `lasts`.
     ///
     /// # Errors
-    /// Where it cannot be signed.
+    ///
+    /// Fails if signing fails.
     pub fn token(&self, lasts: Duration) -> Result<String> {
         let since = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH)?;
         let claims = json!({"sub": ADMIN, "exp": (since + lasts).as_secs()});
@@ -74,12 +74,12 @@ impl Gate {
         Ok(format!("{signed}.{}", BASE64_URL_SAFE_NO_PAD.encode(signature)))
     }
 
-    /// The broker's settings. It calls itself with a token of its own.
+    /// Returns the broker's settings, including a token for the broker's requests to itself.
     pub(super) fn settings(&self) -> Result<Vec<String>> {
         let own = json!({"token": self.token(Duration::from_secs(3_600))?}).to_string();
         let at = |name: &str| -> Result<String> {
             let path = self.directory.join(name);
-            path.to_str().map(str::to_owned).context("the directory's name is not UTF-8")
+            path.to_str().map(str::to_owned).context("the directory path is not UTF-8")
         };
         let token = "org.apache.pulsar.client.impl.auth.AuthenticationToken";
         let provider = "org.apache.pulsar.broker.authentication.AuthenticationProviderToken";
@@ -88,7 +88,7 @@ impl Gate {
             format!("webServicePortTls={}", self.http),
             format!("tlsCertificateFilePath={}", at("cert.pem")?),
             format!("tlsKeyFilePath={}", at("key.pem")?),
-            // A second listener wants threads, too.
+            // The second listener needs threads of its own.
             "numHttpServerThreads=8".to_owned(),
             "authenticationEnabled=true".to_owned(),
             "authorizationEnabled=true".to_owned(),

@@ -1,4 +1,4 @@
-//! Requests and answers as the proxy holds them, and errors as each cloud words them.
+//! Buffered requests and responses of the proxy, and error responses in each cloud's format.
 
 use axum::{
     body::{Body, Bytes},
@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 
 use super::Cloud;
 
-/// A request, whole.
+/// A fully buffered request.
 #[derive(Debug, Clone)]
 pub(super) struct Asked {
     pub(super) cloud: Cloud,
@@ -19,7 +19,7 @@ pub(super) struct Asked {
     pub(super) body: Bytes,
 }
 
-/// An answer, whole.
+/// A fully buffered response.
 #[derive(Debug, Clone)]
 pub(super) struct Answer {
     pub(super) status: u16,
@@ -36,7 +36,7 @@ impl Asked {
         String::from_utf8_lossy(&self.body).into_owned()
     }
 
-    /// The access key or the token.
+    /// The access key or bearer token.
     pub(super) fn credential(&self) -> &str {
         let header = self.header("authorization");
         header
@@ -45,7 +45,7 @@ impl Asked {
             .unwrap_or_default()
     }
 
-    /// What is called, such as `DescribeInstances`, in whichever protocol.
+    /// The API action, such as `DescribeInstances`, regardless of protocol.
     pub(super) fn action(&self) -> String {
         let body = self.text();
         let named = body.split('&').find_map(|pair| pair.strip_prefix("Action="));
@@ -58,20 +58,20 @@ impl Asked {
             .to_owned()
     }
 
-    /// Whether it asks for credentials.
+    /// Returns true if this is a request for credentials.
     pub(super) fn signs_in(&self) -> bool {
         ["AssumeRole", "token"].contains(&self.action().as_str())
     }
 
-    /// An error: the status and the code at AWS, at Google and at Azure.
+    /// Builds an error response. `each` has the status and code for AWS, Google and Azure.
     pub(super) fn error(&self, each: [(u16, &str); 3], message: &str) -> Answer {
         let (status, code) = each[self.cloud as usize];
         let error = format!("<Error><Code>{code}</Code><Message>{message}</Message></Error>");
         match self.cloud {
             Cloud::Aws if self.header("smithy-protocol") == "rpc-v2-cbor" => {
-                // A map of two texts (RFC 8949), each with its length in one byte.
+                // A CBOR map of two strings (RFC 8949), each with a one-byte length.
                 let text = |text: &str| {
-                    [&[0x78, u8::try_from(text.len()).expect("it is short")], text.as_bytes()]
+                    [&[0x78, u8::try_from(text.len()).expect("the text is shorter than 256 bytes")], text.as_bytes()]
                         .concat()
                 };
                 let map = [vec![0xa2], text("__type"), text(code), text("message"), text(message)]
@@ -117,7 +117,7 @@ impl Answer {
         self
     }
 
-    /// The same with another body, if that is a text.
+    /// Rewrites the body if it is UTF-8.
     pub(super) fn edited(mut self, edit: impl FnOnce(&str) -> String) -> Self {
         if let Ok(text) = str::from_utf8(&self.body) {
             self.body = edit(text).into();
@@ -126,7 +126,7 @@ impl Answer {
     }
 
     pub(super) fn into_response(mut self) -> Response {
-        // Bodies are changed, and answers are kept.
+        // These headers are invalid once a body is edited or a response is replayed.
         for name in ["content-length", "transfer-encoding", "connection"] {
             self.headers.remove(name);
         }
@@ -138,12 +138,12 @@ impl Answer {
     }
 }
 
-/// The first text between two others.
+/// Returns the first substring between `before` and `after`.
 pub(super) fn between<'a>(text: &'a str, before: &str, after: &str) -> Option<&'a str> {
     Some(text.split_once(before)?.1.split_once(after)?.0)
 }
 
-/// The text of each element of a name.
+/// Returns the text of every XML element called `name`.
 pub(super) fn elements<'a>(xml: &'a str, name: &str) -> Vec<&'a str> {
     let (open, close) = (format!("<{name}>"), format!("</{name}>"));
     xml.split(&open).skip(1).filter_map(|rest| Some(rest.split_once(&close)?.0)).collect()

@@ -1,4 +1,4 @@
-//! Makes and changes resources in moto, in any account.
+//! Creates and modifies resources in moto, in any account.
 
 use anyhow::{Context, Result, ensure};
 use reqwest::{Method, RequestBuilder};
@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 
 use super::answers::elements;
 
-/// A client of moto, in one account and region. A cheap clone.
+/// A moto client for one account and region. Cheap to clone.
 #[derive(Debug, Clone)]
 pub struct Moto {
     client: reqwest::Client,
@@ -15,7 +15,7 @@ pub struct Moto {
     region: String,
 }
 
-/// An entry of `accounts`.
+/// Returns an entry for a source's `accounts` list.
 #[must_use]
 pub fn role(account: &str) -> Value {
     json!({"role_arn": format!("arn:aws:iam::{account}:role/monitor")})
@@ -31,16 +31,17 @@ impl Moto {
         }
     }
 
-    /// The same in another account and region.
+    /// Returns a client for another account and region.
     #[must_use]
     pub fn within(&self, account: &str, region: &str) -> Self {
         Self { account: account.to_owned(), region: region.to_owned(), ..self.clone() }
     }
 
-    /// Makes a call, and returns the text of each element of a name in the answer.
+    /// Calls an action and returns the text of every `wanted` element in the response.
     ///
     /// # Errors
-    /// moto refuses.
+    ///
+    /// Fails if moto rejects the call.
     pub async fn call(
         &self,
         (service, action): (&str, &str),
@@ -58,7 +59,7 @@ impl Moto {
         Ok(elements(&xml, wanted).into_iter().map(str::to_owned).collect())
     }
 
-    /// The same for one element.
+    /// Calls an action and returns the text of the first `wanted` element.
     pub(super) async fn make(
         &self,
         call: (&str, &str),
@@ -69,13 +70,14 @@ impl Moto {
             .await?
             .into_iter()
             .next()
-            .with_context(|| format!("{} answers no {wanted}", call.1))
+            .with_context(|| format!("the response to {} has no {wanted}", call.1))
     }
 
-    /// Starts instances with a name and the tag `env`, and returns their ids.
+    /// Launches instances with a name and an `env` tag, and returns their ids.
     ///
     /// # Errors
-    /// moto refuses.
+    ///
+    /// Fails if moto rejects the call.
     pub async fn run(&self, count: usize, name: &str, env: &str) -> Result<Vec<String>> {
         let (count, zone) = (count.to_string(), format!("{}a", self.region));
         let parameters = [
@@ -95,18 +97,20 @@ impl Moto {
         Ok(ids)
     }
 
-    /// Stops, starts or terminates an instance: `StopInstances` and the like.
+    /// Stops, starts or terminates an instance with an action such as `StopInstances`.
     ///
     /// # Errors
-    /// moto refuses.
+    ///
+    /// Fails if moto rejects the call.
     pub async fn change(&self, action: &str, id: &str) -> Result<()> {
         self.call(("ec2", action), &[("InstanceId.1", id)], "").await.map(drop)
     }
 
-    /// Reports points of instances to CloudWatch: the instance, the series, the time and the value.
+    /// Writes data points to CloudWatch, each as (instance, metric name, time, value).
     ///
     /// # Errors
-    /// moto refuses.
+    ///
+    /// Fails if moto rejects the call.
     pub async fn report(
         &self,
         namespace: &str,
@@ -126,10 +130,11 @@ impl Moto {
         Ok(())
     }
 
-    /// Writes an object: `BUCKET/KEY`.
+    /// Writes the S3 object `BUCKET/KEY`.
     ///
     /// # Errors
-    /// moto refuses.
+    ///
+    /// Fails if moto rejects the call.
     pub async fn put(&self, path: &str, text: String) -> Result<()> {
         self.signed(Method::PUT, "s3", path)
             .header("content-type", "text/csv")
@@ -140,7 +145,7 @@ impl Moto {
         Ok(())
     }
 
-    /// moto reads service and region from the signature, and checks none.
+    /// moto reads the service and region from the signature, but does not verify it.
     fn signed(&self, method: Method, service: &str, path: &str) -> RequestBuilder {
         let signature = format!(
             "AWS4-HMAC-SHA256 Credential=seed/20260101/{}/{service}/aws4_request, SignedHeaders=host, Signature=0",

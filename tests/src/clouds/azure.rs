@@ -1,4 +1,5 @@
-//! As much of Azure as a source calls: subscriptions, Resource Graph, metrics, and a container with a bill.
+//! A mock of the Azure APIs that the source calls: subscriptions, Resource Graph, metrics, and a blob container with a
+//! billing export.
 
 use std::{fs, path::Path};
 
@@ -12,26 +13,26 @@ use super::{
     answers::{Answer, Asked},
 };
 
-/// Rows of a page. It is small, so that there are several.
+/// Rows per page. Small, so that tests exercise pagination.
 const PAGE: usize = 5;
 const BILL: &str = "focus/part_0_0001.csv";
 const WRITTEN: &str = "Tue, 01 Dec 2026 00:00:00 GMT";
 
-/// See the module.
+/// The state of the Azure mock.
 #[derive(Default)]
 pub(super) struct Azure {
-    /// Resources and their health, as Resource Graph has them.
+    /// Resources and their health, as Resource Graph rows.
     pub(super) rows: Mutex<Vec<Value>>,
     pub(super) bill: Mutex<String>,
 }
 
-/// A row of Resource Graph.
+/// Builds a Resource Graph row.
 pub(super) fn row(sort: &str, name: &str, properties: &Value) -> Value {
     json!({"id": format!("/subscriptions/{SUBSCRIPTION}/resourceGroups/shop/providers/{sort}/{name}"), "name": name, "type": sort.to_lowercase(),
         "location": "westeurope", "tags": {"env": "prod"}, "properties": properties})
 }
 
-/// What Resource Health says of a row.
+/// Builds the Resource Health row for a resource.
 pub(super) fn health(of: &Value, properties: &Value) -> Value {
     let sort = "microsoft.resourcehealth/availabilitystatuses";
     json!({"id": format!("{}/providers/{sort}/current", of["id"].as_str().unwrap_or_default()), "name": "current", "type": sort, "properties": properties})
@@ -40,7 +41,7 @@ pub(super) fn health(of: &Value, properties: &Value) -> Value {
 impl Azure {
     pub(super) fn answer(&self, asked: &Asked) -> Answer {
         let body: Value = serde_json::from_slice(&asked.body).unwrap_or_default();
-        let url = Url::parse(&format!("http://azure{}", asked.uri)).expect("a path makes a URL");
+        let url = Url::parse(&format!("http://azure{}", asked.uri)).expect("a request path forms a valid URL");
         let parameter = |name: &str| {
             url.query_pairs()
                 .find(|(key, _)| key == name)
@@ -97,9 +98,9 @@ impl Azure {
         json!({"totalRecords": found.len(), "count": rows.len(), "resultTruncated": "false", "data": rows, "$skipToken": next})
     }
 
-    /// Adds the resources of Microsoft's published example answers (azure-rest-api-specs), in folders named after
-    /// their providers. Lists of Resource Manager lack what Resource Graph joins to them: each machine gets the
-    /// example's instance view and availability.
+    /// Adds the resources from Microsoft's published example responses (azure-rest-api-specs), in directories named
+    /// after their providers. Resource Manager lists omit the data that Resource Graph joins in, so each VM gets the
+    /// example's instance view and availability status.
     pub(super) fn add_examples(&self, folder: &Path) -> Result<()> {
         let read = |name: &str| -> Result<Value> {
             let path = folder.join(format!("Microsoft.{name}.json"));
@@ -135,7 +136,7 @@ const LISTS: [&str; 7] = [
     "DBforPostgreSQL/ServersListBySubscription",
 ];
 
-/// An example's id in our subscription, without the braces of its placeholders.
+/// Moves an example's resource id into the test subscription and strips the braces of its placeholders.
 fn within_ours(id: &str) -> String {
     let rest = id.splitn(4, '/').nth(3).unwrap_or_default();
     format!("/subscriptions/{SUBSCRIPTION}/{}", rest.replace(['{', '}'], ""))

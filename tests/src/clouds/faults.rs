@@ -1,4 +1,4 @@
-//! What goes wrong with clouds, in the form of each.
+//! Injectable faults, rendered in each cloud's format.
 
 use jiff::{SignedDuration, Timestamp, fmt::rfc2822::DateTimePrinter};
 use serde::{Deserialize, Serialize};
@@ -9,69 +9,69 @@ use super::{
     answers::{Answer, Asked},
 };
 
-/// By how much the cloud's clock is ahead under [`Fault::ClockOff`].
+/// How far the cloud's clock is ahead under [`Fault::ClockOff`].
 const AHEAD: SignedDuration = SignedDuration::from_mins(20);
 
-/// A fault, and which calls it strikes.
+/// A fault and the calls that it applies to.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Rule {
-    /// Those to this cloud.
+    /// Matches calls to this cloud.
     pub cloud: Cloud,
-    /// Only those in whose account, region, action, path or body this stands.
+    /// Matches only calls whose account, region, action, path or body contains this text.
     #[serde(default)]
     pub only: String,
-    /// Only so many; all if absent.
+    /// Maximum number of calls to affect; unlimited if absent.
     pub times: Option<u32>,
-    /// What happens to them.
+    /// The fault to inject.
     pub fault: Fault,
 }
 
-/// What happens to a call.
+/// A fault injected into a call.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Fault {
-    /// It is one too many.
+    /// The call is rate-limited.
     Throttled,
-    /// The server fails.
+    /// The server returns a 5xx error.
     Broken,
-    /// An error comes with the status 200.
+    /// An error body is returned with status 200.
     ErrorInside,
-    /// What was handed out so far as keys and tokens has expired; new ones work.
+    /// All keys and tokens issued so far have expired; new ones work.
     Expired,
-    /// No credentials work, and none are handed out.
+    /// All credentials are rejected, and no new ones are issued.
     Revoked,
-    /// The region, API or subscription is switched off.
+    /// The region, API or subscription is disabled.
     Disabled,
-    /// No answer comes.
+    /// The call hangs without a response.
     Dark,
-    /// The cloud's clock is 20 minutes ahead, and AWS refuses signatures by another.
+    /// The cloud's clock is 20 minutes ahead, and AWS rejects signatures that do not match it.
     ClockOff,
-    /// The answer ends in the middle.
+    /// The response body is truncated.
     CutOff,
-    /// A list is empty, and looks whole.
+    /// A list is empty but looks complete.
     EndsEarly,
-    /// States have values that nobody knows.
+    /// State fields have unknown values.
     Strange,
     /// Each instance has 10,000 tags.
     ManyTags,
-    /// The instance of this id or name fails, as the cloud sees it.
+    /// The cloud reports the instance with this id or name as failing.
     Failing(String),
 }
 
 impl Rule {
-    /// One for all calls to a cloud.
+    /// Creates a rule that matches all calls to a cloud.
     #[must_use]
     pub fn new(cloud: Cloud, fault: Fault) -> Self {
         Self { cloud, only: String::new(), times: None, fault }
     }
 
-    /// See [`Rule::only`](#structfield.only).
+    /// Sets [`Rule::only`](#structfield.only).
     #[must_use]
     pub fn only(self, text: &str) -> Self {
         Self { only: text.to_owned(), ..self }
     }
 
-    /// See [`Rule::times`](#structfield.times).
+    /// Sets [`Rule::times`](#structfield.times).
     #[must_use]
     pub fn times(self, times: u32) -> Self {
         Self { times: Some(times), ..self }
@@ -79,7 +79,7 @@ impl Rule {
 }
 
 impl Fault {
-    /// What is answered instead of asking the cloud, if anything.
+    /// Returns the response to send instead of forwarding the request, if any.
     pub(super) fn instead(&self, asked: &Asked) -> Option<Answer> {
         Some(match self {
             Self::Throttled => {
@@ -124,7 +124,7 @@ impl Fault {
         })
     }
 
-    /// What becomes of an answer.
+    /// Applies the fault to a response.
     pub(super) fn after(&self, asked: &Asked, answer: Answer) -> Answer {
         match self {
             Self::ClockOff => answer.with(
@@ -174,7 +174,7 @@ impl Fault {
         }
     }
 
-    /// A page of Google has `items`, one of Azure `data`.
+    /// Applies the fault to a JSON page. Google's rows are in `items`, Azure's in `data`.
     fn in_json(&self, page: &mut Value) {
         let key = if page["data"].is_array() { "data" } else { "items" };
         let Some(rows) = page.get_mut(key).and_then(Value::as_array_mut) else { return };
@@ -215,7 +215,7 @@ impl Fault {
     }
 }
 
-/// The answer to what has expired.
+/// Returns the error response for expired credentials.
 pub(super) fn expired(asked: &Asked) -> Answer {
     asked.error(
         [(400, "ExpiredToken"), (401, "authError"), (401, "ExpiredAuthenticationToken")],

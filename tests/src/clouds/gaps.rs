@@ -1,10 +1,10 @@
-//! What moto and gcplocal do not implement, answered as if all were well.
+//! Healthy responses for calls that moto and gcplocal do not implement.
 
 use serde_json::json;
 
 use super::answers::{Answer, Asked, elements};
 
-/// The question for volumes, from which their status is made.
+/// Turns a `DescribeVolumeStatus` request into `DescribeVolumes`, from whose response the status is built.
 pub(super) fn volumes(asked: &Asked) -> Asked {
     Asked {
         body: asked.text().replace("DescribeVolumeStatus", "DescribeVolumes").into(),
@@ -20,7 +20,7 @@ pub(super) fn volume_status(volumes: Answer) -> Answer {
     })
 }
 
-/// Lists that gcplocal lacks are empty.
+/// Returns an empty list for collections that gcplocal does not implement.
 pub(super) fn of_google(asked: &Asked) -> Option<Answer> {
     let is_lacking = ["operations", "backendServices", "instanceGroupManagers", "timeSeries"]
         .contains(&asked.action().as_str());

@@ -1,6 +1,6 @@
-//! Stands before the three clouds: counts calls, hands out tokens, and makes faults.
+//! A proxy in front of the three mock clouds that counts calls, issues tokens and injects faults.
 //!
-//! `PUT /_faults` at any of its ports takes a list of [`Rule`]s, for scripts and people.
+//! For scripts and manual use, `PUT /_faults` on any of its ports accepts a list of [`Rule`]s.
 
 use std::{
     collections::{BTreeMap, HashMap, HashSet},
@@ -26,29 +26,29 @@ use super::{
     faults, gaps,
 };
 
-/// The access key of a node itself.
+/// The node's own AWS access key.
 pub(super) const OWN_KEY: &str = "AKIAOFTHENODE";
 
-/// Who answers for a cloud.
+/// The backend that serves a cloud's requests.
 pub(super) enum Behind {
     Server(String),
     Azure(Arc<Azure>),
 }
 
-/// What has passed since it was last asked.
+/// Call counters since the last reset.
 #[derive(Debug, Clone, Default)]
 pub struct Count {
-    /// Calls by their action.
+    /// Calls by action.
     pub calls: BTreeMap<String, u64>,
-    /// Series that CloudWatch was asked for, and would charge for.
+    /// Series requested from CloudWatch, which AWS would charge for.
     pub series: u64,
-    /// Calls that no recorded answer was there for.
+    /// Calls that had no recorded response.
     pub fresh: u64,
-    /// Calls that a fault has struck.
+    /// Calls affected by a fault.
     pub struck: u64,
 }
 
-/// See the module. It ends with the value.
+/// The running proxy. It stops on drop.
 pub struct Proxy {
     urls: Vec<String>,
     shared: Arc<Shared>,
@@ -59,7 +59,7 @@ struct Shared {
     behind: [Behind; 3],
     client: reqwest::Client,
     state: Mutex<State>,
-    /// Counts changes of the rules.
+    /// Incremented whenever the rules change.
     changed: watch::Sender<u64>,
 }
 
@@ -67,7 +67,7 @@ struct Shared {
 struct State {
     rules: Vec<Rule>,
     count: Count,
-    /// Keys and tokens that were handed out, each with its cloud and account.
+    /// Issued keys and tokens, each with its cloud and account.
     issued: HashMap<String, (Cloud, String)>,
     expired: HashSet<String>,
     recorded: Option<HashMap<String, Answer>>,
@@ -99,30 +99,30 @@ impl Proxy {
         Ok(Self { urls, shared, _serving: serving })
     }
 
-    /// Where a cloud is asked.
+    /// The endpoint URL of a cloud.
     #[must_use]
     pub fn url(&self, cloud: Cloud) -> String {
         self.urls[cloud as usize].clone()
     }
 
-    /// These faults hold from now on, and no others.
+    /// Replaces the active fault rules.
     pub fn set(&self, rules: impl IntoIterator<Item = Rule>) {
         self.shared.set(rules.into_iter().collect());
     }
 
-    /// What has passed since it was last taken.
+    /// Returns the counters.
     #[must_use]
     pub fn count(&self) -> Count {
         self.shared.state.lock().count.clone()
     }
 
-    /// The same, and counting begins anew.
+    /// Returns the counters and resets them.
     #[must_use]
     pub fn take_count(&self) -> Count {
         std::mem::take(&mut self.shared.state.lock().count)
     }
 
-    /// From now on a call that was made before gets the same answer again, at once.
+    /// Starts recording responses: a repeated call gets the recorded response immediately.
     pub fn record(&self) {
         self.shared.state.lock().recorded.get_or_insert_default();
     }
@@ -223,7 +223,7 @@ impl Shared {
 }
 
 impl State {
-    /// Counts a call. Returns its faults, and whether its credentials have expired.
+    /// Counts a call. Returns the faults that apply, and true if its credentials have expired.
     fn strike(&mut self, asked: &Asked) -> (Vec<Fault>, bool) {
         let (action, body) = (asked.action(), asked.text());
         let account = self.issued.get(asked.credential()).map_or("", |(_, account)| account);
@@ -249,7 +249,8 @@ impl State {
         (faults, self.expired.contains(asked.credential()))
     }
 
-    /// What calls have in common that get the same answer. Keys, names of sessions and times differ from run to run.
+    /// Returns the key under which a call's response is recorded. It omits access keys, session names and times, which
+    /// vary between runs.
     fn same_as(&self, asked: &Asked) -> String {
         let (action, body) = (asked.action(), asked.text());
         let what = match action.as_str() {
@@ -273,7 +274,7 @@ impl State {
         }
     }
 
-    /// Hands out a token, or refuses a call without one.
+    /// Issues a token, or rejects a call that has no valid one.
     fn at_the_door(&mut self, asked: &Asked) -> Option<Answer> {
         let is_known = if asked.signs_in() {
             asked.cloud == Cloud::Google || asked.text().contains(SECRETS[1])

@@ -1,4 +1,4 @@
-//! A small company in three clouds, with its bills.
+//! Sample resources and billing exports of a small company in three clouds.
 
 use std::{collections::BTreeMap, path::Path};
 
@@ -13,34 +13,34 @@ use super::{
     azure::{health, row},
 };
 
-/// At AWS.
+/// The AWS account ids.
 pub const ACCOUNTS: [&str; 2] = ["111111111111", "222222222222"];
-/// At Google.
+/// The Google Cloud project.
 pub const PROJECT: &str = "shop-prod";
-/// At Azure.
+/// The Azure subscription.
 pub const SUBSCRIPTION: &str = "5ab5c0de";
 pub(super) const BUCKET: &str = "bills";
 const HEADER: &str = "ChargePeriodStart,SubAccountId,ServiceName,ResourceId,Tags,BilledCost,EffectiveCost,BillingCurrency\n";
-/// The bills have today, and so many days before it.
+/// Number of days before today that the bills cover, in addition to today.
 const DAYS: i32 = 9;
 
-/// What [`Clouds::populate`] has made.
+/// The resources created by [`Clouds::populate`].
 #[derive(Debug, Clone)]
 pub struct World {
-    /// The ids at AWS, by name: `web-1`, `web-2`, `batch-1` and `spare` in eu-west-1, `api-1` in us-east-1, and
-    /// `test-1` in the second account.
+    /// AWS ids by name: `web-1`, `web-2`, `batch-1` and `spare` in eu-west-1, `api-1` in us-east-1, and `test-1` in the
+    /// second account.
     pub aws: BTreeMap<&'static str, String>,
 }
 
 impl World {
-    /// Where the bill of AWS is.
+    /// Location of the AWS billing export.
     pub const AWS_BILL: &str = "s3://bills/focus";
-    /// Where that of Azure is.
+    /// Location of the Azure billing export.
     pub const AZURE_BILL: &str = "https://shop.blob.core.windows.net/bills/focus";
-    /// How many resources each cloud has.
+    /// The number of resources in each cloud.
     pub const SIZES: [usize; 3] = [16, 6, 6];
 
-    /// Our id of an instance at AWS.
+    /// Returns the Bellwether resource id of an AWS instance.
     #[must_use]
     pub fn instance(&self, name: &str) -> String {
         format!("instance:{}:{}", ACCOUNTS[usize::from(name == "test-1")], self.aws[name])
@@ -48,10 +48,11 @@ impl World {
 }
 
 impl Clouds {
-    /// Fills the clouds.
+    /// Creates the sample resources.
     ///
     /// # Errors
-    /// One of them refuses.
+    ///
+    /// Fails if a cloud rejects a call.
     pub async fn populate(&self) -> Result<World> {
         self.fill_google().await?;
         self.fill_azure();
@@ -106,10 +107,12 @@ impl Clouds {
         Ok(world)
     }
 
-    /// Has AWS deliver its bill anew, with all amounts times a factor. A day costs `shop` 4 USD, `data` 9, and nobody 1.5.
+    /// Writes a new AWS billing export with all amounts multiplied by `factor`. The daily cost is 4 USD for `shop`, 9
+    /// for `data` and 1.5 without an owner.
     ///
     /// # Errors
-    /// moto refuses.
+    ///
+    /// Fails if moto rejects the call.
     pub async fn deliver_bill(&self, world: &World, delivery: &str, factor: f64) -> Result<()> {
         let arn = |name: &str| {
             format!("arn:aws:ec2:eu-west-1:{}:instance/{}", ACCOUNTS[0], world.aws[name])
@@ -135,10 +138,11 @@ impl Clouds {
             .await
     }
 
-    /// Adds the resources of Microsoft's published example answers to Azure.
+    /// Adds the resources from Microsoft's published example responses to Azure.
     ///
     /// # Errors
-    /// The folder lacks one of them.
+    ///
+    /// Fails if an example is missing from the directory.
     pub fn add_azure_examples(&self, folder: &Path) -> Result<()> {
         self.azure.add_examples(folder)
     }
@@ -248,7 +252,7 @@ async fn balancer(home: &Moto, targets: [&str; 2]) -> Result<()> {
     home.call((ELB, "CreateListener"), &listener, "").await.map(drop)
 }
 
-/// `web-1` is busy and `batch-1` idle: for four days, and in the hour to come.
+/// Writes CPU metrics for the last four days and the next hour: `web-1` is busy and `batch-1` idle.
 async fn measure(home: &Moto, world: &World) -> Result<()> {
     let (minutes, soon) = (Millis::from_secs(300), now().plus(Millis::from_secs(3_600)));
     let times = (0..24)
@@ -263,7 +267,7 @@ async fn measure(home: &Moto, world: &World) -> Result<()> {
     home.report("AWS/EC2", &points.collect::<Vec<_>>()).await
 }
 
-/// Each charge on each day: the resource, its owner, and the amount.
+/// Renders a billing export with one row per charge and day. A charge is (resource, owner, amount).
 fn bill(
     charges: &[(String, &str, f64)],
     (account, service, currency): (&str, &str, &str),

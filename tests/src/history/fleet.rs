@@ -1,4 +1,4 @@
-//! Made-up hosts with a hundred series each, of the kinds that a node exporter and a web server have. Seeded.
+//! Deterministic synthetic hosts with 100 series each, modelled on node_exporter and a web server.
 
 use rand::{RngExt, SeedableRng, rngs::StdRng};
 use series::{Labels, NAME};
@@ -13,11 +13,11 @@ const BOUNDS: [&str; 10] =
 #[derive(Debug, Clone, Copy)]
 enum Kind {
     Constant,
-    /// Grows by about so much; a restart of the host sets it back.
+    /// Increases by about this much per sample; resets when the host restarts.
     Counter(f64),
-    /// Moves by at most so much.
+    /// Changes by at most this much per sample.
     Gauge(f64),
-    /// Grows by so many tenths of what the last bucket does.
+    /// Increases by this many tenths of the last bucket's increase.
     Bucket(i64),
 }
 
@@ -25,17 +25,17 @@ enum Kind {
 struct Series {
     labels: Labels,
     kind: Kind,
-    /// In units of the last digit.
+    /// The value times `scale`, so that it is a whole number.
     value: f64,
     scale: f64,
 }
 
-/// See the module.
+/// A generator of samples for a set of synthetic hosts.
 #[derive(Debug)]
 pub struct Fleet {
     hosts: Vec<Vec<Series>>,
     random: StdRng,
-    /// When the next round of samples begins.
+    /// The start time of the next round of samples.
     pub time: i64,
 }
 
@@ -124,15 +124,15 @@ fn host(number: usize, random: &mut StdRng) -> Vec<Series> {
 }
 
 impl Fleet {
-    /// So many hosts, whose samples begin at a time.
+    /// Creates `hosts` hosts whose samples start at `time`.
     #[must_use]
     pub fn new(hosts: usize, time: i64) -> Self {
         let mut random = StdRng::seed_from_u64(31);
         Self { hosts: (0..hosts).map(|number| host(number, &mut random)).collect(), random, time }
     }
 
-    /// Bodies of remote write for so many more rounds, each of about `each` samples. A host has a phase of its own, one
-    /// scrape in ten is a few milliseconds late, and now and then a host restarts.
+    /// Generates remote write bodies of about `each` samples for the next `rounds` scrapes. Each host has its own
+    /// scrape offset, one scrape in ten is a few milliseconds late, and hosts occasionally restart.
     pub fn next(&mut self, rounds: usize, each: usize) -> Vec<Vec<u8>> {
         let (mut bodies, mut message, random) = (Vec::new(), Message::default(), &mut self.random);
         for (number, host) in (0..).zip(&mut self.hosts) {

@@ -1,4 +1,4 @@
-//! A real Prometheus on loopback, which takes remote write.
+//! A real Prometheus on loopback that accepts remote write.
 
 use std::{
     fs,
@@ -14,9 +14,9 @@ use tempfile::TempDir;
 use super::Api;
 use crate::{component, control, process::Process};
 
-/// See the module. It ends when it is dropped.
+/// A running Prometheus. It is killed on drop.
 pub struct Prometheus {
-    /// Its API.
+    /// A client for its API.
     pub api: Api,
     /// Its process.
     pub process: Process,
@@ -24,7 +24,8 @@ pub struct Prometheus {
 }
 
 impl Prometheus {
-    /// The folder with `prometheus` and `promtool`; none, and a skip, if this machine cannot have them.
+    /// Returns the directory with `prometheus` and `promtool`. Reports a skip and returns `None` if they are not
+    /// available.
     pub async fn available() -> Option<PathBuf> {
         component::find("prometheus")
             .await
@@ -32,10 +33,11 @@ impl Prometheus {
             .ok()
     }
 
-    /// Starts one with this configuration.
+    /// Starts Prometheus with this configuration.
     ///
     /// # Errors
-    /// It does not become ready.
+    ///
+    /// Fails if it does not become ready.
     pub async fn start(programs: &Path, port: u16, config: &Value) -> Result<Self> {
         let (directory, address) = (tempfile::tempdir()?, format!("127.0.0.1:{port}"));
         fs::write(directory.path().join("prometheus.yml"), config.to_string())?;
@@ -56,7 +58,7 @@ impl Prometheus {
         Ok(Self { api: Api::at(&address), process, directory })
     }
 
-    /// Where its blocks are.
+    /// The TSDB data directory.
     #[must_use]
     pub fn data(&self) -> PathBuf {
         self.directory.path().join("data")

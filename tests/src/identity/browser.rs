@@ -1,4 +1,4 @@
-//! As much of a browser as a sign-in needs: it keeps cookies, follows redirects and sends forms.
+//! A minimal browser for sign-in flows: stores cookies, follows redirects and submits forms.
 
 use anyhow::{Context, Result, bail};
 use cookie_store::CookieStore;
@@ -8,10 +8,10 @@ use reqwest::{
     redirect::Policy,
 };
 
-/// The most pages and redirects of one sign-in.
+/// Maximum number of pages and redirects in one sign-in.
 const STEPS: usize = 20;
 
-/// See the module.
+/// An HTTP client with a cookie store.
 #[derive(Debug)]
 pub struct Browser {
     http: Client,
@@ -19,29 +19,32 @@ pub struct Browser {
 }
 
 impl Browser {
-    /// One that has been nowhere.
+    /// Creates a browser without cookies.
     ///
     /// # Errors
-    /// If no client can be made.
+    ///
+    /// Fails if the HTTP client cannot be built.
     pub fn new() -> Result<Self> {
         let http = Client::builder().no_proxy().redirect(Policy::none()).build()?;
         Ok(Self { http, cookies: CookieStore::default() })
     }
 
-    /// Opens an address, and follows no redirect.
+    /// Opens a URL without following redirects.
     ///
     /// # Errors
-    /// If nobody answers.
+    ///
+    /// Fails if no response is received.
     pub async fn open(&mut self, url: &Url) -> Result<Response> {
         let request = self.http.get(url.clone()).build()?;
         self.send(request).await
     }
 
-    /// Signs in to an account at the provider that this address leads to, and consents to everything. Ends with the
-    /// address below `back` that the provider sends to, which is not opened.
+    /// Signs in to `account` at the provider that `at` leads to, and grants all consents. Returns the provider's final
+    /// redirect, a URL under `back`, without opening it.
     ///
     /// # Errors
-    /// If the provider shows no form and sends nowhere.
+    ///
+    /// Fails if the provider returns neither a form nor a redirect.
     pub async fn sign_in(&mut self, at: &Url, account: &str, back: &Url) -> Result<Url> {
         let mut request = self.http.get(at.clone()).build()?;
         for _ in 0..STEPS {
@@ -57,13 +60,13 @@ impl Browser {
             }
             let status = answer.status();
             let page = answer.text().await?;
-            let form = form(&page).with_context(|| format!("{here} answers {status}: {page}"))?;
+            let form = form(&page).with_context(|| format!("{here} returned {status}: {page}"))?;
             let (action, prompt) = form;
             let body = format!("prompt={prompt}&login={account}&password=any");
             let post = self.http.post(here.join(action)?).body(body);
             request = post.header(CONTENT_TYPE, "application/x-www-form-urlencoded").build()?;
         }
-        bail!("{at} does not come to an end")
+        bail!("the sign-in at {at} took too many steps")
     }
 
     async fn send(&mut self, mut request: Request) -> Result<Response> {
@@ -84,7 +87,7 @@ impl Browser {
     }
 }
 
-/// Where the form of a page goes, and what it asks for: to sign in, or to consent.
+/// Returns the action URL of a page's form, and its prompt (login or consent).
 fn form(page: &str) -> Option<(&str, &str)> {
     let value = |before: &str| page.split_once(before)?.1.split_once('"').map(|(value, _)| value);
     Some((value("action=\"")?, value("name=\"prompt\" value=\"")?))

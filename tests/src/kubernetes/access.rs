@@ -1,4 +1,4 @@
-//! Who gets into an API server, and how: a certificate, a token for each user, and kubeconfig files.
+//! API server credentials: a certificate, a token for each user, and kubeconfig files.
 
 use std::{
     fs,
@@ -12,12 +12,12 @@ use serde_json::json;
 
 use super::Api;
 
-/// Somebody with a token.
+/// A user with a static token.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum User {
-    /// May do everything.
+    /// Has all permissions.
     Admin,
-    /// May do what [`ControlPlane::allow`](super::ControlPlane::allow) lets it: nothing at first.
+    /// Has no permissions until [`ControlPlane::allow`](super::ControlPlane::allow) grants some.
     Reader,
 }
 
@@ -31,7 +31,7 @@ impl User {
         }
     }
 
-    /// RBAC lets the first of them do everything.
+    /// The user's group. RBAC grants `system:masters` everything.
     fn group(self) -> &'static str {
         match self {
             Self::Admin => "system:masters",
@@ -40,18 +40,18 @@ impl User {
     }
 }
 
-/// See the module.
+/// The credentials of one API server, and the directory that holds them.
 #[derive(Debug)]
 pub(super) struct Access {
     directory: PathBuf,
     server: SocketAddr,
     certificate: String,
-    /// Those of [`User::ALL`].
+    /// The tokens, in the order of [`User::ALL`].
     tokens: [String; 2],
 }
 
 impl Access {
-    /// Writes all files for a server that is to listen on this port of the loopback interface.
+    /// Writes all credential files for a server that will listen on this loopback port.
     pub(super) fn new(directory: &Path, port: u16) -> Result<Self> {
         let directory = directory.join("access");
         fs::create_dir(&directory)?;
@@ -76,7 +76,7 @@ impl Access {
         &self.tokens[user as usize]
     }
 
-    /// Token, user, its id and groups.
+    /// Renders the static token file: token, user name, user id and groups.
     fn list(&self) -> String {
         let line =
             |user: User| format!("{},{},{1},{}\n", self.token(user), user.name(), user.group());
@@ -87,7 +87,7 @@ impl Access {
         self.config((user.name(), self.token(user)), server)
     }
 
-    /// As a person has it in `~/.kube/config`; JSON is YAML, too.
+    /// Renders a kubeconfig like `~/.kube/config`; JSON is valid YAML.
     fn config(&self, (user, token): (&str, &str), server: SocketAddr) -> String {
         let authority = self.directory.join("cert.pem");
         let cluster =
@@ -103,17 +103,17 @@ impl Access {
         config.to_string()
     }
 
-    /// The administrator's way to the server itself.
+    /// The admin kubeconfig, which connects directly to the server.
     pub(super) fn kubeconfig(&self) -> PathBuf {
         self.directory.join("kubeconfig")
     }
 
-    /// The administrator's token, in a file, and the certificate that proves the server.
+    /// The admin token file and the server's certificate.
     pub(super) fn credentials(&self) -> (PathBuf, &str) {
         (self.directory.join("token"), &self.certificate)
     }
 
-    /// A file for a user who goes to the server by way of another address.
+    /// Writes a kubeconfig for `user`, optionally through another address.
     pub(super) fn kubeconfig_by(&self, user: User, way: Option<SocketAddr>) -> Result<PathBuf> {
         let server = way.unwrap_or(self.server);
         let name = format!("{}-{}.kubeconfig", user.name(), server.port());
@@ -121,7 +121,7 @@ impl Access {
         Ok(self.directory.join(name))
     }
 
-    /// A file for whoever has another token.
+    /// Writes a kubeconfig for the given token.
     pub(super) fn kubeconfig_with(&self, name: &str, token: &str) -> Result<PathBuf> {
         let file = format!("{name}.kubeconfig");
         self.write(&file, &self.config((name, token), self.server))?;
@@ -136,12 +136,12 @@ impl Access {
         format!("--{setting}={}", self.directory.join(name).display())
     }
 
-    /// The settings of a program that serves with the certificate.
+    /// The flags that make a component serve TLS with the certificate.
     pub(super) fn certificate(&self) -> [String; 2] {
         [self.file("tls-cert-file", "cert.pem"), self.file("tls-private-key-file", "key.pem")]
     }
 
-    /// The settings of the API server. The one key also signs what it gives to service accounts.
+    /// The API server's flags. The TLS key also signs service account tokens.
     pub(super) fn of_server(&self) -> Vec<String> {
         let mut settings = self.certificate().to_vec();
         settings.extend([

@@ -1,4 +1,4 @@
-//! A client of the API server, by the paths of its API: `/api/v1/namespaces/shop/pods/web-1`.
+//! An API server client that addresses objects by path, such as `/api/v1/namespaces/shop/pods/web-1`.
 
 use std::time::{Duration, SystemTime};
 
@@ -9,10 +9,10 @@ use serde_json::{Value, json};
 
 use super::objects::condition;
 
-/// How long it may take to answer.
+/// Request timeout.
 const ANSWER: Duration = Duration::from_secs(20);
 
-/// See the module.
+/// An API server client for one user.
 #[derive(Debug, Clone)]
 pub struct Api {
     url: String,
@@ -27,7 +27,7 @@ impl Api {
         Ok(Self { url, token: token.to_owned(), http })
     }
 
-    /// Whether this URL of any part says that it is well, whoever asks.
+    /// Returns true if an unauthenticated request to a component's health URL succeeds.
     pub(super) async fn is_well(&self, health: &str) -> bool {
         let answer = self.http.get(health).send().await;
         answer.is_ok_and(|answer| answer.status().is_success())
@@ -36,43 +36,46 @@ impl Api {
     /// Reads an object or a list.
     ///
     /// # Errors
-    /// What the server answers, beginning with its status.
+    ///
+    /// Fails with the server's status and message.
     pub async fn get(&self, path: &str) -> Result<Value> {
         send(self.request(Method::GET, path)).await
     }
 
-    /// Makes an object, or makes one like this of it (server-side apply). What is not cluster-wide names its
-    /// namespace.
+    /// Creates or updates an object with server-side apply. A namespaced object must specify its namespace.
     ///
     /// # Errors
-    /// As [`Api::get`].
+    ///
+    /// Same as [`Api::get`].
     pub async fn apply(&self, object: &Value) -> Result<Value> {
-        let path = path(object).context("an object has apiVersion, kind and a name")?;
+        let path = path(object).context("the object needs apiVersion, kind and a name")?;
         let request = self.request(Method::PATCH, &format!("{path}?fieldManager=test&force=true"));
         let request = request.header("content-type", "application/apply-patch+yaml");
         send(request.body(object.to_string())).await
     }
 
-    /// Changes some fields of an object, or of its state where the path ends in `/status` (RFC 7396).
+    /// Applies a JSON merge patch (RFC 7396) to an object, or to its status if the path ends in `/status`.
     ///
     /// # Errors
-    /// As [`Api::get`].
+    ///
+    /// Same as [`Api::get`].
     pub async fn patch(&self, path: &str, change: &Value) -> Result<Value> {
         self.change(path, "merge-patch", change).await
     }
 
-    /// Sets back since when an object has a condition: by now it has had it for so long. Whoever looks after the object
-    /// keeps that time for as long as the condition stays.
+    /// Backdates a condition's `lastTransitionTime` to `lasted` ago. The object's controller preserves that time until
+    /// the condition changes.
     ///
     /// # Errors
-    /// As [`Api::get`]; also where it has no such condition.
+    ///
+    /// Same as [`Api::get`]; also fails if the object has no such condition.
     pub async fn age(&self, path: &str, name: &str, lasted: Duration) -> Result<()> {
         let status = condition(&self.get(path).await?, name)["status"].clone();
         ensure!(status.is_string(), "{path} has no condition {name}");
         let since = SystemTime::UNIX_EPOCH.elapsed()?.saturating_sub(lasted);
         let since = WallTime(i64::try_from(since.as_millis())?);
         let aged = json!({"type": name, "status": status, "lastTransitionTime": since});
-        // Conditions are told apart by their type here.
+        // A strategic merge patch matches conditions by type.
         let change = json!({"status": {"conditions": [aged]}});
         self.change(&format!("{path}/status"), "strategic-merge-patch", &change).await?;
         Ok(())
@@ -84,10 +87,11 @@ impl Api {
         send(request.body(change.to_string())).await
     }
 
-    /// Asks for an object to be deleted.
+    /// Requests the deletion of an object.
     ///
     /// # Errors
-    /// As [`Api::get`].
+    ///
+    /// Same as [`Api::get`].
     pub async fn delete(&self, path: &str) -> Result<Value> {
         send(self.request(Method::DELETE, path)).await
     }
@@ -105,7 +109,7 @@ async fn send(request: RequestBuilder) -> Result<Value> {
     Ok(answer)
 }
 
-/// Where the API has an object; nowhere without `apiVersion`, `kind` and a name.
+/// Returns an object's API path, or `None` if `apiVersion`, `kind` or the name is missing.
 #[must_use]
 pub fn path(object: &Value) -> Option<String> {
     let version = object["apiVersion"].as_str()?;

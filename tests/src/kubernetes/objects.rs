@@ -1,17 +1,17 @@
-//! Objects to begin with, and what they say of themselves.
+//! Builders for Kubernetes test objects, and access to their conditions.
 
 use serde_json::{Value, json};
 
-/// The label of nodes that live. One without it, or with another value, falls silent, and all its pods with it.
+/// The label of live nodes. A node without it, or with another value, stops reporting, as do its pods.
 pub const POWERED: (&str, &str) = ("power", "on");
-/// An image that can be had.
+/// An image that can be pulled.
 pub const IMAGE: &str = "registry.example/shop:1";
-/// One that cannot be pulled.
+/// An image that cannot be pulled.
 pub const MISSING: &str = "registry.example/shop:missing";
-/// One that exits with 1 as a Job.
+/// An image that exits with code 1 when run as a Job.
 pub const FAILING: &str = "registry.example/shop:failing";
 
-/// A node with 8 processors.
+/// A node with 8 CPUs.
 #[must_use]
 pub fn node(name: &str) -> Value {
     let (key, value) = POWERED;
@@ -24,7 +24,7 @@ pub fn namespace(name: &str) -> Value {
     json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name}})
 }
 
-/// A pod of one container on a node.
+/// A single-container pod bound to a node.
 #[must_use]
 pub fn pod(namespace: &str, name: &str, node: &str) -> Value {
     let mut spec = containers(IMAGE);
@@ -37,7 +37,7 @@ pub fn pod(namespace: &str, name: &str, node: &str) -> Value {
     })
 }
 
-/// A Deployment of so many pods.
+/// A Deployment with `replicas` pods.
 #[must_use]
 pub fn deployment(namespace: &str, name: &str, replicas: u32) -> Value {
     let mut object = workload("Deployment", namespace, name);
@@ -45,7 +45,7 @@ pub fn deployment(namespace: &str, name: &str, replicas: u32) -> Value {
     object
 }
 
-/// A `StatefulSet` of so many pods, which are made at once.
+/// A `StatefulSet` with `replicas` pods, created in parallel.
 #[must_use]
 pub fn stateful_set(namespace: &str, name: &str, replicas: u32) -> Value {
     let mut object = workload("StatefulSet", namespace, name);
@@ -55,7 +55,7 @@ pub fn stateful_set(namespace: &str, name: &str, replicas: u32) -> Value {
     object
 }
 
-/// A Job that is tried once.
+/// A Job without retries.
 #[must_use]
 pub fn job(namespace: &str, name: &str, image: &str) -> Value {
     let mut spec = containers(image);
@@ -81,13 +81,13 @@ fn workload(kind: &str, namespace: &str, name: &str) -> Value {
     })
 }
 
-/// One container, which wants a processor.
+/// A pod spec with one container that requests one CPU.
 fn containers(image: &str) -> Value {
     let wants = json!({"requests": {"cpu": "1"}});
     json!({"containers": [{"name": "main", "image": image, "resources": wants}]})
 }
 
-/// The rules of a role for the whole cluster, and all members of a group as those who have it.
+/// A `ClusterRole` with these rules, and its binding to a group.
 pub(super) fn role(group: &str, rules: &Value) -> [Value; 2] {
     let version = "rbac.authorization.k8s.io/v1";
     let (metadata, api) = (json!({"name": group}), "rbac.authorization.k8s.io");
@@ -103,7 +103,7 @@ pub(super) fn role(group: &str, rules: &Value) -> [Value; 2] {
     ]
 }
 
-/// What an object says of a condition; null where it says nothing.
+/// Returns an object's condition of the given type, or null.
 #[must_use]
 pub fn condition<'a>(object: &'a Value, name: &str) -> &'a Value {
     let conditions = object["status"]["conditions"].as_array().into_iter().flatten();

@@ -1,4 +1,4 @@
-//! The programs of a control plane: how each is started, and where it says that it is well.
+//! The control plane's components: their command lines and health endpoints.
 
 use std::{
     path::{Path, PathBuf},
@@ -10,22 +10,23 @@ use anyhow::Result;
 use super::{Access, Programs, objects::POWERED};
 use crate::ports::free_port;
 
-/// What simulated nodes and pods do.
+/// kwok stages that define the behaviour of simulated nodes and pods.
 const STAGES: &str = include_str!("stages.yaml");
-/// A simulated node renews its lease four times in so long, and is taken for dead after a while without, in seconds.
+/// Lease duration of simulated nodes, in seconds. A node renews four times per lease, and is marked dead after `SILENT`
+/// seconds without a renewal.
 const LEASE: u32 = 8;
 const SILENT: u32 = 12;
-/// The controllers and the scheduler hold themselves back, which a test has no time for.
+/// Raises the client-side rate limits of the controllers and the scheduler, which would slow tests down.
 const UNHINDERED: [&str; 2] = ["--kube-api-qps=1000", "--kube-api-burst=1000"];
 
-/// One of the programs, in the order in which they end: who asks, who answers, what it keeps.
+/// A control plane component. Variants are in shutdown order: clients, API server, etcd.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Part {
     /// kwok: simulates the nodes that are [`POWERED`], and their pods.
     Nodes,
-    /// Gives pods a node.
+    /// The scheduler, which assigns pods to nodes.
     Scheduler,
-    /// Make pods for a Deployment, and notice dead nodes.
+    /// The controller manager, which creates pods for Deployments and detects dead nodes.
     Controllers,
     /// The API server.
     Server,
@@ -34,7 +35,7 @@ pub enum Part {
 }
 
 impl Part {
-    /// What there is to a control plane, each after what it needs.
+    /// All components, in dependency order.
     pub const ALL: [Self; 5] =
         [Self::Store, Self::Server, Self::Controllers, Self::Scheduler, Self::Nodes];
 
@@ -56,7 +57,7 @@ impl Part {
         }
     }
 
-    /// Where it says that it is well.
+    /// The URL of the component's health endpoint.
     pub(super) fn health(self, port: u16) -> String {
         let (scheme, path) = match self {
             Self::Nodes => ("http", "healthz"),
@@ -68,7 +69,7 @@ impl Part {
     }
 }
 
-/// The settings of all programs: `port` is where each listens, on loopback.
+/// Builds the flags of each component. Each listens on `port`, on loopback.
 pub(super) struct Settings<'a> {
     pub(super) directory: &'a Path,
     pub(super) access: &'a Access,
@@ -97,7 +98,7 @@ impl Settings<'_> {
         command.arg("--data-dir").arg(self.directory.join("etcd"));
         command.args(["--listen-client-urls", self.store, "--advertise-client-urls", self.store]);
         command.args(["--listen-peer-urls", &format!("http://127.0.0.1:{}", free_port()?)]);
-        // What it has written outlives a kill all the same, and no test cuts the power.
+        // Unsynced writes survive a process kill, and no test simulates power loss.
         command.arg("--unsafe-no-fsync");
         Ok(())
     }
@@ -106,7 +107,7 @@ impl Settings<'_> {
         command.args(self.access.of_server()).arg(format!("--secure-port={port}"));
         command.arg(format!("--etcd-servers={}", self.store)).args([
             "--bind-address=127.0.0.1",
-            // Addresses that nobody has (RFC 5737): whoever tries one reaches nothing.
+            // Documentation addresses (RFC 5737), so that connections to them reach nothing.
             "--advertise-address=192.0.2.1",
             "--service-cluster-ip-range=198.51.100.0/24",
             "--authorization-mode=RBAC",
@@ -129,7 +130,7 @@ impl Settings<'_> {
         command.arg(format!("--server-address=127.0.0.1:{port}"));
         command.arg(format!("--manage-nodes-with-label-selector={key}={value}"));
         command.arg(format!("--node-lease-duration-seconds={LEASE}"));
-        // Nobody has these, either (RFC 2544).
+        // Reserved benchmarking addresses (RFC 2544), likewise unused.
         command.args(["--node-ip=198.18.0.1", "--cidr=198.19.0.1/16"]);
         Ok(())
     }

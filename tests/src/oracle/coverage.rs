@@ -1,4 +1,4 @@
-//! The coverage equation, checked on what the API answers (SEMANTICS 7).
+//! Checks the coverage equation on API responses (SEMANTICS 7).
 
 use std::collections::BTreeMap;
 
@@ -6,12 +6,12 @@ use anyhow::{Context, Result, ensure};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-/// A coverage answer.
+/// A coverage response.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub struct Ledger {
     /// The watermark up to which every slot has ended, as RFC 3339.
     pub to: String,
-    /// Slots that the schedules ask for.
+    /// Slots that the schedules require.
     pub expected: u64,
     /// Slots whose check passed.
     pub ok: u64,
@@ -22,21 +22,22 @@ pub struct Ledger {
 }
 
 impl Ledger {
-    /// Reads an answer.
+    /// Parses a response.
     ///
     /// # Errors
-    /// Names the field that is not as the contract says.
+    ///
+    /// Names the field that violates the contract.
     pub fn parse(answer: &Value) -> Result<Self> {
         let count = |name: &str| {
-            answer[name].as_u64().with_context(|| format!("no count {name} in {answer}"))
+            answer[name].as_u64().with_context(|| format!("no count `{name}` in {answer}"))
         };
         let missed =
-            answer["missed"].as_object().with_context(|| format!("no missed: {answer}"))?;
+            answer["missed"].as_object().with_context(|| format!("no `missed` in {answer}"))?;
         let missed = missed.iter().map(|(reason, n)| {
             Ok((reason.clone(), n.as_u64().with_context(|| format!("{reason} is {n}"))?))
         });
         Ok(Self {
-            to: answer["to"].as_str().with_context(|| format!("no to in {answer}"))?.to_owned(),
+            to: answer["to"].as_str().with_context(|| format!("no `to` in {answer}"))?.to_owned(),
             expected: count("expected")?,
             ok: count("ok")?,
             failed: count("failed")?,
@@ -44,23 +45,24 @@ impl Ledger {
         })
     }
 
-    /// Slots without a result, all reasons together.
+    /// The number of slots without a result, for all reasons.
     #[must_use]
     pub fn missed_total(&self) -> u64 {
         self.missed.values().sum()
     }
 
-    /// Slots that were missed for one reason.
+    /// The number of slots missed for one reason.
     #[must_use]
     pub fn missed_for(&self, reason: &str) -> u64 {
         self.missed.get(reason).copied().unwrap_or(0)
     }
 }
 
-/// `expected = ok + failed + Σ missed`, and the ratio that follows from it.
+/// Checks that `expected = ok + failed + Σ missed`, and that the uptime ratio matches these counts.
 ///
 /// # Errors
-/// Shows the answer where its sum is off.
+///
+/// Fails, showing the response, if the counts are inconsistent.
 pub fn adds_up(answer: &Value) -> Result<Ledger> {
     let ledger = Ledger::parse(answer)?;
     let recorded = ledger.ok + ledger.failed + ledger.missed_total();
