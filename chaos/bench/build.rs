@@ -1,4 +1,4 @@
-//! Generates the clients and the service of the benchmarks' own wire from `proto/`.
+//! Generates the gRPC clients and the service that the benchmarks use from `proto/`.
 
 fn main() -> std::io::Result<()> {
     tonic_prost_build::configure()

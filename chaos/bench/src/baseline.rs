@@ -1,6 +1,6 @@
-//! What the machine does by itself: fdatasync of the disk, round trip of the loopback.
+//! Baseline of the machine: fdatasync latency and loopback round-trip time.
 //!
-//! Both are logged with every benchmark, because a shared machine is another one each minute.
+//! Both are logged with every benchmark, because the performance of a shared machine varies from minute to minute.
 
 use std::{
     fmt,
@@ -16,14 +16,14 @@ use anyhow::{Context, Result};
 
 use crate::load::{Histogram, milliseconds};
 
-/// Appends of this size are synced: a small log entry.
+/// Size of each synced append in bytes, that of a small log entry.
 const APPEND: usize = 256;
 const SYNCS: u32 = 300;
 const ROUND_TRIPS: u32 = 2_000;
-/// A small message on the wire.
+/// Size of each loopback message in bytes.
 const MESSAGE: usize = 64;
 
-/// A latency's middle and tail.
+/// Median and tail latency.
 #[derive(Debug, Clone, Copy, Default, PartialEq)]
 pub struct Latency {
     /// The median, in milliseconds.
@@ -32,12 +32,12 @@ pub struct Latency {
     pub p99_ms: f64,
 }
 
-/// What the machine did when it was asked for nothing else.
+/// Latencies of the machine without other load.
 #[derive(Debug, Clone, Copy, Default, PartialEq)]
 pub struct Baseline {
     /// An append of 256 bytes to a file and fdatasync(2).
     pub disk: Latency,
-    /// 64 bytes there and back over TCP on 127.0.0.1.
+    /// A round trip of 64 bytes over TCP on 127.0.0.1.
     pub loopback: Latency,
 }
 
@@ -52,10 +52,11 @@ impl fmt::Display for Baseline {
     }
 }
 
-/// Measures both, in less than a second on a usual disk.
+/// Measures the baseline, which takes less than a second on a typical disk.
 ///
 /// # Errors
-/// Where `directory` cannot be written, or there is no loopback.
+///
+/// Fails if `directory` is not writable or there is no loopback interface.
 pub async fn measure(directory: &Path) -> Result<Baseline> {
     let directory = directory.to_owned();
     let measured = tokio::task::spawn_blocking(move || {
@@ -96,7 +97,7 @@ fn loopback() -> Result<Latency> {
         Ok(())
     });
     let times = ping(TcpStream::connect(address)?)?;
-    echo.join().map_err(|_| anyhow::anyhow!("the echo has panicked"))??;
+    echo.join().map_err(|_| anyhow::anyhow!("the echo thread panicked"))??;
     Ok(latency(&times))
 }
 

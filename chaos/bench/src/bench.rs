@@ -1,4 +1,4 @@
-//! The benchmarks, by their numbers in BENCHMARKS.md.
+//! The benchmarks, numbered as in BENCHMARKS.md.
 
 use futures_util::future::LocalBoxFuture;
 
@@ -33,17 +33,17 @@ pub use writes::{
 /// One benchmark.
 #[derive(Clone, Copy)]
 pub struct Bench {
-    /// Its number.
+    /// Number in BENCHMARKS.md.
     pub number: u32,
-    /// Its name.
+    /// Short name.
     pub name: &'static str,
-    /// What it measures, beside what, in a line.
+    /// One-line description of the workload and the peer that it is compared with.
     pub about: &'static str,
-    /// Runs it.
+    /// Runs the benchmark.
     pub run: for<'a> fn(&'a Plan) -> LocalBoxFuture<'a, anyhow::Result<Outcome>>,
 }
 
-/// All of them, by number.
+/// Returns all benchmarks, ordered by number.
 #[must_use]
 pub fn all() -> Vec<Bench> {
     vec![

@@ -1,8 +1,8 @@
-//! 4: HTTP and TCP checks, beside the blackbox exporter that probes the same targets.
+//! Benchmark 4: HTTP and TCP checks, compared with the blackbox exporter on the same targets.
 //!
-//! Ours schedules, probes, decides and stores; the exporter only probes when it is asked. Here a
-//! small prober asks it, each target at its own moment of the interval, open-loop. What its
-//! Prometheus would spend on scheduling, parsing and storing is not counted, which favours it.
+//! Bellwether schedules, probes, evaluates and stores; the exporter only probes on request. A small open-loop prober
+//! sends those requests, spread evenly over the interval. The CPU time that Prometheus would spend on scheduling,
+//! parsing and storage is not counted, which favours the exporter.
 
 mod blackbox;
 mod prober;
@@ -31,15 +31,15 @@ use blackbox::Blackbox;
 pub(super) const BENCH: Bench = Bench {
     number: 4,
     name: "checks",
-    about: "10,000 HTTP and TCP checks every 10 s on loopback; beside the blackbox exporter",
+    about: "10,000 HTTP and TCP checks every 10 s on loopback; vs. the blackbox exporter",
     run: |plan| run(plan).boxed_local(),
 };
 
 const CHECKS: usize = 10_000;
 const INTERVAL: Duration = Duration::from_secs(10);
-/// A TCP target is a port of its own: these are shared by all TCP checks.
+/// Number of TCP targets. Each needs its own port, so the TCP checks share them.
 const PORTS: usize = 64;
-/// Until a start has been forgotten: every resource was probed once.
+/// Warm-up, long enough for every resource to be probed once.
 const WARM: Duration = Duration::from_secs(11);
 const SPAN: Duration = Duration::from_secs(20);
 
@@ -62,13 +62,13 @@ async fn run(plan: &Plan) -> Result<Outcome> {
     Ok(outcome(&ours, &peers, program.err().map(|why| why.to_string())))
 }
 
-/// What is probed: the same by both sides.
+/// The targets, which are the same for both sides.
 struct Aims {
     http: Targets,
     tcp: Targets,
 }
 
-/// One thing to probe.
+/// One target.
 enum Aim {
     Http(String),
     Tcp(String),
@@ -102,7 +102,7 @@ impl Aims {
     }
 }
 
-/// What our side did in the span.
+/// Bellwether's results for the measurement window.
 struct OurFigures {
     per_cpu_second: f64,
     lateness_p99_ms: f64,
@@ -130,11 +130,11 @@ async fn measure_ours(plan: &Plan, aims: &Aims) -> Result<OurFigures> {
     })
 }
 
-/// At least nine in ten of what the interval asks for: fewer would be no measurement.
+/// Fails unless more than 90% of the scheduled checks ran, because the measurement would be invalid.
 fn enough(checks: f64, took: Duration) -> Result<()> {
     #[expect(clippy::cast_precision_loss, reason = "checks are few")]
     let asked = CHECKS as f64 * took.as_secs_f64() / INTERVAL.as_secs_f64();
-    ensure!(checks > 0.9 * asked, "only {checks} of {asked:.0} checks were done");
+    ensure!(checks > 0.9 * asked, "only {checks} of {asked:.0} scheduled checks ran");
     Ok(())
 }
 
@@ -157,8 +157,8 @@ impl Reading {
     }
 }
 
-/// A quantile of what a histogram counted between two readings, linear within its bucket, as
-/// Prometheus's `histogram_quantile` has it.
+/// Computes a quantile of the histogram's increase between two scrapes, interpolating linearly within the bucket like
+/// Prometheus's `histogram_quantile`.
 fn quantile(before: &[(f64, f64)], after: &[(f64, f64)], quantile: f64) -> f64 {
     let counted: Vec<(f64, f64)> =
         before.iter().zip(after).map(|((bound, b), (_, a))| (*bound, a - b)).collect();
@@ -206,7 +206,7 @@ fn outcome(ours: &[OurFigures], peers: &[PeerFigures], missing: Option<String>) 
         Row::new(workload, "lateness p99 ms")
             .target(Target::AtMost(10.0))
             .samples(each(|o| o.lateness_p99_ms), Vec::new()),
-        Row::new(workload, "missed slots")
+        Row::new(workload, "missed checks")
             .target(Target::AtMost(0.0))
             .samples(each(|o| o.missed), Vec::new()),
     ];
@@ -214,11 +214,13 @@ fn outcome(ours: &[OurFigures], peers: &[PeerFigures], missing: Option<String>) 
         rows = rows.into_iter().map(|row| row.not_run(why.clone())).collect();
     }
     let notes = [
-        "CPU is that of the node and of the exporter alone, user and system, from /proc/PID/stat",
-        "the scheduler, parser and store of the exporter's Prometheus are not counted, which favours the exporter; ours schedules, decides and stores durably within what is counted",
-        "each probe is a connection of its own; HTTP wants a 2xx, TCP the banner `ok`",
-        "a window is 20 s (two intervals) after 11 s of running, shorter than the issue's minutes",
-        "lateness is due → started, from the node's own histogram, linear within its bucket; missed slots from its coverage ledger since the start",
+        "CPU time is user plus system time of the node or the exporter only, from /proc/PID/stat",
+        "the scheduler, parser and storage of the exporter's Prometheus are not counted, which favours the \
+         exporter; ours includes scheduling, evaluation and durable storage",
+        "each probe opens a new connection; HTTP expects a 2xx, TCP the banner `ok`",
+        "the measurement window is 20 s (two intervals), after a warm-up of 11 s",
+        "lateness is due → started, from the node's histogram, interpolated linearly within the bucket; missed \
+         checks are from its coverage ledger since startup",
     ];
     Outcome { rows, notes: notes.map(str::to_owned).to_vec(), ..Outcome::default() }
 }

@@ -1,7 +1,8 @@
-//! 15: what it costs to know 10,000 instances in 20 accounts of AWS, with a metric of each; beside
-//! yet-another-cloudwatch-exporter, on the same answers.
+//! Benchmark 15: the cost of discovering 10,000 instances in 20 AWS accounts and fetching one metric for each, compared
+//! with yet-another-cloudwatch-exporter on the same API responses.
 //!
-//! moto takes minutes for these answers, so a first run of each side records them, and the pairs get them at once.
+//! moto takes minutes to produce these responses, so a first run of each side records them and the measured pairs get
+//! them replayed without delay.
 
 use std::{
     fs,
@@ -31,7 +32,7 @@ use crate::{
 pub(super) const BENCH: Bench = Bench {
     number: 15,
     name: "clouds",
-    about: "10,000 instances in 20 accounts: calls, time, memory, money; beside yet-another-cloudwatch-exporter",
+    about: "10,000 instances in 20 accounts: API calls, time, memory, cost; vs. yet-another-cloudwatch-exporter",
     run: |plan| run(plan).boxed_local(),
 };
 
@@ -39,12 +40,12 @@ const ACCOUNTS: usize = 20;
 const REGION: &str = "eu-west-1";
 const PATIENCE: Duration = Duration::from_secs(1_200);
 const LOOK: Duration = Duration::from_millis(200);
-/// What CloudWatch charges for a series, times the rounds of a day.
+/// CloudWatch's price per series, times the number of polls per day.
 const USD_A_DAY: f64 = 0.01 / 1_000.0 * 288.0;
 
-/// What one side did in one pair, from its start.
+/// Results of one side in one pair, measured from process start.
 struct Figures {
-    /// Until it knew all instances, and until it had the metric of each, in seconds.
+    /// Seconds until all instances were discovered, and until each had its metric.
     seconds: [f64; 2],
     cpu_seconds: f64,
     bytes: u64,
@@ -57,7 +58,7 @@ async fn run(plan: &Plan) -> Result<Outcome> {
     let accounts: Vec<String> = (1..=ACCOUNTS).map(|n| format!("1000000000{n:02}")).collect();
     let each = if plan.quick { 25 } else { 500 };
     for account in &accounts {
-        plan.progress(&format!("15 clouds: making {each} instances in {account}"));
+        plan.progress(&format!("15 clouds: creating {each} instances in {account}"));
         fill(&clouds, account, each).await?;
     }
     clouds.proxy.record();
@@ -85,7 +86,7 @@ async fn run(plan: &Plan) -> Result<Outcome> {
 async fn fill(clouds: &Clouds, account: &str, count: usize) -> Result<()> {
     let (moto, since) = (clouds.moto.within(account, REGION), SystemTime::UNIX_EPOCH.elapsed()?);
     let (ids, now) = (moto.run(count, "web", "prod").await?, WallTime(0).plus(Millis::of(since)));
-    // Whenever a side is recorded, a point is within what it asks for.
+    // Spread the data points so that one is in the queried range whenever a side is recorded.
     let times = (0..5).map(|n| now.plus(Millis::from_secs(540 * n)).minus(Millis::from_secs(480)));
     let points: Vec<_> = times
         .flat_map(|at| ids.iter().map(move |id| (id.as_str(), "CPUUtilization", at, 42.0)))
@@ -94,7 +95,7 @@ async fn fill(clouds: &Clouds, account: &str, count: usize) -> Result<()> {
 }
 
 async fn ours(plan: &Plan, clouds: &Clouds, roles: &[Value], all: usize) -> Result<Figures> {
-    // One round, whatever the clock says; the money is that of a round every five minutes.
+    // Poll exactly once, regardless of the time. The cost is extrapolated to a poll every five minutes.
     let metrics = json!({"only": ["cpu_usage_percent"], "usd_per_day": 1_000, "every": "10m"});
     let source = json!({"aws": {"regions": [REGION], "accounts": roles, "kinds": ["instances"], "refresh": "20m", "metrics": metrics}});
     let (_, began) = (clouds.proxy.take_count(), Instant::now());
@@ -116,7 +117,7 @@ async fn ours(plan: &Plan, clouds: &Clouds, roles: &[Value], all: usize) -> Resu
             .await?;
         Ok(text.lines().filter(|line| line.contains("cpu_usage") && !line.starts_with('#')).count())
     };
-    // Reading all rows takes processor time: not before the last batch has been asked for.
+    // Scraping all rows costs CPU time, so wait until the last batch has been requested.
     until(began, all, async || Ok(usize::try_from(clouds.proxy.count().series)?)).await?;
     figures(clouds, &node.process, [known, until(began, all, measured).await?])
 }
@@ -153,7 +154,7 @@ async fn exporter(
             })
             .count())
     };
-    // It shows nothing until it has everything.
+    // The exporter exposes no metrics until it has all of them.
     figures(clouds, &process, [until(began, all, measured).await?; 2])
 }
 
@@ -166,7 +167,7 @@ fn figures(clouds: &Clouds, process: &Process, seconds: [f64; 2]) -> Result<Figu
     })
 }
 
-/// The seconds until something has counted so many.
+/// Polls until `count` reaches `all`, and returns the seconds since `began`.
 async fn until(began: Instant, all: usize, count: impl AsyncFn() -> Result<usize>) -> Result<f64> {
     loop {
         let counted = count().await;
@@ -185,13 +186,13 @@ fn outcome([ours, peers]: &[Vec<Figures>; 2], all: usize) -> Outcome {
             .samples(ours.iter().map(of).collect(), peers.iter().map(of).collect())
     };
     let rows = vec![
-        row("s until all are known", |figures| figures.seconds[0]),
+        row("s until all are discovered", |figures| figures.seconds[0]),
         row("s until all have their metric", |figures| figures.seconds[1]),
         row("CPU s until then", |figures| figures.cpu_seconds),
         row("PSS MiB", |figures| figures.bytes as f64 / 1_048_576.0),
-        row("calls that have waited for moto", |figures| figures.count.fresh as f64),
+        row("calls forwarded to moto", |figures| figures.count.fresh as f64),
         row("calls", |figures| figures.count.calls.values().sum::<u64>() as f64),
-        row("USD a day for a metric every 5 min", |figures| {
+        row("USD/day for one metric every 5 min", |figures| {
             let listed = figures.count.calls.get("ListMetrics").copied().unwrap_or_default();
             (figures.count.series + listed) as f64 * USD_A_DAY
         }),
@@ -203,8 +204,9 @@ fn outcome([ours, peers]: &[Vec<Figures>; 2], all: usize) -> Outcome {
         )
     };
     let notes = vec![
-        "ours also reads each instance's state and status checks, decides its health, and stores it durably; the peer knows tags and metrics".to_owned(),
-        "money: list prices for the series and ListMetrics calls that the proxy has counted".to_owned(),
+        "ours also reads each instance's state and status checks, evaluates its health and stores it durably; \
+         the peer only fetches tags and metrics".to_owned(),
+        "cost: list prices for the series and ListMetrics calls counted by the proxy".to_owned(),
         calls("ours", ours),
         calls("the peer", peers),
     ];

@@ -1,7 +1,8 @@
-//! 14: transitions of one node into a topic of Apache Pulsar, with the broker and without it.
+//! Benchmark 14: publishing one node's transitions to an Apache Pulsar topic, with the broker up and during a broker
+//! outage.
 //!
-//! Ours and the peer send to the same broker, and the same consumer reads both. What was
-//! acknowledged to the client must be in the topic once, or the run fails.
+//! Bellwether and the peer publish to the same broker, and the same consumer reads both. The run fails unless every
+//! transition acknowledged to the client is in the topic.
 
 mod arrivals;
 mod load;
@@ -36,32 +37,32 @@ use load::{Pushes, Told};
 pub(super) const BENCH: Bench = Bench {
     number: 14,
     name: "events",
-    about: "5,000 transitions/s into Apache Pulsar, and a broker that is away; beside its own client",
+    about: "5,000 transitions/s into Apache Pulsar, and a broker outage; vs. Pulsar's Java client",
     run: |plan| run(plan).boxed_local(),
 };
 
-/// Transitions a second, and messages of the peer. The number that is asked for comes last: broker,
-/// node, load and consumer share the processors, of which two are enough for the fewer.
+/// Transitions (for the peer, messages) per second. The target rate comes last. Broker, node, load generator and
+/// consumer share the CPUs, and two CPUs are enough for the lower rate.
 const RATES: [usize; 2] = [2_000, 5_000];
-/// Java compiles what runs often.
+/// Warm-up for the JVM's JIT compiler.
 const WARM: Duration = Duration::from_secs(5);
 const SPAN: Duration = Duration::from_secs(20);
-/// What has not come when nothing has come for so long is lost.
+/// Outstanding events count as lost when nothing has arrived for this long.
 const LOST: Duration = Duration::from_secs(120);
 const LOOK: Duration = Duration::from_millis(20);
 
-/// What one side did in one pair.
+/// Results of one side in one pair.
 #[derive(Debug, Clone, Copy)]
 struct Figures {
     /// Acknowledged to the client, or sent.
     offered_per_second: f64,
     /// Read from the topic.
     published_per_second: f64,
-    /// From due to read.
+    /// Latency from the scheduled time to the consumer.
     due: Times,
-    /// Of ours from acknowledged to read, of the peer from due to acknowledged.
+    /// Bellwether: latency from acknowledgement to the consumer. Peer: from the scheduled time to the broker's receipt.
     beside: Times,
-    /// Processor time of the node for each event; 0 of the peer.
+    /// CPU time of the node per event; 0 for the peer.
     cpu_micros: f64,
     repeats: usize,
 }
@@ -81,18 +82,18 @@ impl Times {
     }
 }
 
-/// What was measured at one rate, pair by pair.
+/// Results at one rate, for each pair.
 struct Load {
     rate: usize,
     ours: Vec<Figures>,
     peers: Vec<Figures>,
 }
 
-/// What both sides send to.
+/// The broker that both sides publish to.
 struct Setting {
     program: PathBuf,
     broker: Broker,
-    /// Why the peer cannot be run.
+    /// The reason the peer cannot be run, if any.
     missing: Option<String>,
 }
 
@@ -115,7 +116,7 @@ async fn run(plan: &Plan) -> Result<Outcome> {
             }
         }
     }
-    let sample = sample.context("there was no pair")?;
+    let sample = sample.context("no pair was run")?;
     let fastest = raw::at_full_speed(plan, &setting, &sample).await?;
     let outage = outage::measure(plan, &mut setting.broker).await?;
     let missing = setting.missing;
@@ -152,7 +153,7 @@ fn not_run(why: &str) -> Outcome {
     Outcome { rows: vec![row], ..Outcome::default() }
 }
 
-/// A node whose only sink is a topic of its own, and what has come there.
+/// A node whose only sink is a dedicated topic, and the events received from that topic.
 struct Running {
     node: Ours,
     grpc: String,
@@ -170,7 +171,7 @@ impl Running {
         Ok(Self { node, grpc: format!("http://127.0.0.1:{port}"), arrivals, topic })
     }
 
-    /// Waits until as many events came as there must be.
+    /// Waits until all expected events have arrived.
     async fn level(&self, told: usize) -> Result<()> {
         let (mut began, expected, mut before) = (Instant::now(), told + load::RESOURCES, 0);
         loop {
@@ -182,7 +183,7 @@ impl Running {
             if came > before {
                 (began, before) = (Instant::now(), came);
             }
-            ensure!(began.elapsed() < LOST, "{came} of {expected} events came");
+            ensure!(began.elapsed() < LOST, "only {came} of {expected} events arrived");
             tokio::time::sleep(LOOK).await;
         }
     }

@@ -1,8 +1,9 @@
-//! 9: a leader is lost, hands over, starves, or has a slow disk; beside etcd at its defaults.
+//! Benchmark 9: leader crash, planned leadership transfer, CPU starvation and a slow disk, compared with etcd at its
+//! defaults.
 //!
-//! Three nodes of ours and three members of etcd are written to by the same open loop. What a
-//! shard of ours is, is a part of the keys of etcd: the window of a kill is that of the part that
-//! had to wait longest, on both sides.
+//! Three Bellwether nodes and three etcd members get the same open-loop write workload. Each Bellwether shard
+//! corresponds to a subset of etcd's keys. On both sides, the write outage after a kill is that of the subset that
+//! waited longest.
 
 mod etcd;
 mod hurt;
@@ -34,11 +35,11 @@ use rounds::Figures;
 pub(super) const BENCH: Bench = Bench {
     number: 9,
     name: "failover",
-    about: "kill -9, planned transfers, starvation and a slow disk: writes, checks, elections; beside etcd",
+    about: "kill -9, planned transfers, CPU starvation and a slow disk: writes, checks, elections; vs. etcd",
     run: |plan| run(plan).boxed_local(),
 };
 
-/// Resources of ours that are checked meanwhile.
+/// Number of resources that Bellwether checks during the run.
 const CHECKED: usize = 100;
 const INTERVAL: &str = "1s";
 const TIMEOUT: &str = "900ms";

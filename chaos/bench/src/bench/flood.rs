@@ -1,4 +1,4 @@
-//! 17: the latency of one client while another floods the node, compared with the same node without a flood.
+//! Benchmark 17: the latency of one client while another floods the node, compared with the same node without a flood.
 
 use std::time::{Duration, Instant};
 
@@ -18,7 +18,7 @@ use crate::{
 pub(super) const BENCH: Bench = Bench {
     number: 17,
     name: "flood",
-    about: "latency of one client while another floods the node; beside the node without a flood",
+    about: "latency of one client while another floods the node; vs. the node without a flood",
     run: |plan| run(plan).boxed_local(),
 };
 
@@ -43,12 +43,12 @@ async fn run(plan: &Plan) -> Result<Outcome> {
             }
         }
     }
-    let row = Row::new("reads during a flood; beside reads without one", "p50 ms");
+    let row = Row::new("reads during a flood, vs. no flood", "p50 ms");
     let row = row.samples(flooded, quiet).target(Target::RatioAtMost(1.5));
     Ok(Outcome { rows: vec![row], ..Outcome::default() })
 }
 
-/// In milliseconds.
+/// Returns the median latency in milliseconds.
 async fn median_latency(client: &Client, span: Duration) -> Result<f64> {
     let (end, mut latencies) = (Instant::now() + span, Vec::new());
     while Instant::now() < end {

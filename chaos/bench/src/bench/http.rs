@@ -1,7 +1,6 @@
-//! A client that costs next to nothing: HTTP/1.1 (RFC 9112) over one kept-alive connection.
+//! Minimal HTTP/1.1 client (RFC 9112) on one keep-alive connection.
 //!
-//! Client and server share the processors here, so what a full client spends on itself would be
-//! measured as the server's.
+//! Client and server share the CPUs, so the overhead of a full client would be measured as the server's.
 
 use anyhow::{Context, Result, bail, ensure};
 use tokio::{
@@ -9,11 +8,11 @@ use tokio::{
     net::TcpStream,
 };
 
-/// An answer that is larger is none of ours.
+/// Maximum response size. No expected response is larger.
 const MAX_ANSWER: usize = 16 << 20;
 const READ: usize = 64 * 1024;
 
-/// An open connection with at most one request under way.
+/// An open connection with at most one request in flight.
 pub(super) struct Connection {
     stream: TcpStream,
     host: String,
@@ -21,7 +20,7 @@ pub(super) struct Connection {
     body: Vec<u8>,
 }
 
-/// How the length of a body is told.
+/// Framing of a response body.
 enum Framing {
     Length(usize),
     Chunked,
@@ -35,10 +34,11 @@ impl Connection {
         Ok(Self { stream, host: address.to_owned(), buffer: Vec::new(), body: Vec::new() })
     }
 
-    /// The body of a GET whose answer is 200.
+    /// Sends a GET and returns the response body.
     ///
     /// # Errors
-    /// Any other status, and answers that cannot be read.
+    ///
+    /// Fails if the status is not 200 or the response is malformed.
     pub(super) async fn get(&mut self, path: &str) -> Result<&[u8]> {
         let request = format!("GET {path} HTTP/1.1\r\nhost: {}\r\n\r\n", self.host);
         self.stream.write_all(request.as_bytes()).await?;
@@ -71,7 +71,7 @@ impl Connection {
                 }
             };
             let size = std::str::from_utf8(&self.buffer[at..line])?;
-            let size = usize::from_str_radix(size, 16).context("a chunk without a size")?;
+            let size = usize::from_str_radix(size, 16).context("invalid chunk size")?;
             let end = line + 2 + size;
             while self.buffer.len() < end + 2 {
                 self.more().await?;
@@ -85,7 +85,7 @@ impl Connection {
     }
 
     async fn more(&mut self) -> Result<()> {
-        ensure!(self.buffer.len() <= MAX_ANSWER, "the answer is too large");
+        ensure!(self.buffer.len() <= MAX_ANSWER, "the response is too large");
         self.buffer.reserve(READ);
         let read = self.stream.read_buf(&mut self.buffer).await?;
         ensure!(read > 0, "the connection was closed");
@@ -100,7 +100,7 @@ fn find(bytes: &[u8], what: &[u8]) -> Option<usize> {
 fn framing(head: &[u8]) -> Result<Framing> {
     let head = std::str::from_utf8(head)?;
     let (first, rest) = head.split_once("\r\n").context("no status line")?;
-    ensure!(first.split(' ').nth(1) == Some("200"), "answered by {first}");
+    ensure!(first.split(' ').nth(1) == Some("200"), "unexpected response: {first}");
     for line in rest.lines() {
         let Some((name, value)) = line.split_once(':') else { continue };
         if name.eq_ignore_ascii_case("content-length") {
@@ -110,7 +110,7 @@ fn framing(head: &[u8]) -> Result<Framing> {
             return Ok(Framing::Chunked);
         }
     }
-    bail!("the answer does not say how long it is")
+    bail!("the response has neither Content-Length nor chunked encoding")
 }
 
 #[cfg(test)]
@@ -119,7 +119,7 @@ mod tests {
 
     use super::*;
 
-    /// Sends one answer in two pieces to each request.
+    /// Responds to each request with `answer`, written in two parts.
     async fn serve(answer: &'static str) -> String {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap().to_string();
@@ -154,6 +154,6 @@ mod tests {
         let address = serve("HTTP/1.1 503 Busy\r\nContent-Length: 0\r\n\r\n").await;
         let mut connection = Connection::open(&address).await.unwrap();
         let error = connection.get("/").await.unwrap_err();
-        assert_eq!(error.to_string(), "answered by HTTP/1.1 503 Busy");
+        assert_eq!(error.to_string(), "unexpected response: HTTP/1.1 503 Busy");
     }
 }

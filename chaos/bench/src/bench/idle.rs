@@ -1,7 +1,7 @@
-//! 15: what three nodes cost that have nothing to do, by the number of groups; beside etcd.
+//! Benchmark 15: the cost of three idle nodes by number of Raft groups, compared with etcd.
 //!
-//! Nothing is declared and nobody asks. What is left are the heartbeats of the groups and what
-//! runs beside them. Packets are those between the nodes.
+//! There are no resources and no requests, which leaves the groups' heartbeats and background tasks. Only packets
+//! between the nodes are counted.
 
 use std::time::{Duration, Instant};
 
@@ -21,16 +21,16 @@ use crate::{
 pub(super) const BENCH: Bench = Bench {
     number: 15,
     name: "idle",
-    about: "three idle nodes of 1, 16 and 64 shards: processor time and packets; beside etcd",
+    about: "three idle nodes with 1, 16 and 64 shards: CPU time and packets; vs. etcd",
     run: |plan| run(plan).boxed_local(),
 };
 
 const SHARDS: [u32; 3] = [1, 16, 64];
-/// After the last group has its voters, so that what formed it has gone.
+/// Wait after the last group has all its voters, so that bootstrap traffic is not measured.
 const SETTLE: Duration = Duration::from_secs(5);
 const SPAN: Duration = Duration::from_secs(20);
 
-/// What all three together did, each second.
+/// Cost per second, summed over the three nodes.
 #[derive(Debug, Clone, Copy)]
 struct Cost {
     cpu_ms: f64,
@@ -42,8 +42,8 @@ type Metric = (&'static str, fn(&Cost) -> f64);
 
 const METRICS: [Metric; 3] = [
     ("CPU ms/s, all three", |cost| cost.cpu_ms),
-    ("packets/s between them", |cost| cost.packets),
-    ("bytes/s between them", |cost| cost.bytes),
+    ("packets/s between nodes", |cost| cost.packets),
+    ("bytes/s between nodes", |cost| cost.bytes),
 ];
 
 async fn run(plan: &Plan) -> Result<Outcome> {
@@ -83,7 +83,7 @@ async fn measure(plan: &Plan, ports: &[u16], cpu: impl Fn() -> Result<f64>) -> R
     tokio::time::sleep(plan.span(SPAN)).await;
     let (after, now, seconds) = (Sent::now(ports)?, cpu()?, began.elapsed().as_secs_f64());
     let (packets, bytes) = after.since(&before);
-    anyhow::ensure!(packets > 0, "the nodes have not spoken to each other");
+    anyhow::ensure!(packets > 0, "the nodes exchanged no packets");
     #[expect(clippy::cast_precision_loss, reason = "counts are far below 2^53")]
     Ok(Cost {
         cpu_ms: (now - used) * 1e3 / seconds,
@@ -99,7 +99,7 @@ fn outcome(ours: &[Vec<Cost>], peers: &[Cost], missing: Option<&str>) -> Outcome
         for (shards, costs) in SHARDS.iter().zip(ours) {
             let of_ours =
                 if *shards == 1 { "1 shard".to_owned() } else { format!("{shards} shards") };
-            let row = Row::new(format!("idle, {of_ours}; beside one group of etcd"), metric)
+            let row = Row::new(format!("idle, {of_ours}; vs. etcd's single group"), metric)
                 .samples(each(costs, of), each(peers, of));
             rows.push(Row { not_run: missing.map(str::to_owned), ..row });
         }
@@ -107,16 +107,17 @@ fn outcome(ours: &[Vec<Cost>], peers: &[Cost], missing: Option<&str>) -> Outcome
     for (metric, of) in METRICS {
         for (n, few) in SHARDS.iter().enumerate().take(SHARDS.len() - 1) {
             let many = SHARDS[SHARDS.len() - 1];
-            let row = Row::new(format!("idle, {many} shards; beside {few} of ours"), metric)
+            let row = Row::new(format!("idle, {many} shards; vs. ours with {few}"), metric)
                 .samples(each(&ours[SHARDS.len() - 1], of), each(&ours[n], of));
             let promised = metric.starts_with("packets") && n == 0;
             rows.push(if promised { row.target(Target::RatioAtMost(2.0)) } else { row });
         }
     }
     let notes = [
-        "beside its shards a cluster has one more group, for its members and its configuration",
-        "packets and bytes are those of the connections between the nodes, as the kernel counts them (`ss -i`), acknowledgements of TCP included; both sides with mutual TLS",
-        "processor time is that of the three processes, user and system, in steps of 10 ms",
+        "in addition to its shards, a cluster has one group for membership and configuration",
+        "packets and bytes are the kernel's counts (`ss -i`) for the connections between the nodes, including \
+         TCP ACKs; both sides use mutual TLS",
+        "CPU time is user plus system time of the three processes, at a resolution of 10 ms",
     ];
     let points = SHARDS.iter().zip(ours).map(|(shards, costs)| {
         let medians = METRICS.map(|(_, of)| crate::report::median(&each(costs, of)));

@@ -1,5 +1,5 @@
-//! 2: remote write of 100,000 series into three voters, beside one Prometheus and one VictoriaMetrics; and what it does
-//! to a health decision.
+//! Benchmark 2: remote write of 100,000 series to three voters, compared with one Prometheus and one VictoriaMetrics,
+//! and its effect on health evaluation latency.
 
 use std::time::{Duration, Instant};
 
@@ -22,22 +22,23 @@ use crate::{
 pub(super) const BENCH: Bench = Bench {
     number: 2,
     name: "ingest",
-    about: "remote write into three voters: samples a second, CPU, health decisions meanwhile; beside Prometheus and VictoriaMetrics",
+    about: "remote write to three voters: samples/s, CPU, health evaluation latency under load; vs. Prometheus and \
+     VictoriaMetrics",
     run: |plan| run(plan).boxed_local(),
 };
 
-/// Samples of a request, as Prometheus sends them.
+/// Samples per request, as Prometheus sends them.
 pub(super) const EACH: usize = 2_000;
 const CONNECTIONS: usize = 8;
 const ROUNDS: usize = 20;
-/// Samples a second while health is decided.
+/// Samples per second while health evaluation latency is measured.
 const STEADY: usize = 100_000;
 const DECISIONS: Duration = Duration::from_millis(20);
 
-/// Samples a second, and processor seconds for a million.
+/// Samples per second, and CPU seconds per million samples.
 type Figures = [f64; 2];
 
-/// Sends bodies as fast as they are taken. Those of one series keep their order.
+/// Sends request bodies as fast as they are accepted, preserving the order within each series.
 pub(super) async fn flood(to: &[Api], rounds: &[Vec<Vec<u8>>]) -> Result<()> {
     let lane = async |lane: usize| {
         for body in rounds.iter().flat_map(|round| round.iter().skip(lane).step_by(CONNECTIONS)) {
@@ -48,7 +49,8 @@ pub(super) async fn flood(to: &[Api], rounds: &[Vec<Vec<u8>>]) -> Result<()> {
     try_join_all((0..CONNECTIONS).map(lane)).await.map(drop)
 }
 
-/// The first round makes the series, and is not timed. The time ends when every server shows every sample.
+/// Measures ingestion. The first round creates the series and is not timed. Timing ends when every sample can be
+/// queried on every server.
 async fn measure(
     to: &[Api],
     rounds: &[Vec<Vec<u8>>],
@@ -65,14 +67,14 @@ async fn measure(
         let counted = api.value("sum(count_over_time(node_setting_40[3h]))").await?;
         ensure!(
             counted * 100.0 == (rounds[0].len() * EACH * (ROUNDS + 1)) as f64,
-            "{} has {counted}",
+            "{} returned an unexpected sample count: {counted}",
             api.url
         );
     }
     Ok([samples / began.elapsed().as_secs_f64(), (cpu()? - before) / samples * 1e6])
 }
 
-/// The 99th percentile of the milliseconds from when an observation is due until it is decided and durable.
+/// Returns the p99 latency in milliseconds from an observation's scheduled time until it is evaluated and durable.
 async fn decisions(clients: &[Client], span: Duration) -> Result<f64> {
     let began = Moment::now();
     let decide = async |turn: u32| {
@@ -91,7 +93,7 @@ async fn decisions(clients: &[Client], span: Duration) -> Result<f64> {
     Ok(took[took.len() * 99 / 100])
 }
 
-/// Sends bodies at a rate, whether or not those before are answered.
+/// Sends request bodies at a fixed rate, without waiting for earlier responses.
 pub(super) async fn steadily(
     to: &[Api],
     bodies: impl Iterator<Item = &Vec<u8>>,
@@ -163,7 +165,7 @@ async fn run(plan: &Plan) -> Result<Outcome> {
     }
     let row = |peer: usize, metric: &str, figure: usize| {
         let row = Row::new(
-            format!("{} series, beside {}", hosts * 100, ["Prometheus", "VictoriaMetrics"][peer]),
+            format!("{} series, vs. {}", hosts * 100, ["Prometheus", "VictoriaMetrics"][peer]),
             metric,
         );
         row.samples(
@@ -176,16 +178,16 @@ async fn run(plan: &Plan) -> Result<Outcome> {
     let rows = vec![
         row(0, "samples/s", 0).target(Target::AtLeast(100_000.0)),
         row(1, "samples/s", 0),
-        row(0, "CPU s for a million, three nodes together", 1).target(Target::RatioAtMost(1.0)),
-        row(1, "CPU s for a million, three nodes together", 1),
-        Row::new("at 100,000 samples/s, beside none", "p99 ms of a health decision")
+        row(0, "CPU s per million samples, all three nodes", 1).target(Target::RatioAtMost(1.0)),
+        row(1, "CPU s per million samples, all three nodes", 1),
+        Row::new("at 100,000 samples/s, vs. idle", "health evaluation p99 ms")
             .samples(busy, idle)
             .target(Target::AtMost(50.0)),
     ];
     let durability = Durability {
-        ours: "an fsync on two of three nodes before each answer".to_owned(),
-        peer: "one copy, and no fsync before an answer".to_owned(),
+        ours: "an fsync on two of three nodes before each response".to_owned(),
+        peer: "one replica, and no fsync before the response".to_owned(),
     };
-    let notes = vec!["eight connections, 2,000 samples a request; all three nodes share this machine with the sender".to_owned()];
+    let notes = vec!["eight connections, 2,000 samples per request; all three nodes share the machine with the sender".to_owned()];
     Ok(Outcome { rows, notes, durability: Some(durability), ..Outcome::default() })
 }

@@ -1,7 +1,7 @@
-//! 11: what it costs to know a cluster of 1,000 nodes and 10,000 pods; beside kube-state-metrics, on the
-//! same API server.
+//! Benchmark 11: the cost of watching a Kubernetes cluster of 1,000 nodes and 10,000 pods, compared with
+//! kube-state-metrics on the same API server.
 //!
-//! The peer makes metrics of the objects. Ours decides how they are, and stores that durably.
+//! The peer turns the objects into metrics. Bellwether evaluates their health and stores it durably.
 
 mod cluster;
 mod state_metrics;
@@ -25,35 +25,35 @@ use crate::{
 pub(super) const BENCH: Bench = Bench {
     number: 11,
     name: "kubernetes",
-    about: "a cluster of 1,000 nodes and 10,000 pods: memory, CPU, delay; beside kube-state-metrics",
+    about: "a cluster of 1,000 nodes and 10,000 pods: memory, CPU, delay; vs. kube-state-metrics",
     run: |plan| run(plan).boxed_local(),
 };
 
 const NODES: usize = 1_000;
-/// How long it may take until a side knows all nodes and pods.
+/// Time limit for the initial sync of all nodes and pods.
 const SYNC: Duration = Duration::from_secs(180);
 const LOOK: Duration = Duration::from_millis(100);
-/// Until a side has forgotten its start, or has done what the last update asked of it.
+/// Wait for a side to finish its startup work or to process the last update.
 const SETTLE: Duration = Duration::from_secs(5);
 
-/// What one side did in one pair.
+/// Results of one side in one pair.
 struct Figures {
-    /// From the start of the process until it knew all nodes and pods, in seconds.
+    /// Seconds from process start until all nodes and pods were synced.
     synced: f64,
-    /// Of processor time for 1,000 updates of each kind, in milliseconds.
+    /// CPU time per 1,000 updates of each kind, in milliseconds.
     cpu_ms: [f64; Change::ALL.len()],
-    /// Memory after that.
+    /// Memory after the updates.
     bytes: u64,
 }
 
-/// How long updates took until they were shown, in milliseconds: the median and the 99th percentile.
+/// Median and p99 latency until an update is visible, in milliseconds.
 struct Delay([f64; 2]);
 
-/// What was measured of both sides.
+/// Results of both sides.
 #[derive(Default)]
 struct Measured {
     nodes: usize,
-    /// Memory of ours and of the peer beside an API server without nodes and pods.
+    /// Baseline memory of Bellwether and of the peer, with no nodes or pods in the API server.
     empty: [u64; 2],
     ours: Vec<Figures>,
     delays: Vec<Delay>,
@@ -79,7 +79,7 @@ async fn run(plan: &Plan) -> Result<Outcome> {
         let peer = StateMetrics::start(plan, program, &cluster).await?;
         measured.empty[1] = at_rest(&peer.process).await?;
     }
-    plan.progress(&format!("11 kubernetes: making {} nodes, {} pods", cluster.nodes, cluster.pods));
+    plan.progress(&format!("11 kubernetes: creating {} nodes, {} pods", cluster.nodes, cluster.pods));
     cluster.fill().await?;
     for (pair, order) in plan.pairs() {
         for side in order {
@@ -130,7 +130,7 @@ async fn of_peer(plan: &Plan, program: &std::path::Path, cluster: &Cluster) -> R
     measure(plan, cluster, &peer.process, began, async || peer.known().await).await
 }
 
-/// Waits until a side knows all nodes and pods, updates them, and reads what that cost.
+/// Waits for the initial sync, updates pods, and measures the cost.
 async fn measure(
     plan: &Plan,
     cluster: &Cluster,
@@ -145,7 +145,7 @@ async fn measure(
         if known >= all {
             break;
         }
-        ensure!(began.elapsed() < SYNC, "only {known} of {all} are known after {SYNC:?}");
+        ensure!(began.elapsed() < SYNC, "only {known} of {all} objects are synced after {SYNC:?}");
         tokio::time::sleep(LOOK).await;
     }
     let synced = began.elapsed().as_secs_f64();
@@ -155,7 +155,7 @@ async fn measure(
         let before = process.cost()?.cpu_seconds;
         let updates = updates::make(plan, cluster, change).await?;
         tokio::time::sleep(SETTLE).await;
-        // Milliseconds for a thousand: both factors are 1,000.
+        // Convert to milliseconds per 1,000 updates: two factors of 1,000.
         *cost = (process.cost()?.cpu_seconds - before) * 1e6 / updates;
     }
     Ok(Figures { synced, cpu_ms, bytes: process.proportional_bytes()? })

@@ -1,8 +1,8 @@
-//! 1, on one node: from a target's reply to a client's server-sent event.
+//! Benchmark 1, on one node: latency from a target's reply to the server-sent event at a client.
 //!
-//! The clock starts when the target sends the first reply that tells its new state and stops when
-//! the client has read the whole event of the transition. In between: the probe reads the reply,
-//! the transition is decided, made durable by an fsync, and handed to the watch.
+//! The clock starts when the target sends the first reply with its new state, and stops when the client has read the
+//! complete transition event. In between, the probe reads the reply, and the transition is evaluated, fsynced and
+//! passed to the watch.
 
 mod flips;
 pub(super) mod published;
@@ -29,19 +29,19 @@ use flips::{Flips, Reader};
 pub(super) const BENCH: Bench = Bench {
     number: 1,
     name: "latency",
-    about: "1,000 resources that flip, Poisson 50/s: reply → durable → SSE client; beside fdatasync",
+    about: "1,000 resources that flip, Poisson 50/s: reply → durable → SSE client; vs. fdatasync",
     run: |plan| run(plan).boxed_local(),
 };
 
 const RESOURCES: usize = 1_000;
 const FLIPS_A_SECOND: f64 = 50.0;
-/// A check that times out on a busy machine would be a change that no target has told: the run
-/// would fail.
+/// Generous, because a check that times out on a busy machine would cause a transition without a flip, which fails the
+/// run.
 const INTERVAL: &str = "2s";
 const TIMEOUT: &str = "1900ms";
 const WARM: Duration = Duration::from_secs(3);
 const SPAN: Duration = Duration::from_secs(20);
-/// After the last flip: longer than an interval, so that it is told, and has arrived.
+/// Wait after the last flip. Longer than an interval, so that the flip is probed and its event arrives.
 const DRAIN: Duration = Duration::from_secs(4);
 
 async fn run(plan: &Plan) -> Result<Outcome> {
@@ -102,7 +102,7 @@ fn config(flips: &Flips) -> Config {
 
 async fn syncs(node: &Ours) -> Result<f64> {
     let syncs = node.metrics().await?.sum("bellwether_raft_syncs_total", "");
-    ensure!(syncs > 0.0, "the node does not tell how many syncs there were");
+    ensure!(syncs > 0.0, "the node reports no log syncs");
     Ok(syncs)
 }
 
@@ -126,15 +126,16 @@ fn outcome(ours: &[Figures], disk: &[Latency]) -> Outcome {
         Row::new(workload, "syncs/s").samples(each(|f| f.syncs_a_second), Vec::new()),
     ];
     let notes = [
-        "the column of the peer is the disk: an append of 256 bytes and fdatasync, while nothing else writes",
-        "every transition that the targets' replies imply was seen by the client, or the run fails",
-        "the client reads every event of the watch, those of measurements that moved included",
+        "the peer column is the disk baseline: an append of 256 bytes and fdatasync, with no other writes",
+        "the run fails unless the client receives every transition that the targets' replies imply",
+        "the client reads every watch event, including those for changed metrics",
     ];
     Outcome {
         rows,
         durability: Some(Durability {
-            ours: "a transition is told only after the fsync of its log entry; syncs are shared by all groups, counted by the node".to_owned(),
-            peer: "one fdatasync for each append".to_owned(),
+            ours: "a transition is published only after the fsync of its log entry; syncs are shared by all groups and \
+             counted by the node".to_owned(),
+            peer: "one fdatasync per append".to_owned(),
         }),
         notes: notes.map(str::to_owned).to_vec(),
         extra: None,

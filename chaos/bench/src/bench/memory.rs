@@ -1,7 +1,7 @@
-//! 5: resident memory as the number of resources grows.
+//! Benchmark 5: resident memory by number of resources.
 //!
-//! The figure is the slope between the smallest and the largest size: what a node costs without
-//! resources is not in it. Memory is the proportional share of `/proc/PID/smaps_rollup`.
+//! The result is the slope between the smallest and the largest size, which excludes the fixed cost of an empty node.
+//! Memory is the PSS from `/proc/PID/smaps_rollup`.
 
 pub(super) mod followers;
 
@@ -30,15 +30,14 @@ pub(super) const BENCH: Bench = Bench {
 };
 
 const SIZES: [usize; 4] = [1_000, 10_000, 50_000, 100_000];
-/// Between the first check of the last resource and the reading, so that what the start needed
-/// has gone.
+/// Wait between the first check of the last resource and the measurement, so that startup allocations are freed.
 const SETTLE: Duration = Duration::from_secs(5);
 
-/// One node of one size.
+/// Measurement of one node at one size.
 struct Point {
     resources: usize,
     bytes: u64,
-    /// Until all were declared and checked once.
+    /// Time until all resources were declared and checked once.
     started: Duration,
 }
 
@@ -57,7 +56,7 @@ async fn run(plan: &Plan) -> Result<Outcome> {
     let mut points = Vec::new();
     let mut slopes = Vec::new();
     for (pair, _) in plan.pairs() {
-        // The points between the ends belong to the plot and are measured once.
+        // The intermediate sizes are only for the plot and are measured once.
         let sizes: Vec<usize> = match pair {
             0 => SIZES.to_vec(),
             _ => vec![SIZES[0], SIZES[SIZES.len() - 1]],
@@ -87,7 +86,7 @@ fn slope(points: &[Point]) -> Option<f64> {
     slope_kib((first.resources, first.bytes), (last.resources, last.bytes))
 }
 
-/// KiB per resource between two numbers of resources, each with the bytes of memory.
+/// Returns the KiB per resource between two (resource count, bytes) points.
 #[expect(clippy::cast_precision_loss, reason = "bytes of memory are far below 2^53")]
 fn slope_kib(first: (usize, u64), last: (usize, u64)) -> Option<f64> {
     let resources = last.0.checked_sub(first.0).filter(|more| *more > 0)?;
@@ -110,8 +109,8 @@ fn outcome(slopes: Vec<f64>, points: &[Point]) -> Outcome {
     }));
     let plot: Vec<plot::Point> = points.iter().map(Point::plotted).collect();
     let notes = [
-        "PSS of the node's process; the configuration file declares the resources, each was checked once, and 5 s more have passed",
-        "each size is a fresh node; the sizes between are measured once, for the plot",
+        "PSS of the node's process, 5 s after every resource in the configuration file was checked once",
+        "each size uses a fresh node; the intermediate sizes are measured once, for the plot",
     ];
     Outcome {
         rows,

@@ -38,7 +38,7 @@ pub(super) struct Blackbox {
     _directory: TempDir,
 }
 
-/// Whether it is to be had here; builds it once.
+/// Returns the path of the exporter's binary, building it on first use.
 pub(super) async fn available() -> Result<PathBuf, Missing> {
     component::find("blackbox").await
 }
@@ -65,7 +65,7 @@ impl Blackbox {
     }
 }
 
-/// The path that asks for one probe.
+/// Returns the request path that probes a target.
 pub(super) fn question(aim: &Aim) -> String {
     match aim {
         Aim::Http(url) => format!("/probe?module=http&target={url}"),

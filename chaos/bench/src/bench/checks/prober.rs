@@ -1,5 +1,5 @@
-//! What stands in for the exporter's Prometheus: asks for each target once in an interval, at a
-//! moment of its own, whatever became of the former questions.
+//! Open-loop replacement for the exporter's Prometheus: requests each target once per interval, at its own offset,
+//! without waiting for earlier requests.
 
 use std::{
     sync::{
@@ -18,10 +18,10 @@ use tokio::{
 
 use super::super::http::Connection;
 
-/// Connections that are kept open, as Prometheus keeps them; a question waits for one.
+/// Size of the pool of keep-alive connections (Prometheus also reuses them). A request waits for a free one.
 const CONNECTIONS: usize = 64;
 
-/// See the module. It stops when it is dropped.
+/// A running prober. Stops when dropped.
 pub(super) struct Prober {
     tally: Arc<Tally>,
     _tasks: JoinSet<()>,
@@ -45,10 +45,11 @@ impl Prober {
         Self { tally, _tasks: tasks }
     }
 
-    /// How many probes succeeded so far.
+    /// Returns the number of successful probes so far.
     ///
     /// # Errors
-    /// One that did not: then the figures mean nothing.
+    ///
+    /// Fails if any probe failed, because that invalidates the results.
     pub(super) fn done(&self) -> Result<u64> {
         let failed = self.tally.failed.load(Ordering::Relaxed);
         ensure!(failed == 0, "{failed} probes of the blackbox exporter failed");
@@ -61,7 +62,7 @@ async fn schedule(questions: Vec<String>, interval: Duration, ask: mpsc::Sender<
     let (step, began) = (interval / count.max(1), Instant::now());
     for (n, question) in (0u32..).zip(questions.iter().cycle()) {
         sleep_until(began + step * n).await;
-        // With a whole interval of questions unanswered the figures are refused anyway.
+        // A backlog of a full interval invalidates the results anyway.
         if ask.try_send(question.clone()).is_err() {
             return;
         }

@@ -1,4 +1,4 @@
-//! What came of the events in the topic, and whether it is all that was acknowledged, once.
+//! Records the events received from the topic, and verifies them against the acknowledged transitions.
 
 use std::{
     collections::HashSet,
@@ -14,21 +14,21 @@ use super::{
 };
 use crate::peer::pulsar::Sample;
 
-/// The first event of a resource tells that it was declared, the next its first transition.
+/// Sequence number of a resource's first transition. Event 1 is its declaration.
 const FIRST_TRANSITION: usize = 2;
 
-/// See the module. Clones are one.
+/// Record of received events. Clones share it.
 #[derive(Clone, Default)]
 pub(super) struct Arrivals(Arc<Mutex<Book>>);
 
 #[derive(Default)]
 struct Book {
-    /// By resource and sequence.
+    /// Arrival times, by resource and sequence number.
     came: Vec<Vec<Option<Instant>>>,
     messages: HashSet<(u64, u64, i32)>,
     distinct: usize,
     repeats: usize,
-    /// What is sent before this moment, in milliseconds since 1970, is not the first that is looked for.
+    /// Only events sent at or after this time, in Unix milliseconds, can set `first`.
     since_ms: u64,
     first: Option<Instant>,
     last: Option<Instant>,
@@ -36,19 +36,20 @@ struct Book {
 }
 
 impl Arrivals {
-    /// Takes a message in.
+    /// Records a message.
     pub(super) fn take(&self, arrival: &Arrival) -> Result<()> {
         let mut book = self.book();
         if !book.messages.insert(arrival.place()) {
-            // The broker delivers again what was not acknowledged in time: that is no other message.
+            // The broker redelivers messages that were not acknowledged in time. These are not duplicates sent by the
+            // node.
             return Ok(());
         }
-        let resource = number(arrival.property("subject")?).context("an unknown resource")?;
+        let resource = number(arrival.property("subject")?).context("event for an unknown resource")?;
         let sequence: usize = arrival.property("sequence")?.parse()?;
         let is_transition = arrival.property("type")?.ends_with("status.updated.v1");
         ensure!(
             is_transition == (sequence >= FIRST_TRANSITION),
-            "event {sequence} is of another type"
+            "event {sequence} has an unexpected type"
         );
         if is_transition && book.sample.is_none() {
             book.sample = Some(arrival.sample());
@@ -60,46 +61,47 @@ impl Arrivals {
         Ok(())
     }
 
-    /// Looks for the first event that is sent from a moment on, in milliseconds since 1970.
+    /// Resets `first` to track the first event sent at or after `moment`, in Unix milliseconds.
     pub(super) fn look_for_the_first_since(&self, moment: u64) {
         let mut book = self.book();
         (book.since_ms, book.first) = (moment, None);
     }
 
-    /// When that came.
+    /// Returns the arrival time of the first tracked event.
     pub(super) fn first(&self) -> Option<Instant> {
         self.book().first
     }
 
-    /// How many events came, those of declarations included, and how many of them again.
+    /// Returns the number of distinct events, including declarations, and the number of duplicates.
     pub(super) fn counts(&self) -> (usize, usize) {
         let book = self.book();
         (book.distinct, book.repeats)
     }
 
-    /// When the last one came that had not come before.
+    /// Returns the arrival time of the last event that was not a duplicate.
     pub(super) fn last(&self) -> Option<Instant> {
         self.book().last
     }
 
-    /// A message as they are.
+    /// Returns a representative message.
     pub(super) fn sample(&self) -> Result<Sample> {
-        self.book().sample.clone().context("no transition came")
+        self.book().sample.clone().context("no transition was received")
     }
 
-    /// When a transition came.
+    /// Returns the arrival time of a transition.
     pub(super) fn of(&self, told: &Told) -> Option<Instant> {
         let sequence = told.number + FIRST_TRANSITION;
         self.book().came.get(told.resource)?.get(sequence).copied().flatten()
     }
 
-    /// The moments at which events came.
+    /// Returns the arrival times of all events.
     pub(super) fn moments(&self) -> Vec<Instant> {
         self.book().came.iter().flatten().copied().flatten().collect()
     }
 
     /// # Errors
-    /// What was acknowledged is not there, or there is more.
+    ///
+    /// Fails if an acknowledged transition is missing or the topic has extra events.
     pub(super) fn check(&self, told: &[Told]) -> Result<()> {
         let lost = told.iter().filter(|told| self.of(told).is_none()).count();
         ensure!(lost == 0, "{lost} acknowledged transitions are not in the topic");

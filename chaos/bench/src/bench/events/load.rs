@@ -1,7 +1,7 @@
-//! Transitions in an open loop: push-fed resources that are told to be well and down in turn.
+//! Open-loop workload of transitions: push resources are reported as OK and critical alternately.
 //!
-//! Lanes share the resources. Each has one call under way at a time, so that what is said of a
-//! resource stays in order; it says in it all that is due by then, each with its own due time.
+//! The resources are partitioned among lanes. Each lane has one call in flight at a time, which keeps a resource's
+//! observations in order. A call carries all observations that are due, each with its own scheduled time.
 
 use std::{
     sync::{
@@ -20,25 +20,25 @@ use serde_json::{Value, json};
 use tokio::task::JoinSet;
 use tonic::transport::Channel;
 
-/// Each resource changes several times a second at most: more than in any real cluster, with as many
-/// keys as a small one has.
+/// Each resource changes at most a few times per second: more often than in any real cluster, with the key count of a
+/// small one.
 pub(super) const RESOURCES: usize = 1_000;
 const LANES: usize = 4;
-/// A lane has transitions due so often. One call for each would cost the client, and with it the
-/// shared processors, more than the node.
+/// Interval between a lane's batches. One call per transition would cost the client more of the shared CPUs than the
+/// node uses.
 const TICK: Duration = Duration::from_millis(20);
 
-/// One transition that was acknowledged.
+/// An acknowledged transition.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Told {
     pub(super) resource: usize,
-    /// Its number among those of its resource, from 0.
+    /// Zero-based index among the transitions of its resource.
     pub(super) number: usize,
     pub(super) due: Instant,
     pub(super) acknowledged: Instant,
 }
 
-/// Transitions that are being made.
+/// The running workload.
 pub(super) struct Pushes {
     lanes: JoinSet<Result<Vec<Told>>>,
     stop: Arc<AtomicBool>,
@@ -52,13 +52,13 @@ pub(super) fn declarations() -> impl Iterator<Item = Value> {
         .map(move |n| json!({ "type": "SERVICE", "name": n.to_string(), "check": check.clone() }))
 }
 
-/// Which resource an id names.
+/// Parses the resource index from a resource id.
 pub(super) fn number(id: &str) -> Option<usize> {
     id.strip_prefix("service:")?.parse().ok().filter(|n| *n < RESOURCES)
 }
 
 impl Pushes {
-    /// Begins, at a node's gRPC, with so many transitions a second.
+    /// Starts pushing `rate` transitions per second to a node's gRPC endpoint.
     pub(super) async fn begin(grpc: &str, rate: usize) -> Result<Self> {
         let each = rate * TICK.subsec_millis() as usize / 1_000 / LANES;
         let (stop, count) = (Arc::new(AtomicBool::new(false)), Arc::new(AtomicUsize::new(0)));
@@ -74,20 +74,20 @@ impl Pushes {
         Ok(Self { lanes, stop, count })
     }
 
-    /// How many were acknowledged.
+    /// Returns the number of acknowledged transitions.
     pub(super) fn count(&self) -> usize {
         self.count.load(Ordering::SeqCst)
     }
 
-    /// Whether a lane has ended.
+    /// Fails if a lane has stopped.
     pub(super) fn check(&mut self) -> Result<()> {
         match self.lanes.try_join_next() {
             None => Ok(()),
-            Some(ended) => ended?.and_then(|_| anyhow::bail!("a lane has ended")),
+            Some(ended) => ended?.and_then(|_| anyhow::bail!("a lane stopped unexpectedly")),
         }
     }
 
-    /// Makes no more. Returns all, those of a resource in order.
+    /// Stops the workload. Returns all transitions, in order for each resource.
     pub(super) async fn end(mut self) -> Result<Vec<Told>> {
         self.stop.store(true, Ordering::SeqCst);
         let mut all = Vec::new();
@@ -102,7 +102,7 @@ struct Lane {
     client: ResourceServiceClient<Channel>,
     owned: Vec<usize>,
     begin: Instant,
-    /// How many are due at a time.
+    /// Transitions per tick.
     each: usize,
 }
 
@@ -120,7 +120,7 @@ impl Lane {
         Ok(told)
     }
 
-    /// When the n-th of this lane is due: as many as belong to a tick are due together.
+    /// Returns the scheduled time of this lane's n-th transition. All transitions of a tick are due together.
     fn due(&self, n: usize) -> Instant {
         self.begin + TICK * u32::try_from(n / self.each).unwrap_or(u32::MAX)
     }
@@ -130,16 +130,16 @@ impl Lane {
         Told { resource, number, due: self.due(n), acknowledged }
     }
 
-    /// Says what is due from the n-th on, no resource twice, and returns how much that was.
+    /// Pushes the due observations starting at `first`, at most one per resource, and returns their number.
     async fn say(&mut self, first: usize) -> Result<usize> {
         let now = Instant::now();
         let due = (first..).take(self.owned.len()).take_while(|n| self.due(*n) <= now);
         let said: Vec<_> = due.map(|n| self.observation(n)).collect();
         let count = said.len();
         let answer = self.client.push_observations(futures_util::stream::iter(said)).await;
-        let answer = answer.context("observations were not taken in")?.into_inner();
+        let answer = answer.context("cannot push observations")?.into_inner();
         let refused = answer.refusals.first();
-        ensure!(answer.accepted == count as u64, "observations were refused: {refused:?}");
+        ensure!(answer.accepted == count as u64, "observations were rejected: {refused:?}");
         Ok(count)
     }
 

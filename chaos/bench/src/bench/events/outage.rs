@@ -1,4 +1,4 @@
-//! The broker is killed and comes back with its data, while transitions go on.
+//! Kills the broker and restarts it with its data, while transitions continue.
 
 use std::{
     fs,
@@ -15,29 +15,29 @@ use super::{
 };
 use crate::plan::Plan;
 
-/// What the node takes with nobody to hand it to.
+/// Transitions per second during the outage.
 const RATE: usize = RATES[1];
 const TOPIC: &str = "events-outage";
-/// Until the broker is taken away.
+/// Warm-up before the broker is killed.
 const WARM: Duration = Duration::from_secs(10);
 const LOOK: Duration = Duration::from_millis(500);
 
-/// What an outage cost.
+/// Measurements of an outage.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Outage {
-    /// From the kill until the broker serves again.
+    /// Time from the kill until the broker serves again.
     pub(super) away: Duration,
-    /// Events that were not in the topic when it came back.
+    /// Number of events not yet in the topic when the broker came back.
     pub(super) backlog: usize,
-    /// From then until the first of them came.
+    /// Time from the broker's return until the first backlog event arrived.
     pub(super) first: Duration,
-    /// Until all of them came.
+    /// Time from the broker's return until the last backlog event arrived.
     pub(super) level: Duration,
     pub(super) offered_per_second: f64,
     pub(super) resident_before: u64,
-    /// The most of the node during the outage.
+    /// Peak resident memory of the node during the outage.
     pub(super) resident_most: u64,
-    /// Once all events had come.
+    /// Resident memory after the backlog was drained.
     pub(super) resident_level: u64,
     pub(super) disk_before: u64,
     pub(super) disk_after: u64,
@@ -45,7 +45,7 @@ pub(super) struct Outage {
 }
 
 impl Outage {
-    /// Events a second from the first that came until all had.
+    /// Returns the events per second between the first and the last backlog event.
     pub(super) fn drained_per_second(&self) -> f64 {
         to_f64(self.backlog) / (self.level - self.first).as_secs_f64()
     }
@@ -64,10 +64,10 @@ pub(super) async fn measure(plan: &Plan, broker: &mut Broker) -> Result<Outage> 
     let before = Resources::of(&node)?;
     let (count, killed) = (load.count(), Instant::now());
     broker.kill()?;
-    // A consumer that connects again by itself would decide when the first event comes.
+    // A consumer's own reconnect backoff would determine when the first event arrives.
     drop(topic);
     let most = wait(plan, &node, &mut load).await?;
-    plan.progress("14 events: the broker comes back");
+    plan.progress("14 events: restarting the broker");
     broker.launch().await?;
     let (back, clock) = (Instant::now(), Clock::now()?);
     let (offered, came) = (load.count() - count, arrivals.counts().0);
@@ -79,7 +79,7 @@ pub(super) async fn measure(plan: &Plan, broker: &mut Broker) -> Result<Outage> 
     let arrivals = &running.arrivals;
     arrivals.check(&told)?;
     let since = |at: Option<Instant>| {
-        at.map(|at| at.saturating_duration_since(back)).context("nothing was left for the broker")
+        at.map(|at| at.saturating_duration_since(back)).context("there was no backlog after the outage")
     };
     let away = back - killed;
     Ok(Outage {
@@ -97,7 +97,7 @@ pub(super) async fn measure(plan: &Plan, broker: &mut Broker) -> Result<Outage> 
     })
 }
 
-/// Lets the outage last. Returns the most memory of the node.
+/// Waits for the duration of the outage. Returns the node's peak resident memory.
 async fn wait(plan: &Plan, node: &Ours, load: &mut Pushes) -> Result<u64> {
     let (began, length, mut most) = (Instant::now(), length(plan), 0);
     plan.progress(&format!("14 events: {} s without the broker", length.as_secs()));
@@ -109,7 +109,7 @@ async fn wait(plan: &Plan, node: &Ours, load: &mut Pushes) -> Result<u64> {
     Ok(most)
 }
 
-/// What the node takes.
+/// Memory and disk usage of the node.
 struct Resources {
     resident: u64,
     disk: u64,
@@ -122,7 +122,7 @@ impl Resources {
     }
 }
 
-/// The bytes of all files below a directory. What goes away meanwhile counts nothing.
+/// Returns the total size of the files under a directory, ignoring files deleted during the walk.
 fn size(directory: &Path) -> Result<u64> {
     let mut bytes = 0;
     for entry in fs::read_dir(directory)? {

@@ -1,4 +1,4 @@
-//! The peer: the broker's own client for Java sends the same message, and the same consumer reads it.
+//! The peer: Pulsar's official Java client sends the same message, and the same consumer reads it.
 
 use std::{
     sync::{Arc, Mutex, PoisonError},
@@ -16,10 +16,10 @@ use crate::{
     plan::Plan,
 };
 
-/// When each message was due and when it was read, in microseconds since 1970.
+/// Scheduled time and read time of each message, in Unix microseconds.
 type Came = Vec<(u64, u64)>;
 
-/// At the rate of ours.
+/// Measures the peer at the same rate as Bellwether.
 pub(super) async fn at(
     plan: &Plan,
     setting: &Setting,
@@ -31,7 +31,7 @@ pub(super) async fn at(
     Ok(figures(&produced, &came))
 }
 
-/// As fast as it goes, in messages a second that were read; none where it cannot be run.
+/// Measures the peer without a rate limit, in messages read per second. Returns `None` if the peer cannot be run.
 pub(super) async fn at_full_speed(
     plan: &Plan,
     setting: &Setting,
@@ -71,7 +71,7 @@ async fn drive_into(
         if count as u64 >= produced.acknowledged {
             break;
         }
-        ensure!(began.elapsed() < LOST, "{count} of {} messages came", produced.acknowledged);
+        ensure!(began.elapsed() < LOST, "only {count} of {} messages arrived", produced.acknowledged);
         tokio::time::sleep(LOOK).await;
     }
     let came = came.lock().unwrap_or_else(PoisonError::into_inner).clone();

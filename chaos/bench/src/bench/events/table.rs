@@ -1,4 +1,4 @@
-//! The rows, and what to know beside them.
+//! Result rows and notes of benchmark 14.
 
 use super::{Figures, Load, RATES, load::RESOURCES, outage::Outage, to_f64};
 use crate::{
@@ -6,14 +6,14 @@ use crate::{
     report::{Durability, Outcome, Row, Target},
 };
 
-/// Of what the peer sends at the same rate.
+/// Minimum throughput, as a fraction of the peer's at the same rate.
 const SHARE: f64 = 0.9;
 const MIB: f64 = 1024.0 * 1024.0;
 
-/// Everything that was measured.
+/// All results of the benchmark.
 pub(super) struct Measured {
     pub(super) loads: [Load; RATES.len()],
-    /// Messages a second of the peer without a limit.
+    /// Messages per second of the peer without a rate limit.
     pub(super) fastest: Option<f64>,
     pub(super) outage: Outage,
     pub(super) sample: Sample,
@@ -28,7 +28,7 @@ pub(super) fn outcome(measured: &Measured) -> Outcome {
     let of = |load| with_the_broker(load, measured.missing.as_deref());
     let mut rows: Vec<Row> = measured.loads.iter().flat_map(of).collect();
     rows.extend(without_it(measured));
-    let both = "the same broker: acknowledged after the sync of its bookie's journal, one copy";
+    let both = "the same broker: acknowledged after its bookie's journal is synced, one replica";
     Outcome {
         rows,
         durability: Some(Durability {
@@ -67,7 +67,7 @@ fn with_the_broker(load: &Load, missing: Option<&str>) -> Vec<Row> {
         alone("node, CPU µs/event", |f| f.cpu_micros),
         // A loss fails the run.
         alone("lost", |_| 0.0).target(Target::AtMost(0.0)),
-        alone("repeated", |f| to_f64(f.repeats)),
+        alone("duplicates", |f| to_f64(f.repeats)),
     ]
 }
 
@@ -83,32 +83,38 @@ fn without_it(measured: &Measured) -> Vec<Row> {
     let mut drain = row("drain, events/s; peer: at full speed", outage.drained_per_second());
     drain.peer.extend(measured.fastest);
     vec![
-        row("acknowledged meanwhile, events/s", outage.offered_per_second),
+        row("acknowledged during the outage, events/s", outage.offered_per_second),
         row("backlog, events", to_f64(backlog)),
-        row("back → first event, s", first.as_secs_f64()),
-        row("back → level, s", level.as_secs_f64()),
+        row("broker back → first event, s", first.as_secs_f64()),
+        row("broker back → caught up, s", level.as_secs_f64()),
         Row { not_run: measured.missing.clone(), ..drain },
         row("lost", 0.0).target(Target::AtMost(0.0)),
-        row("repeated", to_f64(outage.repeats)),
-        row("memory of the node before, MiB", mib(outage.resident_before)),
-        row("memory of the node meanwhile, most, MiB", mib(outage.resident_most)),
-        row("memory of the node once level, MiB", mib(outage.resident_level)),
-        row("data of the node before, MiB", mib(outage.disk_before)),
-        row("data of the node at the end, MiB", mib(outage.disk_after)),
+        row("duplicates", to_f64(outage.repeats)),
+        row("node memory before, MiB", mib(outage.resident_before)),
+        row("node memory during the outage, peak, MiB", mib(outage.resident_most)),
+        row("node memory after catching up, MiB", mib(outage.resident_level)),
+        row("node data before, MiB", mib(outage.disk_before)),
+        row("node data at the end, MiB", mib(outage.disk_after)),
     ]
 }
 
 fn notes(measured: &Measured) -> Vec<String> {
     let Sample { body, properties } = &measured.sample;
     vec![
-        "peer: the official client for Java, of the broker's version, driven as pulsar-perf produce drives it; its class has no jar of its own here".to_owned(),
-        "peer: sendAsync, batches of 1 ms, 1,000 messages or 4 MiB, no limit of pending messages but the client's 64 MiB, no compression, no key; ours: a message for each event, keyed, no compression".to_owned(),
+        "peer: the official Java client of the broker's version, driven the same way as by pulsar-perf produce, \
+         whose jar is not available".to_owned(),
+        "peer: sendAsync, batches of 1 ms, 1,000 messages or 4 MiB, pending messages limited only by the \
+         client's 64 MiB, no compression, no key; ours: one message per event, keyed, no compression".to_owned(),
         format!(
-            "both: 16 partitions, {} bytes of body and {} properties, {} bytes in all; the peer's are those of one of our events",
+            "both: 16 partitions, {} bytes of body and {} properties, {} bytes in total; the peer sends a copy \
+             of one of our events",
             body.len(), properties.len(), measured.sample.bytes(),
         ),
-        "both: read by one consumer, the crate pulsar, in the process of the load; due: the moment at which a transition or message is due in an open loop; ours counts what was acknowledged within the span".to_owned(),
-        format!("the outage and the peer at full speed are measured once, not for each pair; the drain is of {} events", measured.outage.backlog),
-        "every transition that was acknowledged to the client is in the topic, and nothing else is, after repeats were dropped, or the run fails".to_owned(),
+        "both: read by one consumer (the pulsar crate) in the load generator's process; due: the scheduled time \
+         of a transition or message in the open loop; ours counts transitions acknowledged within the \
+         measurement window".to_owned(),
+        format!("the outage and the peer at full speed are measured once, not per pair; the drained backlog is {} events", measured.outage.backlog),
+        "the run fails unless the topic, after deduplication, holds exactly the transitions that were \
+         acknowledged to the client".to_owned(),
     ]
 }

@@ -1,4 +1,4 @@
-//! etcd as the subject, at its defaults. A key is written by a put.
+//! etcd at its defaults as the system under test. A write is a put.
 
 use anyhow::{Context, Result, ensure};
 use tonic::transport::Channel;
@@ -17,7 +17,7 @@ impl Subject for Cluster {
     type Store = Puts;
 
     fn store(&self) -> Puts {
-        // The URLs are this program's own.
+        // The benchmark generated these URLs, so they are valid.
         Puts(self.members.iter().filter_map(|member| member.client().ok()).collect())
     }
 
@@ -44,15 +44,15 @@ impl Subject for Cluster {
         self.members[node].ready().await
     }
 
-    /// Starts it below a tracer: it works by many threads, and one that is attached to all of
-    /// them would slow down everything that they do.
+    /// Restarts the member under strace. etcd uses many threads, and attaching to all of them would slow down every
+    /// system call.
     async fn slow_down(&mut self, node: usize, slow: &Slow) -> Result<Option<Tracer>> {
         self.members[node].process.stop().await?;
         self.members[node].restart(&slow.wrapper())?;
         self.members[node].ready().await?;
         self.lead_by(node).await?;
         let (leader, _) = Self::leader(self).await?;
-        ensure!(leader == node, "etcd's leader is another than the one that was asked to lead");
+        ensure!(leader == node, "etcd did not transfer leadership to the requested member");
         Ok(None)
     }
 
@@ -65,7 +65,7 @@ impl Subject for Cluster {
     }
 }
 
-/// Clients of all members.
+/// Clients for all members.
 #[derive(Clone)]
 pub(super) struct Puts(Vec<KvClient<Channel>>);
 
@@ -83,7 +83,7 @@ impl Store for Puts {
     async fn read(&self, node: usize, key: Key) -> Result<u64> {
         let mut client = self.0[node].clone();
         let found = etcd::get(&mut client, name(key).as_bytes(), false).await?;
-        let kv = found.kvs.first().with_context(|| format!("etcd has no {}", name(key)))?;
+        let kv = found.kvs.first().with_context(|| format!("key {} not found in etcd", name(key)))?;
         Ok(kv.mod_revision.try_into()?)
     }
 }

@@ -1,4 +1,4 @@
-//! Little processor time, and a slow disk.
+//! Fault injection: CPU throttling and a slow disk.
 
 use std::{
     fs,
@@ -10,15 +10,15 @@ use std::{
 
 use anyhow::{Context, Result, ensure};
 
-/// Microseconds: a tenth of a processor.
+/// CFS period in microseconds. The quota is 10% of one CPU.
 const PERIOD: u32 = 100_000;
 const QUOTA: u32 = PERIOD / 10;
-/// Where the controller of processor time is mounted (cgroups(7), version 1).
+/// Mount point of the CPU controller (cgroups(7), version 1).
 const MOUNT: &str = "/sys/fs/cgroup/cpu";
-/// How long strace may take to attach.
+/// Time limit for strace to attach.
 const ATTACHED: Duration = Duration::from_secs(10);
 const LOOK: Duration = Duration::from_millis(5);
-/// How strace lets each sync take longer.
+/// strace arguments that delay each sync.
 const INJECTION: [&str; 7] = [
     "-qq",
     "-o",
@@ -29,16 +29,16 @@ const INJECTION: [&str; 7] = [
     "inject=fdatasync,fsync:delay_enter=300ms",
 ];
 
-/// A process that gets a tenth of a processor until this is dropped.
+/// Limits a process to 10% of one CPU until dropped.
 pub(super) struct Starved {
     folder: PathBuf,
 }
 
 impl Starved {
-    /// Says why this machine cannot do it.
+    /// Returns the reason if this machine does not support throttling.
     pub(super) fn available() -> Result<(), String> {
         let made = Self::make().map(drop);
-        made.map_err(|why| format!("{why:#}; it needs root and control groups of version 1"))
+        made.map_err(|why| format!("{why:#}; this needs root and cgroups v1"))
     }
 
     pub(super) fn begin(pid: u32) -> Result<Self> {
@@ -49,7 +49,7 @@ impl Starved {
         Ok(starved)
     }
 
-    /// Whether it wanted more than it had.
+    /// Returns true if the process was throttled.
     pub(super) fn was_held_back(&self) -> Result<bool> {
         let text = fs::read_to_string(self.folder.join("cpu.stat"))?;
         let count = text.lines().find_map(|line| line.strip_prefix("nr_throttled "));
@@ -58,7 +58,7 @@ impl Starved {
 
     fn make() -> Result<Self> {
         let folder = Path::new(MOUNT).join(format!("bellwether-bench-{}", std::process::id()));
-        fs::create_dir(&folder).with_context(|| format!("cannot make {}", folder.display()))?;
+        fs::create_dir(&folder).with_context(|| format!("cannot create {}", folder.display()))?;
         Ok(Self { folder })
     }
 
@@ -71,7 +71,7 @@ impl Starved {
 
 impl Drop for Starved {
     fn drop(&mut self) {
-        // A destructor has nobody to tell; a process that has ended is in no group.
+        // Errors cannot be reported from `drop`. A process that has exited is in no cgroup.
         let members = fs::read_to_string(self.folder.join("cgroup.procs")).unwrap_or_default();
         for member in members.lines() {
             let _ = fs::write(Path::new(MOUNT).join("cgroup.procs"), member);
@@ -80,29 +80,29 @@ impl Drop for Starved {
     }
 }
 
-/// Every sync takes longer, by strace.
+/// Delays every sync, using strace.
 pub(super) struct Slow;
 
 impl Slow {
-    /// Says why this machine cannot do it.
+    /// Returns the reason if strace cannot be used on this machine.
     pub(super) fn prepare() -> Result<Self, String> {
         let mut command = crate::process::below(&Self.wrapper(), Path::new("true"));
         let quiet = command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
         match quiet.status() {
             Ok(status) if status.success() => Ok(Self),
-            _ => Err("strace is missing, or may not trace here".to_owned()),
+            _ => Err("strace is not installed, or ptrace is not permitted".to_owned()),
         }
     }
 
-    /// The words to put in front of a program. The tracer stands aside, so that the program is
-    /// the child of whoever starts it, and is told of syncs alone.
+    /// Returns the command prefix that runs a program under strace. The tracer detaches (`-D`), so the program stays
+    /// the caller's child, and only syncs are intercepted.
     pub(super) fn wrapper(&self) -> Vec<String> {
         let mut words = vec!["strace", "-D", "-f", "--seccomp-bpf"];
         words.extend(INJECTION);
         words.into_iter().map(str::to_owned).collect()
     }
 
-    /// Attaches to the threads of a name in a process that runs.
+    /// Attaches to the threads called `name` in a running process.
     pub(super) fn attach(&self, pid: u32, name: &str) -> Result<Tracer> {
         let threads = threads(pid, name)?;
         ensure!(!threads.is_empty(), "process {pid} has no thread called {name}");
@@ -119,7 +119,7 @@ impl Slow {
     }
 }
 
-/// Whether anybody traces a thread (proc(5), `TracerPid`).
+/// Returns true if the thread is being traced (proc(5), `TracerPid`).
 fn is_traced(pid: u32, thread: u32) -> bool {
     let status = fs::read_to_string(format!("/proc/{pid}/task/{thread}/status"));
     let status = status.unwrap_or_default();
@@ -138,12 +138,12 @@ fn threads(pid: u32, name: &str) -> Result<Vec<u32>> {
     Ok(found)
 }
 
-/// A strace that is attached. Dropped, it has let go of the process, which goes on.
+/// An attached strace. Dropping it detaches from the process, which keeps running.
 pub(super) struct Tracer(Child);
 
 impl Drop for Tracer {
     fn drop(&mut self) {
-        // Killed, the kernel lets go of what it traced.
+        // The kernel detaches the tracees when the tracer is killed.
         let _ = self.0.kill();
         let _ = self.0.wait();
     }
@@ -158,7 +158,7 @@ mod tests {
         let Ok(slow) = Slow::prepare() else { return };
         let mut sleeper = Command::new("sleep").arg("60").spawn().unwrap();
         let pid = sleeper.id();
-        // The child is called as this program until it has become the other.
+        // The child has this program's name until it calls exec.
         while threads(pid, "sleep").unwrap().is_empty() {
             sleep(LOOK);
         }
@@ -180,7 +180,7 @@ mod tests {
         let starved = Starved::begin(busy.id()).unwrap();
         let (began, folder) = (Instant::now(), starved.folder.clone());
         while !starved.was_held_back().unwrap() {
-            assert!(began.elapsed() < ATTACHED, "it is not held back");
+            assert!(began.elapsed() < ATTACHED, "the process was not throttled");
             sleep(LOOK);
         }
         drop(starved);

@@ -1,4 +1,4 @@
-//! Ours as the subject. A key is a push-fed resource, written by an observation over REST.
+//! Bellwether as the system under test. A key is a push resource, and a write is an observation sent over REST.
 
 use anyhow::{Context, Result};
 use harness::{
@@ -39,7 +39,7 @@ impl Subject for Cluster {
         self.nodes[node].process.kill()
     }
 
-    /// A node that is stopped in order hands its leads over.
+    /// A node transfers its leaderships during a graceful shutdown.
     async fn hand_over(&mut self, node: usize) -> Result<()> {
         self.nodes[node].process.stop().await
     }
@@ -52,20 +52,20 @@ impl Subject for Cluster {
         self.formed().await
     }
 
-    /// Attaches to the one thread that syncs the log: a node that starts with a slow disk is
-    /// never level, and is given no leads.
+    /// Attaches to the thread that syncs the log. A node restarted with a slow disk would never catch up, so it would
+    /// not become a leader.
     async fn slow_down(&mut self, node: usize, slow: &Slow) -> Result<Option<Tracer>> {
         slow.attach(self.pid(node), SYNC_THREAD).map(Some)
     }
 
     async fn seats(&self, hurt: usize) -> Result<Vec<Option<usize>>> {
         let shown = status(&self.nodes[(hurt + 1) % NODES].client()).await?;
-        let nodes = shown["nodes"].as_array().context("the cluster shows no nodes")?;
+        let nodes = shown["nodes"].as_array().context("the cluster status has no nodes")?;
         let place = |id: &Value| {
             let node = nodes.iter().find(|node| node["node_id"] == *id)?;
             (0..NODES).find(|n| node["name"] == name(*n).as_str())
         };
-        let shards = shown["shards"].as_array().context("the cluster shows no shards")?;
+        let shards = shown["shards"].as_array().context("the cluster status has no shards")?;
         Ok(shards.iter().map(|shard| place(&shard["leader"])).collect())
     }
 
@@ -75,13 +75,13 @@ impl Subject for Cluster {
     }
 }
 
-/// Clients of all nodes.
+/// Clients for all nodes.
 #[derive(Clone)]
 pub(super) struct Reports {
     clients: Vec<Client>,
 }
 
-/// The resources that are written to.
+/// Returns the declarations of the resources that are written to.
 pub(super) fn declarations() -> Vec<(String, Value)> {
     let keys = (0..STREAMS).flat_map(|stream| (0..KEYS).map(move |slot| Key { stream, slot }));
     let declaration = |key| {
@@ -98,20 +98,20 @@ impl Store for Reports {
     }
 
     async fn write(&self, node: usize, key: Key, number: u64) -> Result<u64> {
-        // The measurement differs each time, so that each report changes the row.
+        // The metric differs each time, so that each report changes the row.
         let report = json!({ "outcome": "ok", "metrics": { "number": number } });
         let answer = self.clients[node].observe(&id(key), &report).await?.success()?;
-        answer.json()["revision"].as_u64().context("a report was taken in without a revision")
+        answer.json()["revision"].as_u64().context("the response to a report has no revision")
     }
 
     async fn read(&self, node: usize, key: Key) -> Result<u64> {
         let path = format!("{RESOURCES}/{}?consistency=linearizable", id(key));
         let answer = self.clients[node].get(&path).await?.success()?;
-        answer.json()["revision"].as_u64().context("a row without a revision")
+        answer.json()["revision"].as_u64().context("the resource has no revision")
     }
 }
 
-/// The id of a key: a stream's keys lie in the shard of its number.
+/// Returns the resource id of a key, chosen so that stream N maps to shard N.
 fn id(key: Key) -> String {
     let Key { stream, slot } = key;
     let shards = u32::try_from(STREAMS).unwrap_or(u32::MAX);

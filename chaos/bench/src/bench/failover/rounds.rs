@@ -1,4 +1,4 @@
-//! What is done to one side in one pair, while it is written to.
+//! The sequence of faults injected into one side in one pair, under write load.
 
 use std::time::{Duration, Instant};
 
@@ -14,44 +14,44 @@ use super::{
 };
 use crate::{load::milliseconds, plan::Plan};
 
-/// In one pair: with seven pairs 56 kills and 21 transfers.
+/// Counts per pair. Seven pairs give 56 kills and 21 transfers.
 const KILLS: usize = 8;
 const TRANSFERS: usize = 3;
 const STARVATIONS: usize = 2;
-/// A stream that is not written to for longer is lost.
+/// Time limit for writes to resume on every stream.
 const LOST: Duration = Duration::from_secs(60);
-/// Before a moment, so that what was acknowledged last before it is known.
+/// Lookback before a fault, to include the last write acknowledged before it.
 const BEFORE: Duration = Duration::from_millis(1_500);
-/// After it: longer than an interval of the checks, so that each was made again.
+/// Wait after a fault. Longer than the check interval, so that every check has run again.
 const AFTER: Duration = Duration::from_secs(3);
 const STARVED_FOR: Duration = Duration::from_secs(5);
 const SLOW_FOR: Duration = Duration::from_secs(10);
 const LOOK: Duration = Duration::from_millis(200);
 
-/// What one interruption was to clients.
+/// Impact of one interruption on clients.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Interruption {
-    /// The longest window without writes of any stream.
+    /// The longest write outage of any stream.
     pub(super) slowest_ms: f64,
-    /// The longest time between two checks of any target; none where nothing is checked.
+    /// The longest time between two checks of any target; `None` if nothing is checked.
     pub(super) check_gap_ms: Option<f64>,
 }
 
-/// Groups that got another leader while the one they had was only slow, for each that it led.
+/// Number of groups that changed leader while the leader was only slow, per group that it led.
 #[derive(Debug, Clone)]
 pub(super) enum Elections {
     Each(f64),
     NotRun(String),
 }
 
-/// All that was seen of one side in one pair.
+/// Results of one side in one pair.
 pub(super) struct Figures {
     pub(super) kills: Vec<Interruption>,
     pub(super) transfers: Vec<Interruption>,
     pub(super) missed_in_transfers: u64,
     pub(super) starved: Elections,
     pub(super) slow: Elections,
-    /// Keys that were read back.
+    /// Number of keys that were read back.
     pub(super) checked: usize,
 }
 
@@ -80,7 +80,7 @@ pub(super) async fn all<S: Subject>(
     let missed_in_transfers = run.missed().await? - missed;
     plan.progress(&format!("{what}, starving the leader"));
     let starved = run.starve(count(plan, STARVATIONS)).await.context("starving the leader")?;
-    plan.progress(&format!("{what}, slowing the leader's disk down"));
+    plan.progress(&format!("{what}, slowing down the leader's disk"));
     let slow = run.slow_disk().await.context("with a slow disk")?;
     run.writers.recovered(Instant::now(), LOST).await?;
     let checked = run.writers.check().await?;
@@ -117,7 +117,7 @@ impl<S: Subject> Run<'_, S> {
         self.after(moment, node).await
     }
 
-    /// Waits until all is written to and checked again, tells how long that took, and mends.
+    /// Waits until writes and checks have resumed, measures the interruption, and restores the node.
     async fn after(&mut self, moment: Instant, node: usize) -> Result<Interruption> {
         self.writers.recovered(Instant::now(), LOST).await?;
         sleep(AFTER).await;
@@ -130,7 +130,7 @@ impl<S: Subject> Run<'_, S> {
         Ok(Interruption { slowest_ms: milliseconds(slowest), check_gap_ms })
     }
 
-    /// Slots without a result, once the last that were due have ended.
+    /// Returns the number of missed checks, after waiting for those in flight.
     async fn missed(&self) -> Result<u64> {
         sleep(AFTER).await;
         self.subject.missed().await
@@ -149,7 +149,7 @@ impl<S: Subject> Run<'_, S> {
             let held_back = starved.was_held_back();
             drop(starved);
             changed += seen?;
-            ensure!(held_back?, "the leader never needed more than it had");
+            ensure!(held_back?, "the leader was never throttled");
             led += leads;
             self.writers.recovered(Instant::now(), LOST).await?;
         }
@@ -166,14 +166,14 @@ impl<S: Subject> Run<'_, S> {
         let before = self.subject.seats(node).await?;
         let changed = self.changes(node, &before, SLOW_FOR).await?;
         drop(tracer);
-        // Killed with what may still trace it, so that nothing waits for a sync.
+        // Kill the node together with any remaining tracer, so that nothing waits for a delayed sync.
         self.subject.kill(node)?;
         self.subject.mend(node).await?;
         Ok(each(changed, leads))
     }
 
-    /// How many groups are seen with another leader than before within a span. A lead that comes
-    /// to the node which is hurt is none: placement has sent it there.
+    /// Counts the groups whose leader changes within `span`. Leadership that moves to the faulty node is not counted,
+    /// because leader placement moved it there.
     async fn changes(
         &self,
         hurt: usize,
@@ -182,7 +182,7 @@ impl<S: Subject> Run<'_, S> {
     ) -> Result<usize> {
         let (began, mut changed) = (Instant::now(), vec![false; before.len()]);
         while began.elapsed() < span {
-            // Whoever does not answer now is asked again.
+            // Ignore errors: the next poll retries.
             let now = self.subject.seats(hurt).await.unwrap_or_default();
             for ((changed, before), now) in changed.iter_mut().zip(before).zip(now) {
                 *changed |= now.is_some_and(|now| now != hurt && Some(now) != *before);

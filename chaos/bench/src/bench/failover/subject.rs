@@ -1,4 +1,4 @@
-//! What is hurt: three nodes of either side.
+//! The system under test: a three-node cluster of either side.
 
 use anyhow::Result;
 
@@ -7,26 +7,26 @@ use super::{
     writers::Store,
 };
 
-/// See the module. Nodes are named by their place.
+/// A cluster that faults are injected into. Nodes are identified by index.
 pub(super) trait Subject {
-    /// How its writers write.
+    /// The client that the writers use.
     type Store: Store;
 
     fn store(&self) -> Self::Store;
-    /// The node whose loss is felt most, and how many groups it leads.
+    /// Returns the node that leads the most groups, and the number of those groups.
     async fn leader(&self) -> Result<(usize, u64)>;
-    /// The process of a node.
+    /// Returns the process id of a node.
     fn pid(&self, node: usize) -> u32;
-    /// Ends a node as a power cut would.
+    /// Kills a node without warning.
     fn kill(&mut self, node: usize) -> Result<()>;
-    /// Lets a node hand over what it leads, in order.
+    /// Makes a node transfer its leaderships gracefully.
     async fn hand_over(&mut self, node: usize) -> Result<()>;
-    /// Starts what has ended, and waits until all is as before.
+    /// Restarts the node if it has exited, and waits until the cluster has recovered.
     async fn mend(&mut self, node: usize) -> Result<()>;
-    /// Lets every sync of a node that leads take longer, until the value is dropped.
+    /// Delays every sync of a leader until the returned value is dropped.
     async fn slow_down(&mut self, node: usize, slow: &Slow) -> Result<Option<Tracer>>;
-    /// The node that leads each group, as the others see it.
+    /// Returns the leader of each group, as the other nodes report it.
     async fn seats(&self, hurt: usize) -> Result<Vec<Option<usize>>>;
-    /// Slots without a result so far.
+    /// Returns the number of missed checks so far.
     async fn missed(&self) -> Result<u64>;
 }

@@ -1,4 +1,4 @@
-//! Rows from what was seen.
+//! Result rows and notes of benchmark 9.
 
 use serde_json::json;
 
@@ -11,14 +11,14 @@ use crate::report::{Durability, Outcome, Row, Target, median};
 
 type Metric = fn(&Figures) -> f64;
 
-/// A kill, as the worst part of the keys saw it.
+/// Metrics of a kill, for the worst-affected subset of the keys.
 const KILLED: [(&str, Metric); 2] = [
-    ("window without writes, p50 ms", |f| middle(&f.kills)),
-    ("window without writes, longest ms", |f| worst(&f.kills)),
+    ("write outage, p50 ms", |f| middle(&f.kills)),
+    ("write outage, max ms", |f| worst(&f.kills)),
 ];
 const MOVED: [(&str, Metric); 2] = [
-    ("window without writes, p50 ms", |f| middle(&f.transfers)),
-    ("window without writes, longest ms", |f| worst(&f.transfers)),
+    ("write outage, p50 ms", |f| middle(&f.transfers)),
+    ("write outage, max ms", |f| worst(&f.transfers)),
 ];
 
 fn slowest(of: &[Interruption]) -> Vec<f64> {
@@ -53,11 +53,11 @@ pub(super) fn outcome(ours: &[Figures], peers: &[Figures], missing: Option<&str>
         KILLED.map(|metric| both(killed, metric).target(Target::RatioAtMost(0.8))).into();
     rows.push(alone(killed, "longest check gap ms", |f| longest_gap(&f.kills), 3_000.0));
     rows.extend(MOVED.map(|metric| both(moved, metric)));
-    rows.push(alone(moved, "window without writes, longest ms", |f| worst(&f.transfers), 100.0));
+    rows.push(alone(moved, "write outage, max ms", |f| worst(&f.transfers), 100.0));
     rows.push(alone(moved, "longest check gap ms", |f| longest_gap(&f.transfers), 3_000.0));
     #[expect(clippy::cast_precision_loss, reason = "slots are far below 2^53")]
-    rows.push(alone(moved, "missed slots", |f| f.missed_in_transfers as f64, 0.0));
-    rows.extend(elections("leader at a tenth of a processor", ours, peers, |f| &f.starved));
+    rows.push(alone(moved, "missed checks", |f| f.missed_in_transfers as f64, 0.0));
+    rows.extend(elections("leader throttled to 0.1 CPU", ours, peers, |f| &f.starved));
     rows.extend(elections("leader's syncs take 300 ms longer", ours, peers, |f| &f.slow));
     Outcome {
         rows,
@@ -70,7 +70,7 @@ pub(super) fn outcome(ours: &[Figures], peers: &[Figures], missing: Option<&str>
     }
 }
 
-/// Elections of both, and how many more ours has: a ratio of zeros says nothing.
+/// Returns rows for the elections of both sides and their difference, since a ratio of zeros is meaningless.
 fn elections(
     workload: &str,
     ours: &[Figures],
@@ -91,8 +91,8 @@ fn elections(
     let (ours, peers) = (each(ours), each(peers));
     let more = ours.iter().zip(&peers).map(|(ours, peer)| ours - peer).collect();
     let rows = [
-        Row::new(workload, "elections for each group led").samples(ours, peers),
-        Row::new(workload, "elections more than etcd's")
+        Row::new(workload, "elections per group led").samples(ours, peers),
+        Row::new(workload, "elections in excess of etcd's")
             .samples(more, Vec::new())
             .target(Target::AtMost(0.0)),
     ];
@@ -108,13 +108,20 @@ fn notes(ours: &[Figures], peers: &[Figures]) -> Vec<String> {
     vec![
         format!("{} and {} kills, {} and {} transfers", kills.0, kills.1, moves.0, moves.1),
         format!(
-            "{writes} writes/s are due in an open loop, spread over {STREAMS} parts of the keys, of ours one for each shard; a window is that of the part that waited longest, told {} ms too long at most",
+            "{writes} writes/s in an open loop, spread over {STREAMS} subsets of the keys (ours: one per shard); \
+             a write outage is that of the subset that waited longest, overstated by at most {} ms",
             PERIOD.as_millis()
         ),
-        "ours: the node that leads most shards is killed; a write is a report for a push-fed resource over REST, sent to the three nodes in turn, each of which forwards it to the shard's leader. etcd: its leader; puts over gRPC, sent to the three members in turn. On both sides the client tries the next node where one fails".to_owned(),
-        format!("planned: ours by SIGTERM, etcd by MoveLeader; checks are made every {INTERVAL}, gaps are those that the targets saw"),
-        format!("{checked} keys were read back linearizably: none was older than what was acknowledged"),
-        "elections: groups that are seen with another leader, for each group that the hurt node led; 5 s at a tenth of a processor, 10 s with a slow disk. strace lets syncs take longer: attached to the one thread of ours that syncs the log, in front of etcd's whole process, where it is told of syncs alone".to_owned(),
+        "ours: the node that leads most shards is killed; a write is a report for a push resource over REST, \
+         sent round-robin to the three nodes, which forward it to the shard's leader. etcd: the leader is \
+         killed; puts over gRPC, sent round-robin to the three members. On both sides the client retries on the \
+         next node after a failure".to_owned(),
+        format!("planned transfer: ours by SIGTERM, etcd by MoveLeader; checks run every {INTERVAL}, and gaps are \
+         measured at the targets"),
+        format!("{checked} keys were read back linearizably: none was older than its acknowledged revision"),
+        "elections: groups that changed leader, per group that the faulty node led; 5 s at 0.1 CPU, 10 s with a \
+         slow disk. strace delays the syncs: it is attached to our log sync thread, and wraps etcd's whole \
+         process, intercepting only syncs".to_owned(),
     ]
 }
 

@@ -1,10 +1,10 @@
-//! Windows without writes, and gaps between checks, from the times of what did happen.
+//! Computes write outages and check gaps from the timestamps of successful writes and checks.
 
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result};
 
-/// When the writes of one stream were acknowledged, in that order.
+/// Acknowledgement times of one stream's writes, in ascending order.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Acks(Vec<Instant>);
 
@@ -17,29 +17,30 @@ impl Acks {
         self.0.len()
     }
 
-    /// Those from a moment on.
+    /// Returns the acknowledgements at or after `moment`.
     pub(super) fn since(&self, moment: Instant) -> Self {
         Self(self.0[self.0.partition_point(|at| *at < moment)..].to_vec())
     }
 
-    /// The longest time without one between the last before `moment` and the end.
+    /// Returns the longest gap, starting from the last acknowledgement before `moment`.
     fn window(&self, moment: Instant) -> Option<Duration> {
         let first = self.0.partition_point(|at| *at < moment).checked_sub(1)?;
         longest(&self.0[first..])
     }
 }
 
-/// The window of each stream around a moment.
+/// Returns the write outage of each stream around `moment`.
 ///
 /// # Errors
-/// A stream was not written to both before and after it.
+///
+/// Fails if a stream has no writes before or after it.
 pub(super) fn windows(acks: &[Acks], moment: Instant) -> Result<Vec<Duration>> {
     let window = |acks: &Acks| acks.window(moment);
     let all: Option<Vec<Duration>> = acks.iter().map(window).collect();
-    all.context("a stream was not written to before and after")
+    all.context("a stream has no writes before or after the fault")
 }
 
-/// The longest time between two neighbours; none where there are fewer than two.
+/// Returns the longest gap between consecutive times, or `None` if there are fewer than two.
 pub(super) fn longest(times: &[Instant]) -> Option<Duration> {
     times.windows(2).map(|pair| pair[1].saturating_duration_since(pair[0])).max()
 }

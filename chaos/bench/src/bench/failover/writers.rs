@@ -1,8 +1,8 @@
-//! Open-loop writers, and the book of what was acknowledged when.
+//! Open-loop writers, and a log of their acknowledgements.
 //!
-//! A write of each stream is due at fixed times, whatever became of the former ones. One that is
-//! refused or lost is tried once at each of the other nodes and then given up, as a client would
-//! that has all their addresses: the next one is due soon.
+//! Each stream writes on a fixed schedule, without waiting for earlier writes. A write that fails or times out is
+//! retried once on each other node and then abandoned, as a client that has all addresses would do: the next write is
+//! due soon.
 
 use std::{
     collections::BTreeMap,
@@ -15,21 +15,21 @@ use tokio::task::{JoinHandle, JoinSet};
 
 use super::windows::Acks;
 
-/// As many as ours has shards; etcd has one group for all of them.
+/// One stream per Bellwether shard. etcd has a single Raft group for all of them.
 pub(super) const STREAMS: usize = 16;
-/// Between two writes of one stream: what a window is told too long at most.
+/// Interval between a stream's writes, and so the maximum overstatement of an outage.
 pub(super) const PERIOD: Duration = Duration::from_millis(40);
-/// Keys of one stream, in turn, so that a late write meets no newer one.
+/// Keys per stream. They are used round-robin, so that a delayed write does not race with a newer one.
 pub(super) const KEYS: usize = 64;
 
-/// How long one node may take to answer: longer than any election.
+/// Timeout of a write to one node. Longer than any election.
 const PATIENCE: Duration = Duration::from_secs(8);
 
-/// What a write goes to.
+/// A client of the system under test.
 pub(super) trait Store: Clone + Send + Sync + 'static {
-    /// Nodes that can be asked.
+    /// Returns the number of nodes.
     fn nodes(&self) -> usize;
-    /// Writes, and returns the revision that it got.
+    /// Writes a key and returns the revision of the write.
     fn write(&self, node: usize, key: Key, number: u64)
     -> impl Future<Output = Result<u64>> + Send;
     /// Reads the revision of a key linearizably.
@@ -43,7 +43,7 @@ pub(super) struct Key {
     pub(super) slot: usize,
 }
 
-/// Writers at work. They stop when this is dropped.
+/// Running writers. They stop when this is dropped.
 pub(super) struct Writers<S> {
     store: S,
     book: Arc<Mutex<Book>>,
@@ -53,7 +53,7 @@ pub(super) struct Writers<S> {
 #[derive(Default)]
 struct Book {
     acks: [Acks; STREAMS],
-    /// The highest revision that was acknowledged of each key.
+    /// The highest acknowledged revision of each key.
     revisions: BTreeMap<Key, u64>,
 }
 
@@ -69,18 +69,18 @@ impl<S: Store> Writers<S> {
         locked(&self.book).acks.iter().map(|acks| acks.since(from)).collect()
     }
 
-    /// Waits until every stream is written to again for a while after `moment`.
+    /// Waits until every stream has had several writes acknowledged after `moment`.
     pub(super) async fn recovered(&self, moment: Instant, limit: Duration) -> Result<()> {
         const STEADY: usize = 10;
         let steady = |acks: &Acks| acks.since(moment).len() >= STEADY;
         while !locked(&self.book).acks.iter().all(steady) {
-            ensure!(moment.elapsed() < limit, "a stream is not written to within {limit:?}");
+            ensure!(moment.elapsed() < limit, "writes to a stream did not resume within {limit:?}");
             tokio::time::sleep(PERIOD).await;
         }
         Ok(())
     }
 
-    /// Reads back what was acknowledged: a key must not be older than that.
+    /// Reads back every key and verifies that it is at least at its acknowledged revision.
     pub(super) async fn check(&self) -> Result<usize> {
         let expected = locked(&self.book).revisions.clone();
         let mut reading = JoinSet::new();
@@ -125,7 +125,7 @@ async fn tick<S: Store>(store: S, book: Arc<Mutex<Book>>) {
 }
 
 async fn write<S: Store>(store: &S, book: &Mutex<Book>, key: Key, number: u64) {
-    // Neither the stream nor the key may decide which node is asked first.
+    // The first node to try must not depend on the stream or the key.
     let first = (number / 3 + number) as usize;
     for n in 0..store.nodes() {
         let node = (first + n) % store.nodes();

@@ -1,4 +1,4 @@
-//! The cluster that both sides watch: nodes and pods that kwok has made ready.
+//! The Kubernetes cluster that both sides watch, with nodes and pods simulated by kwok.
 
 use std::{
     path::PathBuf,
@@ -18,16 +18,16 @@ use serde_json::{Value, json};
 
 pub(super) const PODS_OF_A_NODE: usize = 10;
 const NAMESPACES: usize = 20;
-/// Requests under way at the same time.
+/// Maximum number of concurrent requests.
 const AT_ONCE: usize = 64;
-/// Until all pods run that were made.
+/// Time limit for all created pods to be running.
 const READY: Duration = Duration::from_secs(300);
-/// The lists that tell it take much of the API server's time.
+/// Long, because the list requests are expensive for the API server.
 const LOOK: Duration = Duration::from_secs(2);
-/// What ours calls it.
+/// Name of the cluster in Bellwether's configuration.
 const NAME: &str = "bench";
 
-/// See the module.
+/// The simulated cluster.
 pub(super) struct Cluster {
     plane: ControlPlane,
     pub(super) nodes: usize,
@@ -35,7 +35,7 @@ pub(super) struct Cluster {
 }
 
 impl Cluster {
-    /// One that has yet to be filled.
+    /// Creates an empty cluster; see [`Self::fill`].
     pub(super) fn new(plane: ControlPlane, nodes: usize) -> Self {
         Self { plane, nodes, pods: nodes * PODS_OF_A_NODE }
     }
@@ -48,19 +48,19 @@ impl Cluster {
         self.plane.kubeconfig(User::Admin, None)
     }
 
-    /// That of a node that watches it.
+    /// Returns the configuration of a Bellwether node that watches the cluster.
     pub(super) fn config(&self) -> Result<Config> {
         let source = json!({"name": NAME, "kubeconfig_file": self.kubeconfig()?});
         Ok(Config::new().extra(&format!("sources: [{}]", json!({"kubernetes": source}))))
     }
 
-    /// The path of a pod in the API.
+    /// Returns the API path of a pod.
     pub(super) fn path(&self, n: usize) -> String {
         let (namespace, name) = self.name(n);
         format!("/api/v1/namespaces/{namespace}/pods/{name}")
     }
 
-    /// The id of its resource.
+    /// Returns the resource id of a pod.
     pub(super) fn id(&self, n: usize) -> String {
         let (namespace, name) = self.name(n);
         format!("pod:{NAME}:{namespace}:{name}")
@@ -78,7 +78,7 @@ impl Cluster {
         pod
     }
 
-    /// Makes all nodes and pods. They are simulated until they are ready: what that does later would be measured, too.
+    /// Creates all nodes and pods. kwok is stopped once they are ready, so that its later updates are not measured.
     pub(super) async fn fill(&mut self) -> Result<()> {
         self.plane.launch(Part::Nodes).await?;
         self.make((0..NAMESPACES).map(|n| namespace(&format!("team-{n}")))).await?;
@@ -100,7 +100,7 @@ impl Cluster {
     async fn is_ready(&self) -> Result<()> {
         let others = "/api/v1/pods?limit=1&fieldSelector=status.phase%21%3DRunning";
         let others = self.api().get(others).await?;
-        ensure!(others["items"] == json!([]), "a pod does not run: {}", others["items"][0]);
+        ensure!(others["items"] == json!([]), "a pod is not running: {}", others["items"][0]);
         let nodes = self.api().get("/api/v1/nodes").await?;
         let mut nodes = nodes["items"].as_array().into_iter().flatten();
         ensure!(

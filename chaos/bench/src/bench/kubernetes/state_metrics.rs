@@ -1,4 +1,4 @@
-//! kube-state-metrics: one process with its usual settings.
+//! kube-state-metrics: one process with default settings.
 
 use std::{
     path::{Path, PathBuf},
@@ -19,14 +19,14 @@ use crate::{
 
 const START: Duration = Duration::from_secs(30);
 
-/// See the module. It is killed when the value is dropped.
+/// A running kube-state-metrics. Killed when dropped.
 pub(super) struct StateMetrics {
     pub(super) process: Process,
     url: String,
     _directory: TempDir,
 }
 
-/// Whether it is to be had here; builds it once.
+/// Returns the path of the binary, building it on first use.
 pub(super) async fn available() -> Result<PathBuf, Missing> {
     component::find("kube-state-metrics").await
 }
@@ -48,7 +48,7 @@ impl StateMetrics {
         Ok(this)
     }
 
-    /// How many nodes and pods it has metrics of.
+    /// Returns the number of nodes and pods that it has metrics for.
     pub(super) async fn known(&self) -> Result<f64> {
         let text = reqwest::get(&self.url).await?.error_for_status()?.text().await?;
         let known = ["\nkube_node_info{", "\nkube_pod_info{"].map(|one| text.matches(one).count());

@@ -1,4 +1,4 @@
-//! The rows of the table.
+//! Result rows and notes of benchmark 11.
 
 use super::{Figures, Measured, cluster::PODS_OF_A_NODE};
 use crate::{
@@ -27,12 +27,12 @@ pub(super) fn outcome(measured: &Measured, missing: Option<&Missing>) -> Outcome
         Row::new(workload.as_str(), metric).samples(samples, Vec::new())
     };
     let rows = vec![
-        row("s until all are known", &|figures, _| figures.synced),
+        row("s until initial sync", &|figures, _| figures.synced),
         row("KiB of memory per pod", &per_pod).target(Target::RatioAtMost(0.5)),
         row("PSS MiB", &mib),
-        row("CPU ms per 1,000 updates of readiness", &|figures, _| figures.cpu_ms[0])
+        row("CPU ms per 1,000 readiness updates", &|figures, _| figures.cpu_ms[0])
             .target(Target::RatioAtMost(1.0)),
-        row("CPU ms per 1,000 evictions and returns", &|figures, _| figures.cpu_ms[1])
+        row("CPU ms per 1,000 evictions and recoveries", &|figures, _| figures.cpu_ms[1])
             .target(Target::RatioAtMost(1.0)),
         delay("ms from an update to its health over REST, p50", 0),
         delay("ms from an update to its health over REST, p99", 1).target(Target::AtMost(1_000.0)),
@@ -42,10 +42,12 @@ pub(super) fn outcome(measured: &Measured, missing: Option<&Missing>) -> Outcome
         None => row,
     };
     let notes = [
-        "ours decides the health of each object and stores it durably; the peer makes metrics of it, which nobody reads while CPU is measured",
-        "memory per pod: PSS after the updates, less that beside an API server without nodes and pods",
-        "CPU: user and system time of the process while 200 pods a second change, for 10 s, and 5 s longer",
-        "the delay counts from when the update was due, so that the API server's part is within it",
+        "ours evaluates the health of each object and stores it durably; the peer generates metrics, which are \
+         not scraped while CPU is measured",
+        "memory per pod: PSS after the updates, minus the baseline with no nodes or pods",
+        "CPU: user plus system time of the process during 10 s of 200 pod updates per second, and the following \
+         5 s",
+        "the delay is measured from the update's scheduled time, so it includes the API server's latency",
     ];
     Outcome {
         rows: rows.into_iter().map(not_run).collect(),

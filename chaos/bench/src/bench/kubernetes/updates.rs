@@ -1,4 +1,4 @@
-//! Pods that change: what that costs a side, and how soon ours shows it.
+//! Pod update workload: measures its cost for each side, and how soon an update is visible in Bellwether.
 
 use std::time::{Duration, Instant};
 
@@ -13,23 +13,23 @@ use crate::{
     plan::Plan,
 };
 
-/// Each client changes pods of its own, one after the other, there and back.
+/// Each client has its own pods, and changes and reverts them one at a time.
 const CLIENTS: usize = 20;
 const PODS: usize = 10;
 const UPDATES_A_SECOND: f64 = 200.0;
 const SPAN: Duration = Duration::from_secs(10);
-/// What is looked for until it is shown.
+/// Rate of the updates that are polled for until they are visible.
 const WATCHED_A_SECOND: f64 = 20.0;
 const WATCHED: Duration = Duration::from_secs(20);
 const LATEST: Duration = Duration::from_secs(10);
 const LOOK: Duration = Duration::from_millis(5);
 
-/// What becomes of a pod, and is undone by the next update.
+/// A change to a pod, which the next update reverts.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Change {
-    /// It is not ready for a moment, which is no reason to worry.
+    /// The pod is briefly not ready, which does not change its health.
     Readiness,
-    /// It is evicted: its health changes.
+    /// The pod is evicted, which changes its health.
     Eviction,
 }
 
@@ -55,17 +55,17 @@ impl Change {
     }
 }
 
-/// Updates pods for a while. Answers how many updates there were.
+/// Updates pods for the measurement window. Returns the number of updates.
 pub(super) async fn make(plan: &Plan, cluster: &Cluster, change: Change) -> Result<f64> {
     let clients = (0..CLIENTS).map(|n| Updates::new(cluster, n, change)).collect();
     let span = plan.span(SPAN);
     let load = drive(clients, Pace::Open(UPDATES_A_SECOND), Duration::ZERO, span).await?;
-    ensure!(load.kept_up > 0.9, "the API server took only {} of the updates", load.kept_up);
+    ensure!(load.kept_up > 0.9, "the API server accepted only a fraction of {} of the updates", load.kept_up);
     #[expect(clippy::cast_precision_loss, reason = "updates are few")]
     Ok(load.done as f64)
 }
 
-/// From when an update was due until ours shows the health that follows from it.
+/// Measures the time from an update's scheduled time until Bellwether reports the resulting health.
 pub(super) async fn until_shown(plan: &Plan, cluster: &Cluster, address: &str) -> Result<Delay> {
     let mut clients = Vec::new();
     for n in 0..CLIENTS {
@@ -93,7 +93,7 @@ impl Updates {
     }
 }
 
-/// Which of a client's pods its next update changes, and whether that one will be well.
+/// Returns which of a client's pods the next update changes, and true if it makes the pod healthy.
 fn next(made: usize) -> (usize, bool) {
     (made / 2 % PODS, !made.is_multiple_of(2))
 }
@@ -108,7 +108,7 @@ impl Client for Updates {
     }
 }
 
-/// One that waits until the node shows each.
+/// A client that waits until each update is visible on the node.
 struct Shown {
     updates: Updates,
     ids: Vec<String>,
@@ -125,7 +125,7 @@ impl Client for Shown {
             if (shown["health_status"] == "HEALTHY") == is_well {
                 return Ok(());
             }
-            ensure!(began.elapsed() < LATEST, "an update is not shown after {LATEST:?}: {shown}");
+            ensure!(began.elapsed() < LATEST, "an update is not visible after {LATEST:?}: {shown}");
             tokio::time::sleep(LOOK).await;
         }
     }

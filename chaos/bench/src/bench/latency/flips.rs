@@ -1,4 +1,4 @@
-//! Targets that flip, and the book of what they told and what clients have seen of it.
+//! Targets that flip between up and down, and a log of the changes that they served and that clients received.
 
 use std::{
     collections::VecDeque,
@@ -22,15 +22,15 @@ use tokio::{
 
 use crate::load::Histogram;
 
-/// A request that is longer is none of ours.
+/// Maximum size of a request head. No expected request is longer.
 const MAX_HEAD: usize = 8 * 1024;
 
-/// See the module. All are up at first.
+/// The targets and their server. All targets start up.
 pub(super) struct Flips {
     address: SocketAddr,
     targets: Vec<Target>,
     measuring: AtomicBool,
-    /// By reader.
+    /// Latencies, indexed by reader.
     seen: Mutex<[Histogram; READERS]>,
     server: Mutex<JoinSet<()>>,
 }
@@ -40,13 +40,13 @@ struct Target {
     book: Mutex<Book>,
 }
 
-/// What one target has told, and of that what each reader has not seen yet.
+/// The state that a target last served, and the changes that each reader has not received yet.
 struct Book {
     told: bool,
     unseen: [VecDeque<Told>; READERS],
 }
 
-/// Who sees what targets have told.
+/// A receiver of transitions.
 #[derive(Debug, Clone, Copy)]
 pub(super) enum Reader {
     /// A watch.
@@ -65,7 +65,7 @@ struct Told {
 }
 
 impl Flips {
-    /// Serves `count` targets on a port of its own.
+    /// Serves `count` targets on an ephemeral port.
     pub(super) async fn serve(count: usize) -> Result<Arc<Self>> {
         let listener = TcpListener::bind("127.0.0.1:0").await?;
         let flips = Arc::new(Self {
@@ -75,7 +75,7 @@ impl Flips {
             seen: Mutex::default(),
             server: Mutex::default(),
         });
-        // The server must not keep alive what stops it.
+        // Use a weak reference: the server task must not keep its owner alive.
         let served = Arc::downgrade(&flips);
         locked(&flips.server).spawn(async move {
             while let Ok((stream, _)) = listener.accept().await {
@@ -90,15 +90,16 @@ impl Flips {
         format!("http://{}/{n}", self.address)
     }
 
-    /// Whether what is told from now on counts.
+    /// Sets whether changes served from now on are measured.
     pub(super) fn measure(&self, on: bool) {
         self.measuring.store(on, Ordering::SeqCst);
     }
 
-    /// A reader has the transition of a target. Returns when it was told, where that counts.
+    /// Records that a reader received a target's transition. Returns when the change was served, if it is measured.
     ///
     /// # Errors
-    /// The target has told no such thing.
+    ///
+    /// Fails if the target served no such change.
     pub(super) fn arrived(
         &self,
         reader: Reader,
@@ -108,8 +109,8 @@ impl Flips {
     ) -> Result<Option<Instant>> {
         let target = self.targets.get(n).context("there is no such target")?;
         let told = locked(&target.book).unseen[reader as usize].pop_front();
-        let told = told.with_context(|| format!("target {n} has told no change"))?;
-        ensure!(told.up == up, "target {n} told up: {}, the reader is told {up}", told.up);
+        let told = told.with_context(|| format!("target {n} has served no change"))?;
+        ensure!(told.up == up, "target {n} served up: {}, but the reader received {up}", told.up);
         if told.counts {
             let late = at.saturating_duration_since(told.at);
             locked(&self.seen)[reader as usize].record(late);
@@ -117,7 +118,7 @@ impl Flips {
         Ok(told.counts.then_some(told.at))
     }
 
-    /// The times that count, and how many transitions a reader has not seen.
+    /// Returns the measured latencies, and the number of transitions that the reader has not received.
     pub(super) fn seen(&self, reader: Reader) -> (Histogram, usize) {
         let unseen = |target: &Target| locked(&target.book).unseen[reader as usize].len();
         let lost = self.targets.iter().map(unseen).sum();
@@ -136,9 +137,9 @@ impl Flips {
         let up = target.up.load(Ordering::SeqCst);
         let status = if up { "200 OK" } else { "503 Service Unavailable" };
         let answer = format!("HTTP/1.1 {status}\r\ncontent-length: 0\r\nconnection: close\r\n\r\n");
-        // Noted before it is sent: the client may have the event before this task goes on.
+        // Record before sending, because the client may get the event before this task resumes.
         target.tell(up, self.measuring.load(Ordering::SeqCst));
-        // A probe that has gone away will see the change with the next one.
+        // If the probe has disconnected, the next probe detects the change.
         let _ = stream.write_all(answer.as_bytes()).await;
     }
 }
@@ -159,7 +160,7 @@ impl Target {
     }
 }
 
-/// Flips random targets, on average so many a second, with the gaps of a Poisson process.
+/// Flips random targets as a Poisson process with the given mean rate.
 pub(super) async fn flip(flips: Arc<Flips>, a_second: f64, seed: u64) {
     let mut random = StdRng::seed_from_u64(seed);
     let mut next = Instant::now();
@@ -171,7 +172,7 @@ pub(super) async fn flip(flips: Arc<Flips>, a_second: f64, seed: u64) {
     }
 }
 
-/// Until the next event of a Poisson process with so many a second.
+/// Returns the time until the next event of a Poisson process with the given rate.
 pub(super) fn gap(random: &mut StdRng, a_second: f64) -> Duration {
     let uniform: f64 = random.random_range(f64::EPSILON..1.0);
     Duration::from_secs_f64(-uniform.ln() / a_second)

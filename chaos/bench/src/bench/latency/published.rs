@@ -1,7 +1,7 @@
-//! 1, the whole way: from a target's reply to a consumer of the topic that the node publishes to.
+//! Benchmark 1, end to end: latency from a target's reply to a consumer of the node's topic.
 //!
-//! A watch sees the same transitions, so that each part of the way is of the same flips. The peer is
-//! the broker by itself: a message of the same size from a producer to a consumer.
+//! A watch receives the same transitions, so that every stage is measured on the same flips. The peer is the broker
+//! alone: a message of the same size from a producer to a consumer.
 
 mod echo;
 mod stages;
@@ -35,19 +35,19 @@ use stages::{Seen, Stages};
 pub(in super::super) const BENCH: Bench = Bench {
     number: 1,
     name: "published",
-    about: "the same flips to a consumer of an Apache Pulsar topic; beside the broker by itself",
+    about: "the same flips to a consumer of an Apache Pulsar topic; vs. the broker alone",
     run: |plan| run(plan).boxed_local(),
 };
 
-/// What one pair of ours gave.
+/// Bellwether's results in one pair.
 struct Whole {
     transitions: u64,
     consumer: Latency,
     watch: Latency,
     stages: Stages,
-    /// From handing a batch to the connection until its receipt, the mean.
+    /// Mean time from handing a batch to the connection until the broker's receipt.
     receipt_ms: f64,
-    /// Of the log, the mean.
+    /// Mean duration of a log sync.
     sync_ms: f64,
 }
 
@@ -73,7 +73,7 @@ async fn run(plan: &Plan) -> Result<Outcome> {
                 (Side::Peer, Some(sample)) => {
                     peers.push(echo::measure(plan, &broker, sample, pair).await?);
                 }
-                // Ours begins the first pair.
+                // Unreachable, because Bellwether runs first in the first pair.
                 (Side::Peer, None) => {}
             }
         }
@@ -114,7 +114,7 @@ async fn measure(plan: &Plan, broker: &Broker, pair: usize) -> Result<(Whole, Sa
         (flips.seen(Reader::Topic), flips.seen(Reader::Watch));
     ensure!(
         lost + unseen == 0,
-        "{lost} transitions never came to the topic, {unseen} to the watch"
+        "{lost} transitions never reached the topic, and {unseen} never reached the watch"
     );
     ensure!(consumer.count() > 0, "no transition was measured");
     let whole = Whole {
@@ -125,10 +125,10 @@ async fn measure(plan: &Plan, broker: &Broker, pair: usize) -> Result<(Whole, Sa
         receipt_ms: mean_ms(&before, &after, "bellwether_publish_duration_seconds"),
         sync_ms: sync_ms(&before, &after),
     };
-    Ok((whole, seen.sample().context("no event came")?))
+    Ok((whole, seen.sample().context("no event was received")?))
 }
 
-/// The mean of what a histogram of seconds has counted between two readings.
+/// Returns the mean of a seconds histogram between two scrapes, in milliseconds.
 fn mean_ms(before: &Metrics, after: &Metrics, name: &str) -> f64 {
     let grown = |part: &str| {
         let name = format!("{name}_{part}");
@@ -165,15 +165,15 @@ fn outcome(ours: &[Whole], peers: &[Echo], sample: Option<&Sample>) -> Outcome {
         row("reply → SSE client p99 ms", |w| w.watch.p99_ms, None),
         row("reply → sent p99 ms", |w| w.stages.sent.p99_ms, None),
         row("sent → consumer p99 ms", |w| w.stages.read.p99_ms, Some(|e| e.read.p99_ms)),
-        row("sync of the log, mean ms", |w| w.sync_ms, None),
+        row("log sync, mean ms", |w| w.sync_ms, None),
         row("transitions", transitions, None),
     ];
-    let both = "the broker acknowledges after the sync of its bookie's journal, one copy";
+    let both = "the broker acknowledges after its bookie's journal is synced, one replica";
     Outcome {
         rows,
         durability: Some(Durability {
             ours: format!("an event is sent after the fsync of its log entry; {both}"),
-            peer: format!("{both}; the crate pulsar sends and reads"),
+            peer: format!("{both}; the pulsar crate is producer and consumer"),
         }),
         notes: notes(sample),
         extra: None,
@@ -183,10 +183,13 @@ fn outcome(ours: &[Whole], peers: &[Echo], sample: Option<&Sample>) -> Outcome {
 fn notes(sample: Option<&Sample>) -> Vec<String> {
     let bytes = sample.map(Sample::bytes).unwrap_or_default();
     vec![
-        format!("the column of the peer is the broker by itself: 50 messages/s of {bytes} bytes to 16 partitions, from due to read by a consumer, while no node runs"),
-        "decided and sent are stamps of whole milliseconds of the node's clock, taken for half a millisecond more; decided: the entry is proposed; sent: the message is handed to the connection, so the entry is durable".to_owned(),
-        "the SSE client is told once the entry is durable and applied, as the publisher is".to_owned(),
-        "a consumer may have an event before the node has the receipt: the way does not wait for it".to_owned(),
-        "every transition that the targets' replies imply was seen by the SSE client and by the consumer, or the run fails".to_owned(),
+        format!("the peer column is the broker alone: 50 messages/s of {bytes} bytes to 16 partitions, from the \
+         scheduled time to the consumer, with no node running"),
+        "decided and sent are the node's millisecond timestamps, plus 0.5 ms for truncation; decided: the entry \
+         is proposed; sent: the message is handed to the connection, so the entry is durable".to_owned(),
+        "the SSE client and the publisher are both notified once the entry is durable and applied".to_owned(),
+        "a consumer may get an event before the node gets the receipt, which is not on the critical path".to_owned(),
+        "the run fails unless the SSE client and the consumer receive every transition that the targets' replies \
+         imply".to_owned(),
     ]
 }

@@ -1,4 +1,4 @@
-//! Puts at one member of etcd, and a watch that sees them on another.
+//! Sends puts to one etcd member and watches them on another.
 
 use std::{
     collections::BTreeMap,
@@ -19,7 +19,7 @@ use crate::{
 const PREFIX: &str = "flip:";
 const VALUE: usize = 256;
 
-/// Puts that go on, and what the watch has seen of them. They end when this is dropped.
+/// The running put workload and its watch. Both stop when this is dropped.
 pub(super) struct Puts {
     book: Arc<Mutex<Book>>,
     putting: JoinHandle<Result<()>>,
@@ -30,12 +30,12 @@ pub(super) struct Puts {
 struct Book {
     measuring: bool,
     seen: Histogram,
-    /// When each put began that was not seen yet, and whether it counts.
+    /// Start time of each put that the watch has not delivered yet, and whether the put is measured.
     unseen: BTreeMap<u64, (Instant, bool)>,
 }
 
 impl Puts {
-    /// Begins, on average so many a second, with the gaps of a Poisson process.
+    /// Starts sending puts as a Poisson process with the given mean rate.
     pub(super) async fn start(
         leader: &Etcd,
         follower: &Etcd,
@@ -49,7 +49,7 @@ impl Puts {
         Ok(Self { book, putting, reading })
     }
 
-    /// The times from each put to its event, over a span.
+    /// Measures the latency from each put to its watch event for the duration `span`.
     pub(super) async fn measure(&self, span: Duration) -> Result<Histogram> {
         locked(&self.book).measuring = true;
         tokio::time::sleep(span).await;

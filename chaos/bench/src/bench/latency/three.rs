@@ -1,8 +1,7 @@
-//! 1, on three nodes: from a target's reply to a client of a node that does not lead.
+//! Benchmark 1, on three nodes: latency from a target's reply to a client of a follower.
 //!
-//! One node is drained, so that it leads no shard, and the client watches there: what it reads was
-//! decided on another node and is durable on a majority. Beside it etcd: from a put at the leader
-//! to a watch on a follower.
+//! The client watches a drained node, which leads no shard, so every event was evaluated on another node and is durable
+//! on a quorum. The peer is etcd, from a put on the leader to a watch on a follower.
 
 use std::{path::Path, sync::Arc};
 
@@ -29,11 +28,11 @@ use crate::{
 pub(in super::super) const BENCH: Bench = Bench {
     number: 1,
     name: "latency-three",
-    about: "the same on three nodes, read at one that follows; beside etcd put → watch on a follower",
+    about: "the same on three nodes, watched on a follower; vs. etcd put → watch on a follower",
     run: |plan| run(plan).boxed_local(),
 };
 
-/// The node that leads nothing and is watched.
+/// Index of the drained node that the client watches.
 const WATCHED: usize = 0;
 
 async fn run(plan: &Plan) -> Result<Outcome> {
@@ -55,7 +54,7 @@ async fn run(plan: &Plan) -> Result<Outcome> {
     Ok(outcome(&ours, &peers, program.err().map(|why| why.to_string()).as_deref()))
 }
 
-/// What was seen of one side.
+/// Results of one side.
 struct Figures {
     count: u64,
     latency: Latency,
@@ -84,7 +83,7 @@ async fn of_ours(plan: &Plan, seed: u64) -> Result<Figures> {
     let (times, lost) = flips.seen(Reader::Watch);
     ensure!(lost == 0, "{lost} transitions never reached the client");
     ensure!(times.count() > 0, "no transition was measured");
-    ensure!(cluster.leads().await?[WATCHED] == 0, "the watched node has come to lead");
+    ensure!(cluster.leads().await?[WATCHED] == 0, "the watched node became a leader");
     Ok(Figures { count: times.count(), latency: latency(&times) })
 }
 
@@ -117,14 +116,16 @@ fn outcome(ours: &[Figures], peers: &[Figures], missing: Option<&str>) -> Outcom
         Row::new(workload, "changes").samples(counts(ours), counts(peers)),
     ];
     let notes = [
-        "ours: from the reply of a target that tells its new state to the event of the transition, read by a client of a node that leads no shard; the other two lead all, and make 500 checks/s",
-        "etcd: from the call of a put at its leader to the event, read by a client of a follower; 50 puts/s of 256 bytes, and nothing else",
-        "every transition that the targets' replies imply, and every put, was seen by the client, or the run fails",
+        "ours: from a target's first reply with its new state to the transition event, read by a client of a \
+         node that leads no shard; the other two nodes lead all shards and run 500 checks/s",
+        "etcd: from a put on the leader to the event, read by a client of a follower; 50 puts/s of 256 bytes, \
+         and no other load",
+        "the run fails unless the client receives every put and every transition that the targets' replies imply",
     ];
     Outcome {
         rows,
         durability: Some(Durability {
-            ours: "a transition is told on a node once it is committed: durable on a majority"
+            ours: "a node publishes a transition once it is committed, that is, durable on a majority"
                 .to_owned(),
             peer: "etcd at its defaults: the same".to_owned(),
         }),

@@ -1,4 +1,4 @@
-//! The client: reads a watch as bytes come in, and stops the clock of each transition.
+//! The SSE client: reads a watch as bytes arrive, and records the arrival time of each transition.
 
 use std::{
     sync::{Arc, Mutex, PoisonError},
@@ -11,7 +11,7 @@ use tokio::task::JoinHandle;
 
 use super::flips::{Flips, Reader};
 
-/// A watch that is being read. It ends when this is dropped.
+/// A running watch. Stops when dropped.
 pub(super) struct Watch {
     reading: JoinHandle<()>,
     fault: Arc<Mutex<Option<String>>>,
@@ -19,10 +19,11 @@ pub(super) struct Watch {
 
 impl Watch {
     /// # Errors
-    /// What was wrong with the watch so far.
+    ///
+    /// Returns the error that ended the watch, if any.
     pub(super) fn check(&self) -> Result<()> {
         match self.fault.lock().unwrap_or_else(PoisonError::into_inner).take() {
-            Some(fault) => bail!("the watch: {fault}"),
+            Some(fault) => bail!("the watch failed: {fault}"),
             None => Ok(()),
         }
     }
@@ -58,7 +59,7 @@ async fn until_synced(response: &mut reqwest::Response, unread: &mut Vec<u8>) ->
                 return Ok(());
             }
         }
-        unread.extend_from_slice(&response.chunk().await?.context("it has ended")?);
+        unread.extend_from_slice(&response.chunk().await?.context("the stream ended")?);
     }
 }
 
@@ -70,11 +71,11 @@ async fn read(response: &mut reqwest::Response, mut unread: Vec<u8>, flips: &Fli
                 flips.arrived(Reader::Watch, n, up, now)?;
             }
         }
-        unread.extend_from_slice(&response.chunk().await?.context("it has ended")?);
+        unread.extend_from_slice(&response.chunk().await?.context("the stream ended")?);
     }
 }
 
-/// Takes the next whole event out of what was read.
+/// Removes and returns the next complete event from the buffer.
 fn next(unread: &mut Vec<u8>) -> Option<String> {
     let end = unread.windows(2).position(|pair| pair == b"\n\n")? + 2;
     let event = String::from_utf8_lossy(&unread[..end]).into_owned();
@@ -89,8 +90,8 @@ struct Row {
     previous_status: Option<String>,
 }
 
-/// Which target's transition an event tells, and whether it is up now; none for other events and
-/// for the first observation of a resource.
+/// Parses a transition event into the target's index and whether it is now up. Returns `None` for other events and for
+/// a resource's first observation.
 fn transition(event: &str) -> Result<Option<(usize, bool)>> {
     if event.starts_with("event: overflow") {
         bail!("the client was too slow");

@@ -1,8 +1,7 @@
-//! 5, in a cluster: what a resource costs the nodes that follow.
+//! Benchmark 5, in a cluster: memory per resource on followers.
 //!
-//! Two of three nodes are drained, so that the third leads every shard and they follow. Each size
-//! is measured after a restart of all three, because what a node has just taken in lies in
-//! RocksDB's memory tables for a while and would be counted as the resources'.
+//! Two of three nodes are drained, so the third leads every shard. Each size is measured after restarting all three,
+//! because recent writes stay in RocksDB's memtables for a while and would be attributed to the resources.
 
 use std::time::Duration;
 
@@ -29,14 +28,14 @@ use crate::{
 pub(in super::super) const BENCH: Bench = Bench {
     number: 5,
     name: "followers",
-    about: "resident memory of a resource on the nodes that follow, and on the one that leads",
+    about: "resident memory per resource on the followers and on the leader",
     run: |plan| run(plan).boxed_local(),
 };
 
 const SIZES: [usize; 2] = [1_000, 50_000];
 const SETTLE: Duration = Duration::from_secs(5);
 
-/// Memory of the leader and of a follower, in bytes, with so many resources.
+/// Memory of the leader and of a follower, in bytes, at one resource count.
 struct Point {
     resources: usize,
     leader: u64,
@@ -74,7 +73,7 @@ fn declaration(number: usize, address: &str) -> (String, serde_json::Value) {
 }
 
 async fn measure(cluster: &mut Cluster, resources: usize) -> Result<Point> {
-    // A first check whose time comes while nobody runs is missed, and the next is in an hour.
+    // A first check that is due during the restart would be missed, and the next is an hour later.
     cluster.nodes[0].has_checked(resources).await?;
     for node in &mut cluster.nodes {
         node.process.stop().await?;
@@ -119,8 +118,9 @@ fn outcome(points: &[Point]) -> Outcome {
             .samples(slopes(|point| point.leader), Vec::new()),
     ];
     let notes = [
-        "PSS of the processes, after a restart of all three; two nodes are drained, follow in every shard and lead none, and the larger of the two counts",
-        "each resource is a TCP check once an hour that was made once",
+        "PSS of the processes after a restart of all three; two nodes are drained and lead no shard, and the \
+         larger of the two is reported",
+        "each resource is an hourly TCP check that has run once",
     ];
     let points: Vec<_> = points
         .iter()

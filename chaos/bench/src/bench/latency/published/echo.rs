@@ -1,4 +1,4 @@
-//! The broker by itself: messages of the same size, from a producer to a consumer.
+//! Baseline of the broker alone: messages of the same size, from a producer to a consumer.
 
 use std::{
     sync::{Arc, Mutex, PoisonError},
@@ -22,12 +22,12 @@ use crate::{
     plan::Plan,
 };
 
-/// What the broker took.
+/// Latencies of the broker.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Echo {
-    /// From due to read.
+    /// From the scheduled time to the consumer.
     pub(super) read: Latency,
-    /// From sent to its receipt.
+    /// From sending to the broker's receipt.
     pub(super) receipt_mean_ms: f64,
 }
 
@@ -60,18 +60,18 @@ pub(super) async fn measure(
     .await?;
     let pulsar: Pulsar<_> = Pulsar::builder(broker.url(), TokioExecutor).build().await?;
     let producer = pulsar.producer().with_topic(topic::full(&name)).build();
-    // The crate's futures are too large for the stack.
+    // The `pulsar` crate's futures are too large for the stack.
     let producer = Box::pin(producer).await?;
     let sending = Box::pin(send(producer, plan, sample, clock, pair as u64));
     let (sent, receipt_mean_ms) = sending.await?;
     tokio::time::sleep(DRAIN).await;
     topic.check()?;
     let book = book.lock().unwrap_or_else(PoisonError::into_inner);
-    ensure!(book.came == sent, "{} of {sent} messages came", book.came);
+    ensure!(book.came == sent, "{} of {sent} messages arrived", book.came);
     Ok(Echo { read: latency(&book.read), receipt_mean_ms })
 }
 
-/// Sends at the rate of the flips. Returns how many, and how long receipts took, in milliseconds.
+/// Sends messages at the flip rate. Returns their number and the mean receipt latency in milliseconds.
 async fn send(
     mut producer: Producer<TokioExecutor>,
     plan: &Plan,

@@ -1,4 +1,4 @@
-//! When each event passed the places on its way, by the stamps that it carries.
+//! Per-stage latencies of events, computed from their timestamps.
 
 use std::{sync::Arc, time::Instant};
 
@@ -12,10 +12,10 @@ use super::super::{
 };
 use crate::{baseline::Latency, peer::pulsar::Sample};
 
-/// Stamps are whole milliseconds: what is meant is half of one more, on average.
+/// Timestamps are truncated to milliseconds, so the true time is 0.5 ms later on average.
 const HALF_MICROS: u64 = 500;
 
-/// What came to the consumer so far.
+/// Timings of the events that the consumer has received.
 pub(super) struct Seen {
     clock: Clock,
     decided: Vec<f64>,
@@ -24,15 +24,14 @@ pub(super) struct Seen {
     sample: Option<Sample>,
 }
 
-/// From the reply to the decision, from there to the connection, and from the connection to the
-/// consumer.
+/// Latencies of the stages: evaluation, handover to the connection, and delivery to the consumer.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Stages {
-    /// From the reply.
+    /// From the reply to the evaluation.
     pub(super) decided: Latency,
-    /// From the reply.
+    /// From the reply to the handover to the connection.
     pub(super) sent: Latency,
-    /// From when it was sent.
+    /// From the handover to the consumer.
     pub(super) read: Latency,
 }
 
@@ -52,7 +51,7 @@ impl Seen {
         Self { clock, decided: Vec::new(), sent: Vec::new(), read: Vec::new(), sample: None }
     }
 
-    /// Takes an event in. Those of declarations and of first observations are no flips.
+    /// Records an event. Ignores declarations and first observations, which are not flips.
     pub(super) fn take(&mut self, arrival: &Arrival, flips: &Arc<Flips>) -> Result<()> {
         if !arrival.property("type")?.ends_with("status.updated.v1") {
             return Ok(());
@@ -62,7 +61,7 @@ impl Seen {
             return Ok(());
         }
         let n = arrival.property("subject")?.strip_prefix("endpoint:");
-        let n = n.context("an event of no target")?.parse()?;
+        let n = n.context("event for an unknown target")?.parse()?;
         let up = status.health_status == "HEALTHY";
         if let Some(told) = flips.arrived(Reader::Topic, n, up, arrival.at)? {
             self.note(arrival, told)?;
@@ -89,13 +88,13 @@ impl Seen {
         Stages { decided: of(decided), sent: of(sent), read: of(read) }
     }
 
-    /// An event as they are.
+    /// Returns a representative event.
     pub(super) fn sample(&self) -> Option<Sample> {
         self.sample.clone()
     }
 }
 
-/// In milliseconds; less than nothing where the half that was added is too much.
+/// Returns the difference in milliseconds. It is negative if the added 0.5 ms overshoots.
 #[expect(clippy::cast_precision_loss, reason = "spans are far below 2^53 µs")]
 fn between(from: u64, to: u64) -> f64 {
     if to >= from { (to - from) as f64 / 1e3 } else { -((from - to) as f64 / 1e3) }
