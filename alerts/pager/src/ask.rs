@@ -1,4 +1,4 @@
-//! What any node answers, and what it writes for people.
+//! Queries that any node serves from its replica, and writes made on behalf of API clients.
 
 use std::{io, ops::ControlFlow, sync::Arc, time::Duration};
 
@@ -10,24 +10,24 @@ use tokio::time::timeout;
 
 use crate::{Evaluations, Pager, Shared};
 
-/// How long a question waits for the leader to say what is committed. Alerts must be seen without one.
+/// Timeout of the read barrier. Alerts must stay readable when there is no leader.
 const LEADER: Duration = Duration::from_secs(1);
-/// How long who has left a note waits for the leader to take it. It is stored either way.
+/// Time to wait for the leader to process a request. The request is stored either way.
 const TAKEN: Duration = Duration::from_secs(2);
-/// The most bytes of notes that wait.
+/// Maximum total size of the requests queued for the leader.
 const NOTES: usize = 32 << 20;
-/// The most silences that are kept.
+/// Maximum number of stored silences.
 const SILENCES: usize = 5_000;
-/// So many filed incidents are read at once.
+/// Number of archived incidents read per batch.
 const BLOCK: u64 = 200;
 
-/// Why something is not done.
+/// Error of an alerting query or write.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Trouble {
-    /// It may be a moment later.
+    /// Temporary failure; a retry may succeed.
     #[error("{0}")]
     Unavailable(String),
-    /// A limit is reached.
+    /// A limit has been reached.
     #[error("{0}")]
     Full(String),
 }
@@ -36,7 +36,7 @@ impl From<ProposeError> for Trouble {
     fn from(why: ProposeError) -> Self {
         Self::Unavailable(match why {
             ProposeError::DiskFull { .. } | ProposeError::OlderNodes(_) => why.to_string(),
-            _ => "no majority of the nodes has confirmed it; try again".to_owned(),
+            _ => "the write was not confirmed by a quorum of nodes; try again".to_owned(),
         })
     }
 }
@@ -46,9 +46,9 @@ fn page(value: &impl serde::Serialize) -> Option<Arc<[u8]>> {
 }
 
 impl Shared {
-    /// Stores a note, and returns its key.
+    /// Stores a request for the leader, and returns its key.
     pub(crate) async fn leave(&self, note: &Note) -> Result<String, Trouble> {
-        // Notes are taken in the order of their keys, and the clocks of nodes differ.
+        // Requests are processed in key order. The key uses the log position because node clocks differ.
         let _ = timeout(LEADER, self.shards.meta_barrier()).await;
         let place = self.shards.meta_applied().borrow().0;
         let key = format!("{}{place:020}-{}", pages::NOTE, uuid::Uuid::new_v4().simple());
@@ -61,7 +61,7 @@ impl Shared {
         Ok(key)
     }
 
-    /// The incidents that are `wanted`, the latest first.
+    /// Returns the incidents that match `wanted`, newest first.
     fn incidents(
         &self,
         desk: &Desk,
@@ -92,10 +92,11 @@ impl Shared {
 }
 
 impl Pager {
-    /// The state of alerting, and whether a leader has confirmed that it is the latest.
+    /// Returns the alerting state, and true if a leader confirmed that it is up to date.
     ///
     /// # Errors
-    /// The node stops.
+    ///
+    /// Fails if the node is shutting down.
     pub async fn desk(&self) -> Result<(Arc<Desk>, bool), Trouble> {
         let is_led = matches!(timeout(LEADER, self.0.shards.meta_barrier()).await, Ok(Ok(())));
         let (least, settings) = (self.0.shards.book_version(), self.settings());
@@ -118,10 +119,11 @@ impl Pager {
         Ok((Arc::clone(&view.insert(opened).2), is_led))
     }
 
-    /// Has the leader do something. Once this returns, it is not lost.
+    /// Submits a request to the leader. The request is durable once this returns.
     ///
     /// # Errors
-    /// It may not be stored, or too much waits.
+    ///
+    /// Fails if the write was not confirmed or the queue is full.
     pub async fn leave(&self, note: &Note) -> Result<(), Trouble> {
         let shards = &self.0.shards;
         if matches!(note, Note::Post(_))
@@ -129,7 +131,7 @@ impl Pager {
                 > NOTES
         {
             return Err(Trouble::Full(
-                "alerts come faster than they are taken in; send them again".to_owned(),
+                "alerts are arriving faster than they can be processed; retry the request".to_owned(),
             ));
         }
         let (key, mut applied) = (self.0.leave(note).await?, shards.meta_applied());
@@ -141,7 +143,7 @@ impl Pager {
         Ok(())
     }
 
-    /// Takes out the new alerts that there is no room for, and says how many these are.
+    /// Removes the new alerts that would exceed the alert limit, and returns how many were removed.
     pub fn make_fit(&self, alerts: &mut Vec<Posted>) -> usize {
         let (shards, before) = (&self.0.shards, alerts.len());
         let mut room = MOST_ALERTS.saturating_sub(shards.open_page_count(pages::ALERT));
@@ -157,10 +159,11 @@ impl Pager {
         before - alerts.len()
     }
 
-    /// Does what takes long with many alerts, so that other clients do not wait for it.
+    /// Runs expensive work on a blocking thread, so that it does not delay other clients.
     ///
     /// # Errors
-    /// The node stops.
+    ///
+    /// Fails if the node is shutting down.
     pub async fn aside<T: Send + 'static>(
         &self,
         work: impl FnOnce() -> T + Send + 'static,
@@ -168,7 +171,7 @@ impl Pager {
         self.0.reading(|_| Ok(work())).await
     }
 
-    /// All silences; the latest if a leader answers.
+    /// Returns all silences. They are up to date if a leader is reachable.
     pub async fn silences(&self) -> Vec<Silence> {
         let _ = timeout(LEADER, self.0.shards.meta_barrier()).await;
         self.0
@@ -179,10 +182,11 @@ impl Pager {
             .collect()
     }
 
-    /// Stores silences, all or none.
+    /// Stores silences atomically.
     ///
     /// # Errors
-    /// They may not be stored, or there are too many.
+    ///
+    /// Fails if the write was not confirmed or there are too many silences.
     pub async fn put_silences(&self, all: &[Silence]) -> Result<(), Trouble> {
         let (shards, key) =
             (&self.0.shards, |one: &Silence| format!("{}{}", pages::SILENCE, one.id));
@@ -190,7 +194,7 @@ impl Pager {
             && shards.open_page_count(pages::SILENCE) >= SILENCES
         {
             return Err(Trouble::Full(format!(
-                "there are {SILENCES} silences, which is the most; one is forgotten five days after its end"
+                "the limit of {SILENCES} silences is reached; a silence is deleted five days after it expires"
             )));
         }
         shards
@@ -202,10 +206,11 @@ impl Pager {
         Ok(())
     }
 
-    /// At most so many incidents that are `wanted`, the latest first.
+    /// Returns up to `most` incidents that match `wanted`, newest first.
     ///
     /// # Errors
-    /// A record is damaged.
+    ///
+    /// Fails if a record is corrupt.
     pub async fn incidents(
         &self,
         most: usize,
@@ -215,10 +220,11 @@ impl Pager {
         self.0.reading(move |shared| shared.incidents(&desk, 0..=u64::MAX, most, wanted)).await
     }
 
-    /// One incident, and the last ones of the same cause before it.
+    /// Returns an incident and the most recent earlier incidents with the same cause.
     ///
     /// # Errors
-    /// A record is damaged.
+    ///
+    /// Fails if a record is corrupt.
     pub async fn incident(&self, id: u64) -> Result<Option<(Incident, Vec<Incident>)>, Trouble> {
         let (desk, _) = self.desk().await?;
         let find = move |shared: &Shared| {
@@ -233,7 +239,7 @@ impl Pager {
         self.0.reading(find).await
     }
 
-    /// How rules have fared; on a node that does not lead, some seconds ago.
+    /// Returns the status of rule evaluation. On a follower it is some seconds old.
     #[must_use]
     pub fn evaluations(&self) -> Evaluations {
         let own = self.0.evaluations.lock().clone();

@@ -1,4 +1,4 @@
-//! Sends alerts on to an Alertmanager as Prometheus does: each change at once, and everything each minute.
+//! Forwards alerts to an external Alertmanager as Prometheus does: changes immediately, and all alerts every minute.
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
@@ -16,7 +16,7 @@ const AGAIN: Millis = Millis::from_secs(60);
 const BATCH: usize = 256;
 
 impl Peer {
-    /// Posts a document below its address. Says whether that is done with.
+    /// Posts JSON to `path` under the server's URL. Returns false if the request should be retried.
     pub(crate) async fn post(&self, shared: &Shared, path: &str, body: Value) -> bool {
         let prepare = || {
             let url = self.url.clone().or_else(|file| receivers::read(&file))?;
@@ -40,9 +40,9 @@ impl Peer {
             return true;
         };
         if failing.insert(self.name.clone(), why.clone()).is_none() {
-            warn!(receiver = self.name, why, "it cannot be reached, and is tried again");
+            warn!(receiver = self.name, why, "request to the receiver failed; retrying");
         }
-        // An Alertmanager that answers 400 has stored the valid ones.
+        // An Alertmanager that responds with 400 has stored the valid alerts.
         matches!(outcome, Some(Outcome::Refused(_)))
     }
 }
@@ -82,7 +82,7 @@ pub(crate) async fn run((leader, settings): (Arc<LeaderState>, Arc<Settings>), n
     }
 }
 
-/// Whether an alert fires, and its labels: an Alertmanager takes other labels for another alert.
+/// Firing state and label fingerprint of an alert. Alertmanager treats changed labels as a different alert.
 type Version = (bool, Fingerprint);
 
 fn version(alert: &Alert) -> Version {

@@ -1,7 +1,7 @@
-//! Alerts without a rule. A resource has at most two: its outage, which goes to its owner, and the monitor's failure to
-//! check it, which goes to those who run the monitor.
+//! Built-in health alerts, which need no rule. A resource has at most two: an outage alert for its owner, and an
+//! "unchecked" alert for the monitor's operators.
 //!
-//! Invariant: neither ends until the resource is healthy or removed.
+//! Invariant: neither is resolved until the resource is healthy or removed.
 
 mod causes;
 #[cfg(test)]
@@ -20,32 +20,32 @@ use model::{HealthStatus, Millis, Resource, ResourceId, ResourceSpec, ShardId};
 use crate::Settings;
 
 const MINUTE: Millis = Millis::from_secs(60);
-/// A resource with a parent waits at least so long, in case the parent is the cause and is seen later.
+/// Minimum pending time of a resource with a parent, in case the parent is the cause and its failure is detected later.
 const FOR_PARENTS: Millis = Millis::from_secs(15);
-/// So many resources of a shard have an alert each for being UNKNOWN. The others share one.
+/// Maximum number of UNKNOWN resources per shard that get their own alert. The rest share one alert.
 const UNKNOWNS: usize = 100;
 
-/// The resources as this node has them.
+/// This node's view of the resources.
 pub(crate) struct Fleet<'a> {
-    /// Those that are not HEALTHY, of the shards with which this node has caught up.
+    /// Resources that are not HEALTHY, for each shard on which this node has caught up.
     pub(crate) unhealthy: Vec<(ShardId, Vec<Arc<Resource>>)>,
-    /// No shard is missing in `unhealthy`.
+    /// True if `unhealthy` covers every shard.
     pub(crate) is_complete: bool,
     pub(crate) lookup: &'a dyn Fn(&ResourceId) -> Option<Arc<Resource>>,
     /// False while a node of version 0.2.0 may become leader, which would resolve alerts with the label `instance`.
     pub(crate) is_upgraded: bool,
 }
 
-/// The inputs of one alert, by which the next pass sees that it need not be built again.
+/// Inputs of one alert, cached so that the next pass can skip rebuilding it.
 struct Input {
     spec: Arc<ResourceSpec>,
     state: (HealthStatus, String, Standing, bool),
 }
 
-/// Raises and ends the alerts of resources under one configuration.
+/// Raises and resolves the health alerts of resources under one configuration.
 #[derive(Default)]
 pub(crate) struct HealthAlerts {
-    /// By resource, and by whether the alert is its outage.
+    /// Keyed by resource and by a flag that is true for the outage alert.
     cache: BTreeMap<(ResourceId, bool), (Input, Fingerprint)>,
 }
 
@@ -105,7 +105,7 @@ impl HealthAlerts {
     }
 }
 
-/// The urgency of a resource's own outage, if it has one. A job that has stopped reporting is down.
+/// Returns the severity of a resource's own outage, if any. A job that has stopped reporting counts as down.
 fn outage_level(row: &Resource) -> Option<Level> {
     match row.status() {
         HealthStatus::Critical => Some(Level::CRITICAL),
@@ -123,19 +123,21 @@ fn has_recovered(row: &Resource) -> bool {
     row.state.health.beneath() == HealthStatus::Healthy
 }
 
-/// True if it is UNKNOWN by the monitor's fault. A push check is UNKNOWN until its first report, by nobody's.
+/// True if the resource is UNKNOWN because the monitor failed to check it. Excludes push checks, which are normally
+/// UNKNOWN until their first report.
 fn is_unchecked(row: &Resource) -> bool {
     row.status() == HealthStatus::Unknown && row.spec.check.ttl().is_none()
 }
 
-/// The resources that have been unchecked for long enough to alert, those that already do first.
+/// Returns the resources that have been unchecked long enough to alert, starting with those that already fire.
 fn unchecked<'a>(
     desk: &Desk,
     origin: &str,
     rows: &'a [Arc<Resource>],
     now: Now,
 ) -> Vec<&'a Arc<Resource>> {
-    // Resources are UNKNOWN until their first check, and need no record for that. A clock that jumps ends no alert.
+    // Resources are UNKNOWN until their first check, which needs no alert record. A clock jump must not resolve an
+    // alert.
     let alerted = desk
         .alerts_of(origin)
         .filter(|alert| alert.is_firing() && !alert.is_outage() && alert.excuse.is_none());
@@ -150,7 +152,7 @@ fn unchecked<'a>(
     found
 }
 
-/// The time of so many checks; none of a resource that is not probed.
+/// Returns the time that `count` checks take, or zero if the resource is not probed.
 fn checks(row: &Resource, count: u32) -> Millis {
     if row.spec.check.is_probed() {
         Millis(row.spec.interval.times(count.into()).0 + row.spec.timeout.0)
@@ -166,7 +168,7 @@ fn want(row: &Resource, standing: &Standing, fleet: &Fleet<'_>, settings: &Setti
     let judged = parents.map(|parent| {
         checks(&parent, parent.spec.policy.failures + 1).clamp(FOR_PARENTS, MINUTE.times(5))
     });
-    // The grace is for recovering after the cause, and not while the cause lasts.
+    // The grace period gives time to recover after the cause has, so it does not run while the cause lasts.
     let has_grace = row.state.suppressed_by.is_none();
     Wanted {
         labels: text::labels_of(row, level, fleet.is_upgraded, settings),
@@ -190,7 +192,7 @@ fn want(row: &Resource, standing: &Standing, fleet: &Fleet<'_>, settings: &Setti
     }
 }
 
-/// Handles an alert that the state of its resource no longer calls for. Only recovery and removal end it.
+/// Handles an alert that no longer matches the state of its resource. Only recovery or removal resolves it.
 fn continue_or_end(desk: &mut Desk, id: Fingerprint, fleet: &Fleet<'_>, now: Now) {
     let Some(alert) = desk.alert(id) else { return };
     let row = ResourceId::new(alert.label("resource_id")).ok().and_then(|id| (fleet.lookup)(&id));
@@ -203,10 +205,10 @@ fn continue_or_end(desk: &mut Desk, id: Fingerprint, fleet: &Fleet<'_>, now: Now
         _ if row.status() == HealthStatus::Maintenance => {
             Some("the resource is in maintenance".to_owned())
         }
-        Some((cause, _)) => Some(format!("it follows from {cause}")),
+        Some((cause, _)) => Some(format!("it is caused by {cause}")),
         None if alert.is_outage() => None,
         None => Some(
-            "the resource has been checked since, and the alert ends when it is healthy".to_owned(),
+            "checks have resumed; the alert resolves when the resource is healthy".to_owned(),
         ),
     };
     desk.excuse(id, excuse, row.state.suppressed_by.is_some());

@@ -1,4 +1,4 @@
-//! Tells somebody outside that alerting works, so that they page if it does not.
+//! Dead man's switch: sends heartbeats to an external service, which pages if alerting stops working.
 
 use std::sync::Arc;
 
@@ -11,7 +11,7 @@ pub(crate) async fn run((leader, settings): (Arc<LeaderState>, Arc<Settings>)) {
     let Some((peer, interval)) = &settings.heartbeat else { return };
     let shards = &leader.shared.shards;
     loop {
-        // An entry, since a majority that answers may still be unable to store an alert.
+        // Probe with a write, because a reachable quorum may still be unable to store an alert.
         let is_well =
             leader.probe().await && !leader.shared.is_stalled() && delivers(&leader, &settings);
         let body = json!({"cluster": shards.cluster().name, "status": "alive"});
@@ -20,7 +20,7 @@ pub(crate) async fn run((leader, settings): (Arc<LeaderState>, Arc<Settings>)) {
     }
 }
 
-/// False while a notification reaches nobody. The alert about that may take the same broken route.
+/// Returns false while a notification is undeliverable. The alert about that failure may take the same broken route.
 fn delivers(leader: &LeaderState, settings: &Settings) -> bool {
     let fails = |peer: &Peer| leader.shared.counts.failing.lock().contains_key(&peer.name);
     let is_cut_off = !settings.alertmanagers.is_empty() && settings.alertmanagers.iter().all(fails);

@@ -1,4 +1,4 @@
-//! What the leader of `meta` does: it decides, stores, sends, and stores what became of it.
+//! Main loop of the `meta` leader: decide which notifications are due, store that, send them, and store the outcomes.
 
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
@@ -22,11 +22,12 @@ use crate::{
     uptime, watchman,
 };
 
-/// The least time between two looks at everything.
+/// Minimum time between two full passes.
 const TICK: Duration = Duration::from_millis(250);
-/// For so long a former leader tries to say what became of its messages. By then they are sent again.
+/// Time for which a former leader tries to report the outcomes of its notifications. After that they have been sent
+/// again anyway.
 const HANDING: Duration = Duration::from_secs(12);
-/// The first rules that version 0.2.0 does not know.
+/// First rules version that release 0.2.0 does not support.
 const UPGRADED: u32 = 7;
 
 pub(crate) async fn run(shared: Arc<Shared>) {
@@ -37,9 +38,9 @@ pub(crate) async fn run(shared: Arc<Shared>) {
         .await
         .map(|role| role.map(|role| *role))
     {
-        // A fault of ours ends one try, and the next begins with what is stored.
+        // A panic ends only this run; the next one starts from the stored state.
         if let Err(fault) = tokio::spawn(lead(Arc::clone(&shared), leadership.term)).await {
-            error!(%fault, "alerting has failed, and begins again");
+            error!(%fault, "alerting failed; restarting it");
             sleep(Duration::from_secs(1)).await;
         }
         (*shared.evaluations.lock(), *shared.stored.lock()) = (None, None);
@@ -49,7 +50,7 @@ pub(crate) async fn run(shared: Arc<Shared>) {
 
 async fn lead(shared: Arc<Shared>, term: Term) {
     let elected = *shared.stored.lock().insert(Instant::now());
-    // Once this is applied, so is all that any leader has stored before.
+    // Once this entry is applied, so is everything that earlier leaders stored.
     let Some(time) = store(&shared, BookChange { term: Some(term), ..BookChange::default() }).await
     else {
         return;
@@ -62,7 +63,7 @@ async fn lead(shared: Arc<Shared>, term: Term) {
         Now { time, wall: shared.shards.now() },
     );
     if !unread.is_empty() {
-        error!(pages = ?unread, "these records of alerting cannot be read, and are passed over");
+        error!(pages = ?unread, "skipping alerting records that cannot be decoded");
     }
     desk.take_over(
         term.0,
@@ -84,13 +85,13 @@ async fn lead(shared: Arc<Shared>, term: Term) {
         let mut helpers = leader.begin(&current, generation > 0);
         let goes_on =
             leader.work(&current, &settings, &mut helpers, (&mut sends, &mut receipts)).await;
-        // None may raise an alert by settings that are no more.
+        // No task may raise an alert from outdated settings.
         helpers.shutdown().await;
         if goes_on.is_none() {
             break;
         }
     }
-    // It goes on by itself, since this node may lead again at once.
+    // Runs as a separate task, because this node may become leader again immediately.
     let (shared, is_stopping) = (Arc::clone(&leader.shared), leader.shared.stop.is_cancelled());
     let handing = tokio::spawn(hand_over(shared, sends, receipts));
     if is_stopping {
@@ -98,7 +99,7 @@ async fn lead(shared: Arc<Shared>, term: Term) {
     }
 }
 
-/// Tells the next leader what became of messages, so that it need not send them again.
+/// Reports delivery outcomes to the next leader, so that it does not send the notifications again.
 async fn hand_over(shared: Arc<Shared>, mut sends: JoinSet<Receipt>, mut receipts: Vec<Receipt>) {
     while !(receipts.is_empty() && sends.is_empty()) {
         if receipts.is_empty() {
@@ -107,7 +108,7 @@ async fn hand_over(shared: Arc<Shared>, mut sends: JoinSet<Receipt>, mut receipt
         receipts.extend(std::iter::from_fn(|| sends.try_join_next()).flatten());
         let (note, until) =
             (Note::Receipts(std::mem::take(&mut receipts)), Instant::now() + HANDING);
-        // This node may be cut off for a moment.
+        // This node may be partitioned briefly.
         while shared.leave(&note).await.is_err()
             && Instant::now() < until
             && !shared.stop.is_cancelled()
@@ -118,7 +119,7 @@ async fn hand_over(shared: Arc<Shared>, mut sends: JoinSet<Receipt>, mut receipt
 }
 
 impl LeaderState {
-    /// Starts what works by these settings.
+    /// Starts the background tasks for these settings.
     fn begin(self: &Arc<Self>, settings: &Arc<Settings>, is_reload: bool) -> JoinSet<()> {
         let origins: BTreeSet<&str> = settings
             .rules
@@ -156,7 +157,7 @@ impl LeaderState {
         tasks
     }
 
-    /// Works until there are other settings. None once the term is over or the node stops.
+    /// Runs until the settings change. Returns `None` when the term ends or the node stops.
     async fn work(
         &self,
         settings: &Arc<Settings>,
@@ -171,7 +172,7 @@ impl LeaderState {
                 () = self.shared.stop.cancelled() => return None,
                 () = sleep_until(next) => {}
                 Some(Err(fault)) = helpers.join_next() => {
-                    error!(%fault, "a part of alerting has failed, and all of it begins again");
+                    error!(%fault, "an alerting task failed; restarting alerting");
                     sleep(Duration::from_secs(1)).await;
                     return None;
                 }
@@ -185,7 +186,7 @@ impl LeaderState {
             });
             let stored = self.store(changes).await;
             if stored.is_none() {
-                // They may be stored as attempts, and were not made.
+                // These attempts may have been stored, but were never made.
                 let unsent = |letter: Letter| {
                     letter.receipt.with(Outcome::NotSent("the leader has changed".to_owned(), None))
                 };
@@ -237,7 +238,7 @@ impl LeaderState {
             health.raise(&mut desk, &fleet, settings, now);
             desk.advance(&settings.plan, now);
             self.shared.counts.lead(&desk);
-            // With very many alerts it takes a fifth of a processor, and no more.
+            // Limits this loop to a fifth of one CPU when there are very many alerts.
             *next = Instant::now() + TICK.max(began.elapsed() * 4);
         }
         (desk.letters(&settings.plan, self.now()), desk.changes())

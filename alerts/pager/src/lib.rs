@@ -1,9 +1,9 @@
-//! Alerting as a node runs it. The leader of `meta` keeps the [`alerts::Desk`], stores each decision in the log, and
-//! only then sends. Every node answers questions from its replica, and leaves notes for the leader.
+//! The alerting service of a node. The `meta` leader owns the [`alerts::Desk`] and stores each decision in the log
+//! before sending. Every node serves queries from its replica and queues requests for the leader.
 //!
 //! Invariants:
-//! - only one node sends stored alerts, and a deposed one can store no attempt;
-//! - all work runs on threads of its own, so that a flood of alerts delays no check.
+//! - only one node sends stored alerts, and a deposed leader cannot store an attempt;
+//! - all work runs on dedicated threads, so that an alert storm does not delay checks.
 
 mod ask;
 mod forward;
@@ -38,16 +38,16 @@ use tokio::{
 use tokio_util::sync::CancellationToken;
 pub use uptime::{Outage, Standing, Summary};
 
-/// How long a stop waits for messages that are under way, so that the next leader need not send them again.
+/// Time that shutdown waits for in-flight notifications, so that the next leader need not send them again.
 const LAST_WORK: Duration = Duration::from_secs(4);
-/// A leader that has stored nothing for so long cannot alert.
+/// A leader that has stored nothing for this long cannot alert.
 const STALL: Duration = Duration::from_secs(30);
 
-/// The alerting of this node. A cheap clone.
+/// Handle to this node's alerting service. Cheap to clone.
 #[derive(Clone)]
 pub struct Pager(Arc<Shared>);
 
-/// A desk, and the book and settings that it was made of.
+/// A dispatcher, with the kv store revision and the settings that it was built from.
 type View = (Revision, Arc<Settings>, Arc<Desk>);
 
 struct Shared {
@@ -58,24 +58,25 @@ struct Shared {
     running: Mutex<Option<(Runtime, Option<JoinHandle<()>>)>>,
     stop: CancellationToken,
     started: WallTime,
-    /// What questions were last answered from.
+    /// Cached state for queries.
     view: tokio::sync::Mutex<Option<View>>,
-    /// Questions that read much, at once.
+    /// Limits the number of concurrent expensive queries.
     readers: Arc<Semaphore>,
-    /// Those of this node, while it leads.
+    /// Rule evaluation status, while this node is the leader.
     evaluations: Mutex<Option<Evaluations>>,
-    /// When all that was decided was last stored, while this node leads.
+    /// Last time at which all decisions were stored, while this node is the leader.
     stored: Mutex<Option<Instant>>,
-    /// The pages of this node's alerts that cannot be stored.
+    /// Records of this node's alerts that cannot be stored.
     unstored: Mutex<Vec<(String, Arc<[u8]>)>>,
     counts: metrics::Counts,
 }
 
 impl Pager {
-    /// Starts it.
+    /// Starts the service.
     ///
     /// # Errors
-    /// The system has no thread for it.
+    ///
+    /// Fails if its threads cannot be spawned.
     pub fn start(shards: Shards, history: History, settings: Settings) -> io::Result<Self> {
         let mut builder = Builder::new_multi_thread();
         builder
@@ -108,7 +109,7 @@ impl Pager {
         Ok(Self(shared))
     }
 
-    /// Goes by other settings from now on. No alert and no timer is lost by that.
+    /// Applies new settings without losing any alert or timer.
     pub fn configure(&self, mut settings: Settings) {
         self.0.settings.send_modify(|current| {
             settings.retain_removed_channels(current);
@@ -116,35 +117,35 @@ impl Pager {
         });
     }
 
-    /// Alerts while `shortage` describes a lack of memory on this node.
+    /// Raises an alert while `shortage` reports that this node is low on memory.
     pub fn watch_memory(&self, shortage: impl Fn() -> Option<String> + Send + 'static) {
         let report = unstored::report_memory(Arc::clone(&self.0), shortage);
         self.0.handle.spawn(self.0.stop.clone().run_until_cancelled_owned(report));
     }
 
-    /// What it goes by.
+    /// Returns the current settings.
     #[must_use]
     pub fn settings(&self) -> Arc<Settings> {
         self.0.settings()
     }
 
-    /// When it was started.
+    /// Returns the start time of the service.
     #[must_use]
     pub fn started(&self) -> WallTime {
         self.0.started
     }
 
-    /// Sends nothing more, and waits for what is under way. Questions are still answered.
+    /// Stops sending and waits for in-flight notifications. Queries are still served.
     pub async fn stop_sending(&self) {
         self.0.stop.cancel();
         let leading = self.0.running.lock().as_mut().and_then(|(_, leading)| leading.take());
         if let Some(leading) = leading {
-            // What is left has an unknown outcome.
+            // Notifications still in flight after the timeout have an unknown outcome.
             let _ = tokio::time::timeout(LAST_WORK, leading).await;
         }
     }
 
-    /// Ends its work, before the groups close.
+    /// Stops the service. Call it before the Raft groups close.
     pub async fn stop(&self) {
         self.stop_sending().await;
         if let Some((runtime, _)) = self.0.running.lock().take() {
@@ -158,7 +159,7 @@ impl Shared {
         Arc::clone(&self.settings.borrow())
     }
 
-    /// True if this node leads, and cannot store what it has decided.
+    /// True if this node is the leader and cannot store its decisions.
     fn is_stalled(&self) -> bool {
         self.stored.lock().is_some_and(|stored| stored.elapsed() >= STALL)
     }
@@ -169,7 +170,7 @@ impl Shared {
         record.map_or_else(|| id.to_string(), |(_, record)| record.facts.name.clone())
     }
 
-    /// Does what reads much of the book or of the shards.
+    /// Runs an expensive read of the kv store or the shards on a blocking thread.
     async fn reading<T: Send + 'static>(
         self: &Arc<Self>,
         work: impl FnOnce(&Self) -> io::Result<T> + Send + 'static,

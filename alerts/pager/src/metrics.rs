@@ -1,4 +1,4 @@
-//! What alerting tells of itself at `/metrics`. Only the leader of `meta` has anything to count.
+//! Alerting metrics for `/metrics`. Only the `meta` leader has anything to count.
 
 use std::{
     collections::BTreeMap,
@@ -23,11 +23,11 @@ const OUTCOMES: [&str; 4] = ["sent", "not_sent", "refused", "unknown"];
 pub(crate) struct Counts {
     pub(crate) evaluations: AtomicU64,
     pub(crate) failed_evaluations: AtomicU64,
-    /// Alertmanagers and the heartbeat's receiver that cannot be reached, each with why.
+    /// Last error of each unreachable Alertmanager or heartbeat receiver.
     pub(crate) failing: Mutex<BTreeMap<String, String>>,
-    /// Alerts that fire, and messages that are owed.
+    /// Numbers of firing alerts and pending notifications.
     gauges: [AtomicU64; 2],
-    /// By channel, in the order of [`OUTCOMES`].
+    /// Attempts by integration, in the order of [`OUTCOMES`].
     attempts: Mutex<BTreeMap<String, [u64; OUTCOMES.len()]>>,
 }
 
@@ -53,7 +53,7 @@ impl Counts {
     }
 }
 
-/// The encoder escapes nothing.
+/// Replaces special characters, because the encoder does not escape them.
 fn label_value(channel: &str) -> String {
     channel.replace(['"', '\\', '\n'], "_")
 }
@@ -68,8 +68,8 @@ impl Collector for Pager {
     fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> fmt::Result {
         let counts = &self.0.counts;
         let gauges = [
-            ("bellwether_alerts_firing", "Alerts that fire."),
-            ("bellwether_notifications_owed", "Messages that have not arrived yet."),
+            ("bellwether_alerts_firing", "Number of firing alerts."),
+            ("bellwether_notifications_owed", "Notifications that are due but not yet delivered."),
         ];
         for ((name, help), gauge) in gauges.into_iter().zip(&counts.gauges) {
             ConstGauge::new(gauge.load(Relaxed)).encode(encoder.encode_descriptor(
@@ -80,10 +80,10 @@ impl Collector for Pager {
             )?)?;
         }
         for (name, help, count) in [
-            ("bellwether_rule_evaluations", "Evaluations of rules.", &counts.evaluations),
+            ("bellwether_rule_evaluations", "Rule evaluations.", &counts.evaluations),
             (
                 "bellwether_rule_evaluation_failures",
-                "Evaluations of rules that have failed.",
+                "Failed rule evaluations.",
                 &counts.failed_evaluations,
             ),
         ] {
@@ -96,11 +96,11 @@ impl Collector for Pager {
         }
         let mut family = encoder.encode_descriptor(
             "bellwether_notifications",
-            "Attempts to notify, by outcome.",
+            "Notification attempts, by outcome.",
             None,
             MetricType::Counter,
         )?;
-        // Every configured channel has its series from the start, so that `increase()` sees the first failure.
+        // Every configured integration has its series from the start, so that `increase()` counts the first failure.
         let mut attempts = counts.attempts.lock().clone();
         for channel in self.0.settings().plan.receivers.values().flatten() {
             attempts.entry(label_value(&channel.name)).or_default();

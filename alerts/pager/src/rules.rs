@@ -1,5 +1,5 @@
-//! Evaluates a group of rules at multiples of its interval, so that a successor writes the same samples, not others
-//! beside them.
+//! Evaluates rule groups. Evaluation times are multiples of the interval, so that a new leader writes the same samples
+//! instead of additional ones.
 
 use std::{
     collections::BTreeMap,
@@ -20,22 +20,22 @@ use tracing::warn;
 
 use crate::{Settings, Shared, leader_state::LeaderState};
 
-/// The page from which other nodes know how rules fare.
+/// Key of the record from which other nodes read the evaluation status.
 const PAGE: &str = "rules";
-/// The most rules that are evaluated in one turn at the history, which others wait for.
+/// Maximum number of rules evaluated while holding one query slot, which other queries wait for.
 const AT_ONCE: usize = 100;
 
-/// After so long without an evaluation queries find no samples, which says nothing of the targets.
+/// After an evaluation gap this long, queries find no samples, regardless of the state of the targets.
 const GAP: Millis = Millis::from_secs(240);
-/// For so long after that no alert ends: two scrapes, and one to spare.
+/// No alert is resolved for this long after such a gap: two scrapes, plus one as a margin.
 const REFILL: Millis = Millis::from_secs(180);
 
-/// How rules have fared last.
+/// Status of the latest rule evaluations.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub struct Evaluations {
-    /// For when each group was evaluated, and in how many seconds, by its place.
+    /// Evaluation timestamp and duration in seconds, by group index.
     pub groups: BTreeMap<usize, (WallTime, f64)>,
-    /// Why rules have failed, by their origins.
+    /// Errors of failed rules, by origin.
     pub errors: BTreeMap<String, String>,
 }
 
@@ -65,7 +65,7 @@ pub(crate) async fn publish((leader, _): (Arc<LeaderState>, Arc<Settings>)) {
     }
 }
 
-/// Stretches of rules of which none reads what another writes.
+/// Splits rules into consecutive batches in which no rule reads the output of another.
 fn stretches(rules: &[Rule]) -> Vec<Range<usize>> {
     let mut all: Vec<Range<usize>> = Vec::new();
     for (place, rule) in rules.iter().enumerate() {
@@ -91,9 +91,9 @@ pub(crate) async fn run((leader, settings): (Arc<LeaderState>, Arc<Settings>), n
     loop {
         let now = leader.now();
         let wait = Millis(interval.0 - now.wall.0.cast_unsigned() % interval.0);
-        // The millisecond more keeps a slot from coming twice.
+        // The extra millisecond prevents evaluating the same timestamp twice.
         sleep(wait.as_duration() + Duration::from_millis(1)).await;
-        // No samples are stored either, and their absence would resolve alerts.
+        // No samples are being stored either, and their absence would resolve alerts.
         if leader.shared.is_stalled() {
             continue;
         }
@@ -135,7 +135,7 @@ pub(crate) async fn run((leader, settings): (Arc<LeaderState>, Arc<Settings>), n
                         group = group.name,
                         rule = rule.name,
                         why,
-                        "a rule has failed; its alerts stay as they are"
+                        "rule evaluation failed; its alerts are left unchanged"
                     );
                 }
                 all.errors.insert(rule.origin.clone(), format!("{why:.300}"));
@@ -144,7 +144,7 @@ pub(crate) async fn run((leader, settings): (Arc<LeaderState>, Arc<Settings>), n
     }
 }
 
-/// Says of each rule why it has failed, if it has.
+/// Evaluates a batch of rules, and returns the error of each rule, if any.
 async fn evaluate(
     (leader, settings): (&LeaderState, &Arc<Settings>),
     (number, stretch): (usize, Range<usize>),
@@ -166,7 +166,7 @@ async fn evaluate(
             external_labels: &theirs.external_labels,
             external_url: &theirs.external_url,
         };
-        // Without all samples an alert would be resolved, and a wrong sum would stay for good.
+        // Incomplete data would resolve an alert, or record a wrong value permanently.
         let one = |rule: &Rule| {
             asked
                 .warnings
@@ -184,7 +184,7 @@ async fn evaluate(
         let series = result.map(|evaluation| match evaluation {
             Evaluation::Recorded(series) => series,
             Evaluation::Wanted(mut wanted) => {
-                // Routes that were written for an Alertmanager count on them.
+                // Routes written for Alertmanager rely on the external labels.
                 for one in wanted.iter_mut().filter(|_| !settings.external_labels.is_empty()) {
                     one.labels = settings
                         .external_labels

@@ -1,7 +1,7 @@
-//! Makes one attempt to notify.
+//! Makes one notification attempt.
 //!
-//! Invariant: an attempt ends within its channel's timeout of a moment at which this node still led. A successor waits
-//! that long before it sends anything for the same group, so a resolve never overtakes its trigger.
+//! Invariant: an attempt ends within the integration's timeout of a time at which this node was still the leader. A new
+//! leader waits that long before sending anything for the same group, so a resolve never overtakes its trigger.
 
 use std::{sync::Arc, time::Duration};
 
@@ -31,7 +31,7 @@ impl Shared {
     }
 }
 
-/// `lease` is none for an alert that is not stored, which no other node sends.
+/// `lease` is `None` for an unstored alert, which no other node sends.
 pub(crate) async fn send(
     shared: Arc<Shared>,
     settings: Arc<Settings>,
@@ -68,21 +68,21 @@ async fn attempt(
 ) -> Result<Outcome, String> {
     let (channel, now) = (letter.receipt.channel.clone(), shared.shards.now());
     let integration =
-        Arc::clone(settings.integrations.get(&channel).ok_or("it is not configured")?);
+        Arc::clone(settings.integrations.get(&channel).ok_or("the integration is no longer configured")?);
     let timeout = integration.channel.timeout.as_duration();
     let prepare = move || Post::new(integration, letter, &settings.external_url, now);
     let post = tokio::task::spawn_blocking(prepare).await.map_err(|fault| fault.to_string())??;
     for (key, why) in &post.faults {
-        warn!(channel, key, why, "a template has failed, and the usual text is sent");
+        warn!(channel, key, why, "a template failed; sending the default text");
     }
     let deadline = start(shared, lease, timeout).await.ok_or("the leader has changed")? + timeout;
-    // A task of its own, so that a fault of ours leaves a receipt.
+    // Runs as a separate task, so that a panic still produces a receipt.
     let sending = tokio::spawn(async move { post.send(deadline).await });
     Ok(sending.await.unwrap_or_else(|fault| Outcome::Unknown(fault.to_string())))
 }
 
-/// The moment from which the timeout runs. If storing and rendering took long, leadership is confirmed again, so that
-/// the receiver still has nearly all of its time.
+/// Returns the time from which the timeout runs. If storing and rendering were slow, leadership is confirmed again, so
+/// that the receiver still gets nearly the full timeout.
 async fn start(shared: &Shared, lease: Option<Lease>, timeout: Duration) -> Option<Instant> {
     let now = Instant::now();
     match lease {

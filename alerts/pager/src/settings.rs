@@ -1,4 +1,4 @@
-//! The section `alerts`, and the files that it names.
+//! The `alerts` configuration section and the files that it references.
 
 mod declared;
 
@@ -22,24 +22,24 @@ use serde_json::{Value, json};
 
 const MAX_RETIRED: usize = 1_000;
 
-/// All that alerting goes by.
+/// Complete alerting configuration.
 #[derive(Debug, Clone, Default)]
 pub struct Settings {
-    /// Who is told of what.
+    /// Routes, receivers and escalation policies.
     pub plan: Plan,
     /// The groups of all rule files.
     pub rules: Vec<rules::Group>,
-    /// How often a group is evaluated that does not say.
+    /// Evaluation interval of groups that set none.
     pub evaluation_interval: Millis,
-    /// How long an alert fires that a client has sent without an end.
+    /// Time after which an alert posted without an end time is resolved.
     pub resolve_timeout: Millis,
-    /// Where people reach the cluster, without a slash at its end.
+    /// Public URL of the cluster, without a trailing slash.
     pub external_url: String,
     /// `external_url` if the configuration sets it. The API accepts requests for it.
     pub explicit_external_url: Option<reqwest::Url>,
     /// Service level objectives.
     pub objectives: Vec<Objective>,
-    /// The routes for clients of Alertmanager's API, with nothing of a receiver but its name.
+    /// Configuration shown by the Alertmanager API. Receivers are reduced to their names.
     pub shown: String,
     pub(crate) integrations: BTreeMap<String, Arc<Integration>>,
     pub(crate) external_labels: Labels,
@@ -49,34 +49,34 @@ pub struct Settings {
     pub(crate) heartbeat: Option<(Peer, Millis)>,
 }
 
-/// A server that is no receiver of a route.
+/// A server that is not a receiver of any route: an external Alertmanager or the heartbeat target.
 #[derive(Debug, Clone)]
 pub(crate) struct Peer {
     pub(crate) name: String,
-    /// Its address, or the file that has it.
+    /// The URL, or the file that contains it.
     pub(crate) url: Result<String, PathBuf>,
     pub(crate) http: Http,
 }
 
-/// Reads a file of YAML and hands its keys to a decoder. Returns what is wrong, each with file and line.
+/// Reads a YAML file and passes its keys to a decoder. Returns the errors, each with file and line.
 type Document<'a> = &'a dyn Fn(&Path, &mut dyn FnMut(&mut Fields<'_>)) -> Vec<String>;
 
-/// What settings are read with.
+/// Context for decoding the settings.
 pub struct Reading<'a> {
-    /// Where problems go.
+    /// Collects validation errors and warnings.
     pub problems: &'a Problems,
-    /// The path that is meant by what is written at a place of the document.
+    /// Resolves a path, given its location in the document and its text.
     pub place: &'a dyn Fn(&str, &str) -> PathBuf,
-    /// Reads a file of YAML.
+    /// Reads a YAML file.
     pub document: Document<'a>,
-    /// `external_url` unless it is given.
+    /// Default for `external_url`.
     pub own_url: String,
 }
 
-/// What a file in the form of Alertmanager's configuration says.
+/// Contents of a configuration file in Alertmanager's format.
 #[derive(Debug, Default)]
 pub struct Alertmanager {
-    /// Where alerts go.
+    /// Routing tree, inhibit rules and time intervals.
     pub routing: Routing,
     /// The integrations of each receiver.
     pub receivers: BTreeMap<String, Vec<Arc<Integration>>>,
@@ -84,10 +84,11 @@ pub struct Alertmanager {
     shown: Option<String>,
 }
 
-/// The files that a pattern means. A path without a wildcard means itself, so that it is missed.
+/// Expands a glob pattern. A path without wildcards is returned as is, so that a missing file gets reported.
 ///
 /// # Errors
-/// It is no pattern.
+///
+/// Fails if the pattern is invalid or a directory cannot be read.
 pub fn files(pattern: &Path) -> Result<Vec<PathBuf>, String> {
     let text = pattern.to_string_lossy();
     if pattern.exists() || !text.contains(['*', '?', '[']) {
@@ -105,7 +106,7 @@ fn no_match(pattern: &Path, what: &str) -> String {
 }
 
 impl Alertmanager {
-    /// Reads the keys of a file, whose paths start beside it.
+    /// Decodes a file. Relative paths are resolved against its directory.
     pub fn decode(root: &mut Fields<'_>, file: &Path) -> Self {
         let (base, mut library) = (file.parent().unwrap_or(Path::new("")), Library::default());
         let root = Table::of(root, &ALERTMANAGER_KEYS);
@@ -222,7 +223,7 @@ impl Settings {
         }
     }
 
-    /// An alert for those who run the monitoring.
+    /// Builds an alert about the monitor itself, for its operators.
     pub(crate) fn own(
         &self,
         name: &str,
@@ -238,7 +239,7 @@ impl Settings {
         Wanted { labels: all, annotations, link, subject, ..Wanted::default() }
     }
 
-    /// Retains the channels of `former` that open incidents and are gone now, so that those can still be closed.
+    /// Retains the removed integrations of `former` that open incidents, so that those incidents can still be closed.
     pub(crate) fn retain_removed_channels(&mut self, former: &Self) {
         let mut known: std::collections::BTreeSet<_> =
             self.integrations.values().map(|one| one.channel.destination.clone()).collect();

@@ -1,6 +1,7 @@
-//! Pages when the cluster cannot store alerts: the disk is full, or there is no quorum.
+//! Pages when the cluster cannot store alerts because the disk is full or there is no quorum.
 //!
-//! Every node runs this on a desk of its own, in memory only. Its alerts name the node, so no two nodes send the same.
+//! Every node runs its own in-memory dispatcher for this. Its alerts carry the node's name, so no two nodes send the
+//! same alert.
 
 use std::{sync::Arc, time::Duration};
 
@@ -14,11 +15,11 @@ use crate::{Settings, Shared, send::send};
 const IDLE_INTERVAL: Duration = Duration::from_secs(5);
 const ACTIVE_INTERVAL: Duration = Duration::from_secs(1);
 const QUORUM_TIMEOUT: Duration = Duration::from_secs(10);
-/// A full disk does not pass by itself, and stops all checks of a single node.
+/// Short, because a full disk does not recover on its own and stops all checks on a single-node cluster.
 const DISK_HOLD: Millis = Millis::from_secs(10);
 /// Longer than a restart or an election takes.
 const HOLD: Millis = Millis::from_secs(60);
-/// So that what comes and goes is one alert.
+/// Keeps a flapping condition firing as one alert.
 const KEEP: Millis = Millis::from_secs(15);
 const DISK_FULL: &str = "BellwetherDiskFull";
 
@@ -64,7 +65,7 @@ pub(crate) async fn run(shared: Arc<Shared>) {
     }
 }
 
-/// The reason why alerts cannot be stored, unless another node leads and can report it.
+/// Returns an alert that says why alerts cannot be stored, unless another node is the leader and can report it.
 async fn problem(shared: &Shared, settings: &Settings, was_full: bool) -> Option<Wanted> {
     let (shards, name) = (&shared.shards, shared.node_name());
     let has_leader = matches!(timeout(QUORUM_TIMEOUT, shards.meta_barrier()).await, Ok(Ok(())));
@@ -96,7 +97,7 @@ async fn problem(shared: &Shared, settings: &Settings, was_full: bool) -> Option
     alert("BellwetherAlertingDown", HOLD, summary)
 }
 
-/// Posts an alert while this node is short of memory, which no other node can see.
+/// Posts an alert while this node is low on memory, which other nodes cannot detect.
 pub(crate) async fn report_memory(shared: Arc<Shared>, shortage: impl Fn() -> Option<String>) {
     const INTERVAL: Duration = Duration::from_secs(20);
     let mut since = None;
@@ -116,7 +117,7 @@ pub(crate) async fn report_memory(shared: Arc<Shared>, shortage: impl Fn() -> Op
             shared.settings().own("BellwetherMemoryShort", "warning", &[("node", &name)], summary);
         let posted =
             Posted { labels, annotations, link, starts_at: since, lasts: Millis::of(INTERVAL * 4) };
-        // It is posted again; if nothing can be stored, that has an alert of its own.
+        // The next iteration retries. A failure to store has its own alert.
         let _ = shared.leave(&Note::Post(vec![posted])).await;
     }
 }

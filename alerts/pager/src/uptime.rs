@@ -1,4 +1,4 @@
-//! Uptime of many resources, and the budgets of objectives.
+//! Uptime reports and error budgets of service level objectives.
 
 use std::{collections::BTreeMap, io, ops::Range, sync::Arc, time::Duration};
 
@@ -12,45 +12,45 @@ use tokio::time::sleep;
 
 use crate::{Pager, Settings, Shared, Trouble, leader_state::LeaderState};
 
-/// The most outages that a summary names: the longest.
+/// Maximum number of outages in a summary. The longest ones are listed.
 const OUTAGES: usize = 100;
 const LOOK: Duration = Duration::from_secs(30);
 
-/// What resources went through within a period.
+/// Uptime of a set of resources over a period.
 #[derive(Debug, Clone, Default)]
 pub struct Summary {
-    /// Each resource.
+    /// Totals of each resource.
     pub resources: Vec<(ResourceId, ResourceType, Tally)>,
-    /// The longest outages, the latest first.
+    /// The longest outages, newest first.
     pub outages: Vec<Outage>,
-    /// How many there were.
+    /// Total number of outages.
     pub outage_count: usize,
     /// The objectives that cover any of the resources.
     pub objectives: Vec<Standing>,
 }
 
-/// A time in which a resource was CRITICAL.
+/// A period in which a resource was CRITICAL.
 #[derive(Debug, Clone)]
 pub struct Outage {
     /// The resource.
     pub resource: ResourceId,
-    /// When, and why.
+    /// Time range and reason.
     pub span: Span,
 }
 
-/// How an objective has fared.
+/// Status of an objective.
 #[derive(Debug, Clone)]
 pub struct Standing {
-    /// Which.
+    /// The objective.
     pub objective: Objective,
-    /// The sum of its resources.
+    /// Totals over its resources.
     pub tally: Tally,
-    /// How many these are.
+    /// Number of resources that it covers.
     pub resources: usize,
 }
 
 impl Summary {
-    /// The sum of all.
+    /// Returns the totals over all resources.
     #[must_use]
     pub fn total(&self) -> Tally {
         let mut total = Tally::default();
@@ -58,7 +58,7 @@ impl Summary {
         total
     }
 
-    /// The sums of each type.
+    /// Returns the totals by resource type.
     #[must_use]
     pub fn by_type(&self) -> BTreeMap<ResourceType, Tally> {
         let mut all: BTreeMap<_, Tally> = BTreeMap::new();
@@ -106,10 +106,11 @@ impl Shared {
 }
 
 impl Pager {
-    /// What the resources that a selector selects went through.
+    /// Returns the uptime of the resources that match a selector.
     ///
     /// # Errors
-    /// A shard does not answer: its resources would pass for unchanged.
+    ///
+    /// Fails if a shard is unavailable, because its resources would appear unchanged.
     pub async fn uptime(
         &self,
         period: Range<WallTime>,
@@ -142,10 +143,11 @@ impl Pager {
         self.0.reading(sum).await
     }
 
-    /// What one resource went through, as this node has it.
+    /// Returns the health timeline of one resource from the local replica.
     ///
     /// # Errors
-    /// A record is damaged.
+    ///
+    /// Fails if a record is corrupt.
     pub async fn timeline(
         &self,
         id: ResourceId,

@@ -1,4 +1,4 @@
-//! The cluster's alerts on itself.
+//! Alerts about the cluster itself.
 
 use std::{sync::Arc, time::Duration};
 
@@ -13,7 +13,7 @@ use crate::{Settings, leader_state::LeaderState};
 const LOOK: Duration = Duration::from_secs(10);
 /// Longer than a restart or an election takes.
 const HOLD: Millis = Millis::from_secs(60);
-/// So that what comes and goes is one alert.
+/// Keeps a flapping condition firing as one alert.
 const KEEP: Millis = Millis::from_secs(30);
 
 pub(crate) async fn run((leader, settings): (Arc<LeaderState>, Arc<Settings>)) {
@@ -42,7 +42,7 @@ pub(crate) async fn run((leader, settings): (Arc<LeaderState>, Arc<Settings>)) {
             let mut desk = leader.desk.lock();
             if std::mem::replace(&mut turned_away, desk.turned_away()) != turned_away {
                 let summary = format!(
-                    "there are more than {} alerts, and new ones are dropped; mend the rule or the sender",
+                    "there are more than {} alerts, and new ones are dropped; fix the rule or client that creates them",
                     alerts::MOST_ALERTS
                 );
                 tracing::error!("{summary}");
@@ -67,7 +67,7 @@ async fn of_nodes(leader: &LeaderState, settings: &Settings) -> Vec<Wanted> {
                 "BellwetherNodeDown",
                 "warning",
                 &[("node", name)],
-                format!("the node {name} does not answer: {why}"),
+                format!("the node {name} does not respond: {why}"),
             ));
         }
         // The leader reports its own disk without storing the alert.

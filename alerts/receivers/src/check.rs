@@ -1,7 +1,7 @@
-//! Finds settings that cannot work when the configuration is loaded, instead of at the first outage.
+//! Detects unusable settings when the configuration is loaded, instead of at the first outage.
 //!
 //! Invariants:
-//! - each finding is a warning, because a file may appear later and the other receivers must keep working;
+//! - every problem is only a warning, because a file may appear later and the other receivers must keep working;
 //! - no warning quotes a file's content, which may be a secret.
 
 use std::path::Path;
@@ -13,7 +13,7 @@ use crate::{Integration, read, url};
 /// Validates a setting's text. The error says what was expected.
 pub(crate) type Check = fn(&str) -> Result<(), String>;
 
-/// The size in bytes above which a file holds no secret or certificates.
+/// Maximum size in bytes of a secret or certificate file.
 const MAX_FILE: u64 = 4 * 1_024 * 1_024;
 
 /// Warns at `key` if a file is missing, unreadable or empty, or if `check` rejects its content.
@@ -25,7 +25,7 @@ pub fn check_file(
 ) {
     let named = |why: &str| format!("{}: {why}", file.display());
     let outcome = match file.metadata() {
-        // Reading a pipe or a device could block the start, or consume the secret.
+        // Reading a pipe or a device could block startup, or consume the secret.
         Ok(found) if !found.is_file() && !found.is_dir() => Ok(()),
         Ok(found) if found.len() > MAX_FILE => Err(named("the file is larger than 4 MiB")),
         _ => read(file).and_then(|text| {
@@ -40,7 +40,7 @@ pub fn check_file(
     }
 }
 
-/// Warns of settings that are empty, as after an unset variable was substituted, or that do not go together.
+/// Warns about empty settings, for example from an unset variable, and about invalid combinations.
 pub(crate) fn combinations(table: &Table<'_>, integration: &Integration) {
     let Integration { kind, settings, own, .. } = integration;
     let is_set = |key: &str| settings.get(key).is_some_and(|setting| !setting.is_empty());
@@ -68,10 +68,11 @@ pub(crate) fn combinations(table: &Table<'_>, integration: &Integration) {
     }
 }
 
-/// Accepts an HTTP or HTTPS URL.
+/// Validates an HTTP or HTTPS URL.
 ///
 /// # Errors
-/// It is something else.
+///
+/// Fails if the text is not such a URL.
 pub fn check_url(text: &str) -> Result<(), String> {
     // The parser would drop the line breaks and join the lines.
     one_line(text)?;

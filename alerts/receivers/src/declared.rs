@@ -1,4 +1,4 @@
-//! The keys that all kinds of receiver share, and the tables that follow from the kinds' own keys.
+//! Keys shared by all integration kinds, and the key tables derived from each kind's own keys.
 
 use std::sync::LazyLock;
 
@@ -21,7 +21,7 @@ pub const URL: Takes = Takes::Own(&Form {
 });
 
 pub(crate) const TEMPLATE: Takes = Takes::Template(Blank::Keep);
-/// A text that describes the outage, but that the user may turn off with `''`.
+/// A text that describes the outage. The user may disable it with `''`.
 pub(crate) const CONTENT: Takes = Takes::Template(Blank::DefaultUnlessLiteral);
 /// A text that the service requires: the default replaces a blank one.
 pub(crate) const NON_BLANK: Takes = Takes::Template(Blank::Default);
@@ -35,7 +35,7 @@ pub(crate) const TREE: Takes = Takes::Own(&Form {
     schema: || json!({"title": "list or map of templates", "type": ["array", "object"]}),
 });
 
-/// It may be negative or quoted.
+/// An integer, which may be negative or quoted.
 pub(crate) const INTEGER: Takes = Takes::Own(&Form {
     read: |value| Ok(word(value)?.parse::<i64>().map_err(|_| "expected a whole number")?.into()),
     schema: || json!({"type": ["integer", "string"]}),
@@ -128,7 +128,7 @@ const REJECTED: Takes = Takes::Own(&Form {
     schema: || json!({"title": "unsupported", "not": {}}),
 });
 
-/// Their settings in `global`, which an existing file may have although no receiver uses them.
+/// Their settings in `global`, which an existing file may contain although no receiver uses them.
 const IGNORED: [&str; 6] = [
     "jira_api_url",
     "rocketchat_api_url",

@@ -1,11 +1,11 @@
-//! Identifies where a channel delivers, whatever it is called in the configuration.
+//! Identifies the destination of an integration, independently of its name in the configuration.
 
 use alerts::{Labels, digest};
 use model::kind::Table;
 
 use crate::{Reading, kinds::Kind, setting::Setting};
 
-/// The keys that choose a recipient, in any kind. Others only change what is sent.
+/// Keys that select a recipient, in any kind. Other keys only change the content.
 const ADDRESS_KEYS: [&str; 10] = [
     "url",
     "api_url",
@@ -22,11 +22,11 @@ const ADDRESS_KEYS: [&str; 10] = [
 pub(crate) const INCIDENT_KINDS: [&str; 3] =
     ["pagerduty_configs", "opsgenie_configs", "servicenow_configs"];
 
-/// Returns the digest of an integration's address, and whether a template makes that address.
+/// Returns the digest of an integration's address, and true if that address is templated.
 pub(crate) fn of(table: &Table<'_>, kind: &Kind, reading: &Reading<'_>) -> (String, bool) {
     let mut address = Labels::from([(String::new(), kind.key.to_owned())]);
     for param in kind.params().filter(|param| ADDRESS_KEYS.contains(&param.key.name)) {
-        // A file counts by its name as written, so that nodes agree and a secret can be rotated.
+        // Use a file's name as written instead of its content, so that nodes agree and secrets can be rotated.
         let (key, written) = (param.key, param.raw(table));
         let global = || match reading.globals.get(key.global?)? {
             Setting::Plain(value) => Some(value),

@@ -1,4 +1,4 @@
-//! Requests to receivers: Alertmanager's `http_config`, and what an answer means.
+//! HTTP client for receivers: Alertmanager's `http_config`, and the classification of responses.
 
 use std::{
     path::{Path, PathBuf},
@@ -25,20 +25,20 @@ use crate::{
     path, read,
 };
 
-/// The most of an answer that is read.
+/// Maximum number of response bytes that are read.
 const LONGEST: usize = 64 * 1_024;
-/// Shorter than a message may take, so that a server that is not there is told from one that does not answer.
+/// Shorter than the notification timeout, to distinguish an unreachable server from one that does not respond.
 const CONNECTING: Duration = Duration::from_secs(5);
-/// The longest that a receiver can have us wait.
+/// Upper bound for a retry delay requested by a receiver, in seconds.
 const LONGEST_WAIT: u64 = 3_600;
 
-/// A part of an address that has so many bytes may be a secret.
+/// URL components of at least this many bytes are treated as secrets.
 const SECRET: usize = 8;
 
-/// What the files of [`Tls`] hold.
+/// Contents of the files of [`Tls`].
 type Pems = [Option<String>; 3];
 
-/// Credentials, trust and the way out.
+/// HTTP client settings: credentials, TLS and proxy.
 #[derive(Debug, Clone, Default)]
 pub struct Http {
     basic_auth: Option<(String, Option<Secret>)>,
@@ -51,14 +51,14 @@ pub struct Http {
     http1_only: bool,
     /// Replaces [`CONNECTING`] for a receiver with a long `timeout`.
     connect_timeout: Option<Duration>,
-    /// The client, and the certificates that it was made with.
+    /// Cached client, and the certificates that it was built with.
     client: Arc<Mutex<Option<(Client, Pems)>>>,
 }
 
-/// `tls_config`.
+/// Settings of `tls_config`.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Tls {
-    /// The authorities, the certificate and its key.
+    /// CA certificates, client certificate and private key.
     files: [Option<PathBuf>; 3],
     pub(crate) insecure_skip_verify: bool,
 }
@@ -69,7 +69,7 @@ enum Secret {
     File(PathBuf),
 }
 
-/// What a server has said.
+/// HTTP response of a receiver.
 #[derive(Debug)]
 pub struct Answer {
     pub(crate) status: u16,
@@ -78,17 +78,18 @@ pub struct Answer {
     secrets: Vec<String>,
 }
 
-/// Reads the address of a server.
+/// Parses a server URL.
 ///
 /// # Errors
-/// It is none.
+///
+/// Fails if the value is not an HTTP or HTTPS URL, or contains a template.
 pub fn url(value: &Value) -> Result<Url, String> {
     let text = word(value)?;
     let url = Url::parse(&text)
         .ok()
         .filter(|url| matches!(url.scheme(), "http" | "https") && !text.contains("{{"));
     url.ok_or_else(|| {
-        "expected a URL that begins with http:// or https://, and is no template".to_owned()
+        "expected a URL that begins with http:// or https:// and contains no template".to_owned()
     })
 }
 
@@ -131,12 +132,12 @@ impl Tls {
             Some(file)
         });
         if files[1].is_some() != files[2].is_some() {
-            table.problem("cert_file", "`cert_file` and `key_file` go together");
+            table.problem("cert_file", "`cert_file` and `key_file` must be set together");
         }
         Self { files, insecure_skip_verify: table.value("insecure_skip_verify") }
     }
 
-    /// What its files hold.
+    /// Reads the certificate and key files.
     pub(crate) fn texts(&self) -> Result<Pems, String> {
         let [authorities, certificate, key] =
             self.files.each_ref().map(|file| file.as_deref().map(read).transpose());
@@ -145,7 +146,7 @@ impl Tls {
 }
 
 impl Http {
-    /// Reads `http_config`, if there is one. Its paths start at `base`.
+    /// Decodes `http_config`, if present. Relative paths are resolved against `base`.
     #[must_use]
     pub fn decode(of: &Table<'_>, base: &Path) -> Option<Self> {
         let table = &of.table("http_config")?;
@@ -198,15 +199,16 @@ impl Http {
         Self { connect_timeout: Some(connecting), client: Arc::default(), ..self }
     }
 
-    /// A request with the credentials. It reads files, and so blocks.
+    /// Builds a request with the credentials. Blocks, because it reads files.
     ///
     /// # Errors
-    /// Names the file that cannot be used.
+    ///
+    /// Fails if a file is unusable. The error names the file.
     pub fn request(&self, method: Method, url: &str) -> Result<RequestBuilder, String> {
         Ok(self.open()?(method, url))
     }
 
-    /// Reads the files once for several requests.
+    /// Reads the files once, and returns a factory for requests.
     pub(crate) fn open(
         &self,
     ) -> Result<impl Fn(Method, &str) -> RequestBuilder + Send + Sync + use<>, String> {
@@ -268,7 +270,7 @@ impl Http {
             identity: identity.transpose()?,
             insecure_skip_verify: self.tls.insecure_skip_verify,
             http1_only: self.http1_only,
-            // A connection that the server closes as it is used again leaves the outcome unknown.
+            // Short, because the outcome is unknown if the server closes a connection just as it is reused.
             idle_timeout: Duration::from_secs(2),
             ..Builder::default()
         };
@@ -278,12 +280,12 @@ impl Http {
 
 fn headers(all: &Value, base: &Path) -> Result<Vec<(String, Secret)>, String> {
     let (wrong, mut found) = (
-        "expected such as {X-Team: {values: [shop]}}, with `values`, `secrets` or `files`",
+        "expected headers such as {X-Team: {values: [shop]}}, with `values`, `secrets` or `files`",
         Vec::new(),
     );
     for (name, ways) in all.as_object().ok_or(wrong)? {
         name.parse::<reqwest::header::HeaderName>()
-            .map_err(|_| format!("{name:?} is no name of a header"))?;
+            .map_err(|_| format!("{name:?} is not a valid header name"))?;
         for (way, values) in ways.as_object().ok_or(wrong)? {
             for value in texts(values)? {
                 found.push((
@@ -300,10 +302,11 @@ fn headers(all: &Value, base: &Path) -> Result<Vec<(String, Secret)>, String> {
     Ok(found)
 }
 
-/// Makes a request, whatever its status turns out to be.
+/// Sends a request, and returns the response regardless of its status.
 ///
 /// # Errors
-/// There is no answer.
+///
+/// Fails if no response was received.
 pub async fn call(request: RequestBuilder) -> Result<Answer, Outcome> {
     let failed = |error: reqwest::Error| match ErrorKind::of(&error) {
         ErrorKind::InvalidRequest => Outcome::Refused(describe(error)),
@@ -313,7 +316,7 @@ pub async fn call(request: RequestBuilder) -> Result<Answer, Outcome> {
     let mut response = request.send().await.map_err(failed)?;
     let retry_after = retry_after(&response, WallTime(jiff::Timestamp::now().as_millisecond()));
     let url = response.url();
-    // Servers like to repeat what they have not found.
+    // Servers often echo the URL in error responses.
     let parts = url
         .path()
         .split('/')
@@ -329,18 +332,18 @@ pub async fn call(request: RequestBuilder) -> Result<Answer, Outcome> {
     })
 }
 
-/// A wait that a receiver has asked for.
+/// Clamps a retry delay requested by a receiver.
 pub(crate) fn wait(seconds: u64) -> Millis {
     Millis::from_secs(seconds.clamp(1, LONGEST_WAIT))
 }
 
 impl Answer {
-    /// Its body; null if that is no JSON.
+    /// Returns the body as JSON, or null if it is not JSON.
     pub(crate) fn json(&self) -> Value {
         serde_json::from_str(&self.body).unwrap_or_default()
     }
 
-    /// Its status, and how its body begins.
+    /// Returns the status and the start of the body, with secrets redacted.
     pub(crate) fn told(&self) -> String {
         let body =
             self.secrets.iter().fold(self.body.clone(), |body, secret| body.replace(secret, "…"));
@@ -349,14 +352,15 @@ impl Answer {
             .to_owned()
     }
 
-    /// Itself if its status says that all is well.
+    /// Returns the response if its status is 2xx.
     ///
     /// # Errors
-    /// What the status means for most servers.
+    ///
+    /// Returns the outcome that the status implies for most servers.
     pub fn accepted(self) -> Result<Self, Outcome> {
         match self.status {
             200..300 => Ok(self),
-            // A gateway has passed the request on, and has no answer.
+            // A gateway forwarded the request but got no response.
             502 | 504 => Err(Outcome::Unknown(self.told())),
             408 | 425 | 429 | 500.. => Err(Outcome::NotSent(self.told(), self.retry_after)),
             _ => Err(Outcome::Refused(self.told())),

@@ -1,4 +1,4 @@
-//! The kinds of receiver that there are.
+//! Built-in integration kinds.
 
 mod email;
 mod ntfy;
@@ -34,28 +34,28 @@ pub(crate) const KINDS: [&Kind; 9] = [
 const SUBJECT: &str = r#"{{ template "__subject" . }}"#;
 const TEXT: &str = r#"{{ template "__text" . }}"#;
 
-/// Nothing if the message has arrived.
+/// `Ok` if the notification was delivered.
 type Sent = Result<(), Outcome>;
 
-/// All that is particular to one.
+/// Definition of one integration kind.
 #[derive(Debug)]
 pub(crate) struct Kind {
-    /// Its list in a receiver.
+    /// Key of its list in a receiver, such as `slack_configs`.
     pub(crate) key: &'static str,
     pub(crate) about: &'static str,
     /// Its own keys; all kinds also have `send_resolved`, `timeout` and `http_config`.
     pub(crate) keys: &'static [Key],
     /// Validators for keys whose text is literal or in a file. A failure is a warning.
     pub(crate) checks: &'static [(&'static str, Check)],
-    /// Pairs of a key and another one without which it does not work.
+    /// Pairs of a key and another key that it requires.
     pub(crate) partners: &'static [(&'static str, &'static str)],
     /// Returns the key whose template produces HTML, and so escapes values.
     pub(crate) html: fn(&Table<'_>) -> Option<&'static str>,
-    /// Of each list one key must be set.
+    /// At least one key of each list must be set.
     pub(crate) needs: &'static [&'static [&'static str]],
-    /// The default.
+    /// Default for `send_resolved`.
     pub(crate) send_resolved: bool,
-    /// The least time between two messages that the service puts up with.
+    /// Minimum time between two notifications, to stay within the service's rate limit.
     pub(crate) pace: Millis,
     pub(crate) send: fn(&Post) -> BoxFuture<'_, Sent>,
 }

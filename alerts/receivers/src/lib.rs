@@ -1,9 +1,9 @@
-//! The ways to reach people, configured as in Alertmanager. Each kind is one file in `kinds/`.
+//! Notification integrations, configured as in Alertmanager. Each kind is one file in `kinds/`.
 //!
 //! Invariants:
-//! - an outcome is "not sent" only if the receiver cannot have the message;
-//! - if the template of a text fails or prints nothing, the default text is sent, and says so;
-//! - no error holds a URL or a secret.
+//! - an outcome is "not sent" only if the receiver cannot have received the notification;
+//! - if a text's template fails or renders nothing, the default text is sent and the failure is reported;
+//! - no error contains a URL or a secret.
 
 mod check;
 mod declared;
@@ -35,34 +35,34 @@ const MAX_TIMEOUT: Millis = Millis::from_secs(120);
 /// One entry of a receiver's `…_configs`.
 #[derive(Debug)]
 pub struct Integration {
-    /// What the desk knows of it.
+    /// Properties that the dispatcher needs.
     pub channel: Channel,
     kind: &'static Kind,
     settings: BTreeMap<&'static str, Setting>,
-    /// The keys that it has itself.
+    /// Keys set by the integration itself, as opposed to `global`.
     own: Vec<&'static str>,
     http: Http,
 }
 
-/// What receivers are read with.
+/// Context for decoding receivers.
 #[derive(Debug)]
 pub struct Reading<'a> {
-    /// Paths start here.
+    /// Base directory of relative paths.
     base: &'a Path,
     library: &'a Library,
-    /// What `global` says, by its keys.
+    /// Settings of `global`, by key.
     globals: BTreeMap<&'static str, Setting>,
     http: Http,
 }
 
 impl<'a> Reading<'a> {
-    /// One without `global`, for a file in `base`.
+    /// Creates a context with no `global` settings, for a file in `base`.
     #[must_use]
     pub fn new(base: &'a Path, library: &'a Library) -> Self {
         Self { base, library, globals: BTreeMap::new(), http: Http::default() }
     }
 
-    /// Takes in `global`, which is declared by [`GLOBAL`].
+    /// Decodes `global`, which is declared by [`GLOBAL`].
     pub fn globals(&mut self, table: &Table<'_>) {
         self.http = Http::decode(table, self.base).unwrap_or_default();
         for param in
@@ -73,7 +73,7 @@ impl<'a> Reading<'a> {
         }
     }
 
-    /// Reads the integrations of a receiver, which is declared by [`RECEIVER`].
+    /// Decodes the integrations of a receiver, which is declared by [`RECEIVER`].
     #[must_use]
     pub fn integrations(&self, table: &Table<'_>, receiver: &str) -> Vec<Arc<Integration>> {
         let mut all = Vec::new();
@@ -140,10 +140,11 @@ impl<'a> Reading<'a> {
     }
 }
 
-/// Reads a file with a secret or a certificate. It is read for each message, so that it may be renewed.
+/// Reads a secret or certificate file. Called for each notification, so that the file can be rotated.
 ///
 /// # Errors
-/// Names the file.
+///
+/// Fails if the file cannot be read. The error names the file.
 pub fn read(file: &Path) -> Result<String, String> {
     let text = std::fs::read_to_string(file).map_err(|why| format!("{}: {why}", file.display()))?;
     Ok(text.trim_start_matches('\u{feff}').trim().to_owned())

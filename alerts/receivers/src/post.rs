@@ -1,4 +1,4 @@
-//! A letter with its templates filled in, ready to be sent.
+//! A notification with its templates rendered, ready to be sent.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -19,21 +19,21 @@ use crate::{
 
 type Requests = Box<dyn Fn(Method, &str) -> RequestBuilder + Send + Sync>;
 
-/// One message.
+/// A rendered notification for one integration.
 pub struct Post {
     pub(crate) letter: Letter,
     pub(crate) integration: Arc<Integration>,
     pub(crate) external_url: String,
-    /// Where it is acknowledged; empty if nothing fires.
+    /// Acknowledgement URL; empty if no alert is firing.
     pub(crate) link: String,
     pub(crate) now: WallTime,
-    /// Why templates have failed, by their keys.
+    /// Template errors, by key.
     pub faults: BTreeMap<&'static str, String>,
     values: BTreeMap<&'static str, Value>,
     requests: Requests,
 }
 
-/// What all alerts of a letter have in common.
+/// Returns the labels or annotations shared by all alerts of a notification.
 pub(crate) fn common(letter: &Letter, of: impl Fn(&Alert) -> &Labels) -> Labels {
     let mut all = letter.alerts.iter().map(|(_, alert)| of(alert));
     let mut shared = all.next().cloned().unwrap_or_default();
@@ -45,7 +45,7 @@ pub(crate) fn status(is_firing: bool) -> &'static str {
     if is_firing { "firing" } else { "resolved" }
 }
 
-/// At most so many bytes, and a mark if that is not all.
+/// Truncates to at most `most` bytes, ending with an ellipsis if shortened.
 pub(crate) fn cut(text: &str, most: usize) -> String {
     if text.len() <= most {
         text.to_owned()
@@ -55,10 +55,11 @@ pub(crate) fn cut(text: &str, most: usize) -> String {
 }
 
 impl Post {
-    /// Fills in the templates and reads the secrets. It blocks, and needs a large stack.
+    /// Renders the templates and reads the secrets. Blocks, and needs a large stack.
     ///
     /// # Errors
-    /// Names the file that cannot be used.
+    ///
+    /// Fails if a file is unusable. The error names the file.
     pub fn new(
         integration: Arc<Integration>,
         letter: Letter,
@@ -100,7 +101,7 @@ impl Post {
         Ok(post)
     }
 
-    /// The incident's page in the dashboard; empty if the alert has none.
+    /// Returns the dashboard URL of the alert's incident; empty if it has none.
     pub(crate) fn incident_url(&self, alert: &Alert) -> String {
         match alert.incident {
             0 => String::new(),
@@ -108,7 +109,7 @@ impl Post {
         }
     }
 
-    /// The page of the message's incident, or the list of alerts if it has several.
+    /// Returns the dashboard URL of the incident, or of the alert list if there are several incidents.
     pub(crate) fn dashboard_url(&self) -> String {
         let mut alerts = self.letter.alerts.iter().map(|(_, alert)| alert);
         let only = alerts.next().filter(|first| {
@@ -125,7 +126,7 @@ impl Post {
         self.letter.alerts.iter().all(|(_, alert)| alert.is_removed)
     }
 
-    /// A title for the alerts of resources, whose common name says nothing; empty for others.
+    /// Returns a title for health alerts, whose shared name is uninformative; empty for other alerts.
     fn headline(&self) -> String {
         let part = |is_firing: bool| {
             let all = self.letter.alerts.iter().map(|(_, alert)| alert);
@@ -139,7 +140,7 @@ impl Post {
         [true, false].into_iter().filter_map(part).collect::<Vec<_>>().join("; ")
     }
 
-    /// What Alertmanager gives its templates, and our own fields.
+    /// Returns Alertmanager's template data, plus our own fields.
     fn data(&self) -> template::Value {
         let alerts = self.letter.alerts.iter().map(|(fingerprint, alert)| {
             fields([
@@ -175,15 +176,15 @@ impl Post {
         ])
     }
 
-    /// Sends it, and gives up at a deadline.
+    /// Sends the notification, giving up at `deadline`.
     pub async fn send(&self, deadline: Instant) -> Outcome {
         if Instant::now() >= deadline {
-            return Outcome::NotSent("its time was over before it could be sent".to_owned(), None);
+            return Outcome::NotSent("the timeout expired before the request could be sent".to_owned(), None);
         }
         match timeout_at(deadline, (self.integration.kind.send)(self)).await {
             Ok(outcome) => outcome.err().unwrap_or(Outcome::Sent),
             Err(_) => {
-                Outcome::Unknown(format!("no answer within {}", self.integration.channel.timeout))
+                Outcome::Unknown(format!("no response within {}", self.integration.channel.timeout))
             }
         }
     }
@@ -192,7 +193,7 @@ impl Post {
         self.letter.alerts.iter().any(|(_, alert)| alert.is_firing())
     }
 
-    /// The highest severity among its alerts, as far as it is one of the usual.
+    /// Returns the highest standard severity among the alerts, or `error` if there is none.
     pub(crate) fn severity(&self) -> &'static str {
         let counts = |alert: &Alert| alert.is_firing() == self.is_firing();
         let has = |wanted: &&str| {
@@ -208,23 +209,23 @@ impl Post {
         self.values.get(key).unwrap_or(&Value::Null)
     }
 
-    /// Empty if it is not set.
+    /// Returns a string setting; empty if unset.
     pub(crate) fn text(&self, key: &str) -> &str {
         self.value(key).as_str().unwrap_or_default()
     }
 
-    /// Those of a list; none if it is not set.
+    /// Returns the items of a list setting; empty if unset.
     pub(crate) fn items(&self, key: &str) -> impl Iterator<Item = &Value> {
         self.value(key).as_array().into_iter().flatten()
     }
 
-    /// Whether a text comes from a template that has no markup, so that it must be kept from becoming some.
+    /// True if the text comes from a built-in template without markup, so it must be escaped.
     pub(crate) fn is_plain(&self, key: &str) -> bool {
         matches!(self.integration.settings.get(key), Some(Setting::Template(_)))
             || self.has_failed(key)
     }
 
-    /// Whether the receiver itself has a key, and not `global`.
+    /// True if the integration sets the key itself instead of inheriting it from `global`.
     pub(crate) fn is_own(&self, key: &str) -> bool {
         self.integration.own.contains(&key)
     }
@@ -233,20 +234,21 @@ impl Post {
         self.faults.contains_key(key)
     }
 
-    /// What the reader should know first, as lines. A receiver that keeps our key shows no repeat.
+    /// Returns notices to prepend to the text, one per line. `keeps_key` omits the repeat notice for services that
+    /// deduplicate by our key.
     pub(crate) fn remarks(&self, keeps_key: bool) -> String {
         let remarks = [
             (self.letter.is_late, "This began and ended before you could be reached.\n"),
             (self.letter.may_repeat && !keeps_key, "This may be a repeat.\n"),
             (
                 self.faults.values().any(|why| why != BLANK),
-                "A template has failed, and the log says why. This is the usual text.\n",
+                "A template failed; see the log for the error. This is the default text.\n",
             ),
         ];
         remarks.into_iter().filter(|(holds, _)| *holds).map(|(_, remark)| remark).collect()
     }
 
-    /// Adds the values of these keys to an object, as far as they are set.
+    /// Copies the values of these keys into an object, skipping unset ones.
     pub(crate) fn copy(&self, keys: &[&str], into: &mut Value) {
         for key in keys.iter().filter(|key| !self.value(key).is_null() && self.value(key) != "") {
             into[*key] = self.value(key).clone();
@@ -257,12 +259,12 @@ impl Post {
         (self.requests)(method, url)
     }
 
-    /// Posts a document to the address of a key.
+    /// Posts JSON to the URL in the setting `key`.
     pub(crate) async fn post(&self, key: &str, body: &Value) -> Result<Answer, Outcome> {
         call(self.request(Method::POST, self.text(key)).json(body)).await
     }
 
-    /// The address of a key, with more path.
+    /// Appends `path` to the URL in the setting `key`.
     pub(crate) fn below(&self, key: &str, path: &str) -> String {
         format!("{}/{path}", self.text(key).trim_end_matches('/'))
     }

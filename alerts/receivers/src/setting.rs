@@ -18,7 +18,7 @@ use crate::{
     path, read,
 };
 
-/// The fault of a template whose output is blank.
+/// Error for a template whose output is blank.
 pub(crate) const BLANK: &str = "it printed nothing";
 
 #[derive(Debug, Clone)]
@@ -26,7 +26,7 @@ pub(crate) enum Setting {
     Plain(Value),
     File(PathBuf),
     Template(Template),
-    /// A template of the user's, the one to use if it fails, and the test for output that counts as a failure.
+    /// A custom template, its fallback, and a predicate for output that counts as a failure.
     OrElse(Box<Self>, Template, fn(&str) -> bool),
     List(Vec<Self>),
     Object(Vec<(String, Self)>),
@@ -64,7 +64,7 @@ impl Param {
         })
     }
 
-    /// The value or the file's name, as it is written.
+    /// Returns the raw value or file name.
     pub(crate) fn raw<'a>(&self, table: &Table<'a>) -> Option<&'a Value> {
         table.raw(self.key.name).or_else(|| table.raw(self.file?.name))
     }
@@ -97,7 +97,7 @@ impl Param {
         })
     }
 
-    /// The setting that `table` itself has.
+    /// Returns the setting from `table` itself, ignoring `global` and the default.
     pub(crate) fn read(
         &self,
         table: &Table<'_>,
@@ -149,7 +149,7 @@ impl Param {
     }
 }
 
-/// Tags alone show nothing, and Telegram rejects such a message.
+/// Tags alone render as nothing, and Telegram rejects such a message.
 fn is_blank_html(text: &str) -> bool {
     let mut pieces = text.split('<');
     let before = pieces.next().unwrap_or_default();
@@ -173,12 +173,12 @@ fn tree(value: &Value, reading: &Reading<'_>) -> Result<Setting, String> {
 }
 
 impl Setting {
-    /// Whether it is written as a blank text.
+    /// True if the setting is a literal blank string.
     pub(crate) fn is_empty(&self) -> bool {
         matches!(self, Self::Plain(Value::String(text)) if text.trim().is_empty())
     }
 
-    /// Its value for one message. A template that fails is told in `faults`.
+    /// Returns the value for one notification. Template errors are added to `faults`.
     pub(crate) fn value(
         &self,
         data: &template::Value,

@@ -9,7 +9,7 @@ use model::{Resource, ResourceId};
 
 use super::outage_level;
 
-/// So many consequences of a cause are named.
+/// Maximum number of affected resources listed for a cause.
 const MAX_NAMED: usize = 10;
 /// A longer chain of causes counts as a cycle.
 const MAX_DEPTH: usize = 100;
@@ -17,26 +17,26 @@ const MAX_DEPTH: usize = 100;
 /// Effect of a resource's dependencies on its alert.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(super) struct Standing {
-    /// The reason for suppressing it.
+    /// Reason why the alert is suppressed.
     pub(super) excuse: Option<String>,
-    /// The number of consequences that it pages for, and the most urgent of them.
+    /// Number of affected resources that the alert pages for, and the ids of the most urgent ones.
     pub(super) impact: (usize, Vec<String>),
-    /// The first of them that is critical.
+    /// First affected resource that is critical.
     pub(super) critical: Option<String>,
-    /// Its cause, if that does not page for it.
+    /// Description of the resource's cause, if the cause does not page on its behalf.
     pub(super) silent_cause: Option<String>,
 }
 
-/// The standing of each resource that has a cause or a consequence.
+/// Dependency effects of every resource that has a cause or is one.
 pub(super) struct Causes(BTreeMap<ResourceId, Standing>);
 
-/// The level of the `severity` label that a resource's owner has set.
+/// Returns the level of the `severity` label set by the resource's owner.
 fn fixed_level(row: &Resource) -> Option<Level> {
     let level = Level::of(row.spec.labels.get("severity")?);
     (level != Level::UNRANKED).then_some(level)
 }
 
-/// The level at which a resource would page by itself.
+/// Returns the level at which a resource would page on its own.
 fn urgency(row: &Resource) -> Level {
     outage_level(row).map_or(Level::UNRANKED, |own| fixed_level(row).unwrap_or(own))
 }
@@ -58,7 +58,7 @@ impl Causes {
                 continue;
             }
             all.entry(row.id().clone()).or_default().excuse =
-                cause_of(row).map(|cause| format!("it follows from {cause}"));
+                cause_of(row).map(|cause| format!("it is caused by {cause}"));
             let standing = all.entry(pager.clone()).or_default();
             standing.impact.0 += 1;
             standing
@@ -69,7 +69,7 @@ impl Causes {
                 standing.critical.get_or_insert_with(|| row.id().to_string());
             }
         }
-        // One that pages for others is not excused, though its own cause would have covered it alone.
+        // A resource that pages for others is not suppressed, even if its own cause would have covered it alone.
         for row in suppressed {
             let standing = all.entry(row.id().clone()).or_default();
             if standing.excuse.is_none() || standing.impact.0 > 0 {
@@ -88,13 +88,13 @@ impl Causes {
     }
 }
 
-/// The resource that pages for a suppressed one: its first cause, unless that would not page urgently enough. Then
-/// it is the furthest cause that would, or the resource itself.
+/// Returns the resource that pages for a suppressed one. This is the root cause, unless that would not page urgently
+/// enough. In that case it is the furthest cause that would, or else the resource itself.
 fn pager_of<'a>(row: &'a Resource, by_id: &BTreeMap<&ResourceId, &'a Resource>) -> &'a ResourceId {
     let next = |row: &&'a Resource| by_id.get(cause_of(row)?).copied();
     let chain: Vec<&Resource> = std::iter::successors(Some(row), next).take(MAX_DEPTH).collect();
     let Some(first) = chain.last().filter(|_| chain.len() < MAX_DEPTH) else { return row.id() };
-    // This cause has recovered, and its consequences have not heard of that yet.
+    // This cause has recovered, but the affected resources have not been updated yet.
     if let Some(recovered) = cause_of(first) {
         return recovered;
     }

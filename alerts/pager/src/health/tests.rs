@@ -1,4 +1,4 @@
-//! The path from health to notifications, with a clock, resources and a store that the test controls.
+//! Tests from resource health to notifications, with a simulated clock, resources and store.
 
 mod examples;
 mod model_test;
@@ -32,7 +32,7 @@ fn pagerduty(name: &str, key: &str) -> Value {
     json!({"name": name, "pagerduty_configs": [{"routing_key": key}]})
 }
 
-/// Groups wait 10 s, and are looked at every 5 minutes. The first receiver is the default.
+/// `group_wait` is 10 s and `group_interval` 5 minutes. The first receiver is the default.
 fn settings(mut config: Value) -> Settings {
     config["route"]["receiver"] = config["receivers"][0]["name"].clone();
     config["route"]["group_wait"] = json!("10s");
@@ -92,7 +92,7 @@ impl Simulation {
         Self { settings: settings(config), desk, health, rows, store, bytes_written: 0, now }
     }
 
-    /// Changes a resource, which is declared if it is new.
+    /// Modifies a resource, declaring it first if it is new.
     fn edit(&mut self, name: &str, change: impl FnOnce(&mut Resource)) {
         let now = self.now;
         let row = self.rows.entry(id(name)).or_insert_with(|| Arc::new(declared(name, now)));
@@ -111,7 +111,7 @@ impl Simulation {
         });
     }
 
-    /// UNKNOWN means that its source has gone blind, MAINTENANCE that the source shows it by itself.
+    /// UNKNOWN simulates a failing source, and MAINTENANCE a source that reports unannounced maintenance.
     fn set(&mut self, name: &str, status: HealthStatus) {
         let fault = Fault::new("state", "as the test says").then(Millis(0), status);
         let input = match status {
@@ -157,7 +157,7 @@ impl Simulation {
         self.desk.read_silences(&Vec::from_iter(self.store.clone()));
     }
 
-    /// The open incident of a resource.
+    /// Returns the open incident of a resource.
     fn incident(&self, name: &str) -> Option<&alerts::Incident> {
         self.desk
             .incidents()
@@ -180,7 +180,7 @@ impl Simulation {
         self.desk.retry(true);
     }
 
-    /// Loses all that is not stored.
+    /// Simulates a failover, which loses all unstored state.
     fn fail_over(&mut self) {
         let (desk, unread) =
             Desk::open(&Vec::from_iter(self.store.clone()), &self.settings.plan, self.now);
@@ -197,7 +197,7 @@ impl Simulation {
         }
     }
 
-    /// One pass of the leader, so many seconds later.
+    /// Advances the clock by `seconds` and runs one pass of the leader.
     fn step(&mut self, seconds: u64) -> Vec<Letter> {
         self.now = self.now.after(Millis::from_secs(seconds));
         let unhealthy = self.rows.values().filter(|row| row.status() != HealthStatus::Healthy);
@@ -214,7 +214,7 @@ impl Simulation {
         letters
     }
 
-    /// The messages of so many seconds, which all arrive.
+    /// Runs for `seconds` and returns the notifications, all of which are delivered.
     fn run(&mut self, seconds: u64) -> Vec<Letter> {
         let mut all = Vec::new();
         for _ in 0..seconds {
@@ -227,7 +227,7 @@ impl Simulation {
         all
     }
 
-    /// The same as sorted lines.
+    /// Like `run`, but returns sorted lines.
     fn lines(&mut self, seconds: u64) -> Vec<String> {
         let mut lines: Vec<_> = self.run(seconds).iter().map(line).collect();
         lines.sort();
@@ -235,7 +235,7 @@ impl Simulation {
     }
 }
 
-/// A message as a line such as `chat +db:critical -web`.
+/// Formats a notification as a line such as `chat +db:critical -web`.
 fn line(letter: &Letter) -> String {
     let one = |(_, alert): &(_, alerts::Alert)| {
         let name = alert.label("resource_id").trim_start_matches("host:");
@@ -278,7 +278,7 @@ fn declared(name: &str, now: Now) -> Resource {
     }
 }
 
-/// Makes it a resource with this check.
+/// Returns an edit that sets the check of a resource.
 fn check(kind: &'static str, document: Value, runs: Runs) -> impl FnOnce(&mut Resource) {
     move |row| {
         row.spec = Arc::new(ResourceSpec {

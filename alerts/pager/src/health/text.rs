@@ -1,4 +1,4 @@
-//! Labels and annotations of the alerts of resources.
+//! Labels and annotations of health alerts.
 
 use alerts::{Alert, HEALTH, Labels, Level, NAME, human_duration, labels};
 use model::{Resource, WallTime};
@@ -7,10 +7,10 @@ use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use super::causes::Standing;
 use crate::Settings;
 
-/// The keys by which kinds of check name what they probe.
+/// Keys that name the probe target in the various check kinds.
 const TARGET_KEYS: [&str; 4] = ["url", "address", "host", "name"];
 
-/// `level` is that of its outage; none for the alert that it cannot be checked.
+/// `level` is the severity of the outage, or `None` for the alert that the resource cannot be checked.
 pub(super) fn labels_of(
     row: &Resource,
     level: Option<Level>,
@@ -41,7 +41,8 @@ pub(super) fn labels_of(
     all
 }
 
-/// [`history::label_name`] renames a label that has the name of a field, and routes would not find it.
+/// Falls back to the label because [`history::label_name`] renames a label that has a field's name, so routes would not
+/// match it.
 fn field_or_label<'a>(field: Option<&'a str>, row: &'a Resource, name: &str) -> &'a str {
     field.or_else(|| Some(row.spec.labels.get(name)?)).unwrap_or_default()
 }
@@ -77,7 +78,7 @@ pub(super) fn annotations(row: &Resource, standing: &Standing) -> Labels {
     ])
 }
 
-/// The annotations of an alert whose resource has recovered or was removed.
+/// Returns the annotations of an alert whose resource has recovered or was removed.
 pub(super) fn ending(alert: &Alert, is_removed: bool, now: WallTime) -> Labels {
     let what = match alert.label("health_status") {
         _ if is_removed => "was removed from monitoring, still failing",
@@ -95,7 +96,7 @@ pub(super) fn ending(alert: &Alert, is_removed: bool, now: WallTime) -> Labels {
     all
 }
 
-/// An id as a part of the dashboard's address.
+/// Percent-encodes an id for use in a dashboard URL.
 pub(super) fn path_segment(id: &str) -> impl std::fmt::Display {
     const KEPT: &AsciiSet =
         &NON_ALPHANUMERIC.remove(b':').remove(b'-').remove(b'_').remove(b'.').remove(b'@');

@@ -1,6 +1,6 @@
-//! Mail, by SMTP. The messages of a group make one thread.
+//! Email over SMTP. The notifications of a group form one thread.
 //!
-//! Invariant: a recipient that is malformed, unknown or deferred does not keep the mail from the others.
+//! Invariant: a malformed, unknown or deferred recipient does not block delivery to the others.
 
 mod deferred;
 mod smtp;
@@ -104,7 +104,7 @@ async fn send(post: &Post) -> Sent {
         );
     }
     let mail = mail(post, to)
-        .map_err(|why| Outcome::Refused(format!("the mail cannot be made: {why}")))?;
+        .map_err(|why| Outcome::Refused(format!("cannot build the email: {why}")))?;
     let delivery = smtp::Delivery::new(post, &mail);
     // This message supersedes the previous one, which must not arrive after it.
     deferred::cancel(channel, &post.letter.group_id);
@@ -113,7 +113,7 @@ async fn send(post: &Post) -> Sent {
     Ok(())
 }
 
-/// The valid mailboxes of a list, and its malformed entries.
+/// Splits a list into valid mailboxes and malformed entries.
 fn recipients(list: &str) -> (Vec<Mailbox>, Vec<&str>) {
     let mut is_quoted = false;
     let entries = list.split(|found| {
@@ -136,7 +136,8 @@ fn recipients(list: &str) -> (Vec<Mailbox>, Vec<&str>) {
 fn check_to(list: &str) -> Result<(), String> {
     match recipients(list) {
         (_, malformed) if !malformed.is_empty() => Err(format!(
-            "{:?} is no mail address, and gets no mail; expected such as ann@example.net, Bob <bob@example.net>",
+            "{:?} is not a valid mail address and is skipped; expected a list such as ann@example.net, Bob \
+             <bob@example.net>",
             cut(malformed[0], 100)
         )),
         (valid, _) => expect(!valid.is_empty(), "at least one mail address"),
@@ -151,7 +152,7 @@ fn check_from(from: &str) -> Result<(), String> {
     expect(from.parse::<Mailbox>().is_ok(), &what)
 }
 
-/// The id that the messages of a group refer to; none if `threading` is turned off.
+/// Returns the id that a group's messages refer to, or `None` if `threading` is disabled.
 fn thread(post: &Post) -> Option<String> {
     let threading = post.value("threading");
     if alerts::truth(&threading["enabled"]) == Ok(false) {
@@ -169,7 +170,7 @@ fn mail(post: &Post, to: Vec<Mailbox>) -> Result<Message, Fault> {
     if to.is_empty() {
         return Err("`to` has no valid mail address".into());
     }
-    // Whatever `headers` say.
+    // Set explicitly, so that `headers` cannot change the envelope.
     let envelope =
         Envelope::new(Some(from.email.clone()), to.iter().map(|one| one.email.clone()).collect())?;
     let mut builder = Message::builder()
@@ -190,7 +191,7 @@ fn mail(post: &Post, to: Vec<Mailbox>) -> Result<Message, Fault> {
     let own = own.filter(|(name, value)| {
         !name.eq_ignore_ascii_case("from") || value.parse::<Mailbox>().is_ok()
     });
-    // So that no notice of absence is sent back (RFC 3834).
+    // Suppresses out-of-office replies (RFC 3834).
     for (name, value) in [("Auto-Submitted", "auto-generated")]
         .into_iter()
         .chain(own)
@@ -203,7 +204,7 @@ fn mail(post: &Post, to: Vec<Mailbox>) -> Result<Message, Fault> {
     }
     let remarks = post.remarks(false);
     let text = SinglePart::plain(format!("{remarks}{}", post.text("text")));
-    // Readers show the HTML if there is some, which would hide a text of the user's.
+    // Mail clients prefer the HTML part, so the default HTML would hide a custom text.
     if post.text("html").trim().is_empty() || post.is_plain("html") && !post.is_plain("text") {
         return Ok(builder.singlepart(text)?);
     }

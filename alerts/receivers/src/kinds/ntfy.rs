@@ -1,4 +1,4 @@
-//! ntfy. Each message of a group replaces the one before.
+//! Integration for ntfy. Each notification of a group replaces the previous one.
 
 use model::{Millis, kind::Key};
 use reqwest::Method;
@@ -62,7 +62,7 @@ async fn send(post: &Post) -> Sent {
             .json(&body),
     )
     .await?;
-    // Too many just now, or for today.
+    // Error codes for the request rate limit and the daily quota.
     let asked =
         [(42_901, 5), (42_908, 3_600)].into_iter().find(|(code, _)| answer.json()["code"] == *code);
     answer.retry_after = asked.map(|(_, seconds)| wait(seconds)).or(answer.retry_after);

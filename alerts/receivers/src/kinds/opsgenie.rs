@@ -1,6 +1,7 @@
-//! Opsgenie, and Jira Service Management, which has the same API under another `api_url`.
+//! Integration for Opsgenie, and for Jira Service Management, which has the same API under another `api_url`.
 //!
-//! Creating an alert whose alias is open only counts it again, so new text and priority need requests of their own.
+//! Creating an alert whose alias is open only increments its count, so text and priority are updated by separate
+//! requests.
 
 use std::time::Duration;
 
@@ -61,7 +62,7 @@ pub(super) const KIND: Kind = Kind {
     send: |post| Box::pin(send(post)),
 };
 
-/// The pauses before each question what has become of a request, in milliseconds.
+/// Delays before each poll of a request's status, in milliseconds.
 const PAUSES: [u64; 3] = [200, 600, 1_200];
 
 fn request(post: &Post, method: Method, path: &str) -> RequestBuilder {
@@ -82,7 +83,7 @@ async fn send(post: &Post) -> Sent {
         &format!("/{}/close?identifierType=alias", post.letter.group_id),
     );
     match processed(post, close.json(&json!({"source": cut(post.text("source"), 100)}))).await {
-        // Somebody has closed it there.
+        // The alert was already closed in Opsgenie.
         Err(Outcome::Refused(why))
             if ["does not exist", "already closed", "no open alert"]
                 .iter()
@@ -96,10 +97,10 @@ async fn send(post: &Post) -> Sent {
 
 async fn create_or_update(post: &Post) -> Sent {
     let (alias, alert) = (&post.letter.group_id, alert(post));
-    // A lookup that fails must not cost the page.
+    // A failed lookup must not prevent the page.
     let lookup = request(post, Method::GET, &format!("/{alias}?identifierType=alias"));
     let found = call(lookup.timeout(Duration::from_secs(1))).await.ok();
-    // Also if it was open: somebody may have closed it since.
+    // Create it even if it was open: a user may have closed it since the lookup.
     processed(post, request(post, Method::POST, "").json(&alert)).await?;
     let open = found.as_ref().map(|found| found.json()["data"].take()).unwrap_or_default();
     if found.is_some_and(|found| found.status == 404) || open["status"] == "closed" {
@@ -108,7 +109,7 @@ async fn create_or_update(post: &Post) -> Sent {
     for field in outdated(post, &alert, &open) {
         let update = request(post, Method::PUT, &format!("/{alias}/{field}?identifierType=alias"));
         match call(update.json(&json!({field: alert[field]}))).await?.accepted() {
-            // The alert is there, and a retry would be rejected too.
+            // The alert exists, and a retry would be rejected too.
             Err(Outcome::Refused(why)) => {
                 let channel = &post.integration.channel.name;
                 warn!(
@@ -124,7 +125,8 @@ async fn create_or_update(post: &Post) -> Sent {
     Ok(())
 }
 
-/// The fields to update. If the open alert could not be read, only those that the configuration asks for.
+/// Returns the fields to update. If the open alert could not be read, returns only those that the configuration
+/// requests.
 fn outdated(post: &Post, alert: &Value, open: &Value) -> Vec<&'static str> {
     let is_known = open["message"].is_string();
     let is_raised = match (alert["priority"].as_str(), open["priority"].as_str()) {
@@ -149,7 +151,8 @@ fn priority(text: &str) -> Option<&'static str> {
     ["P1", "P2", "P3", "P4", "P5"].into_iter().find(|known| text.trim().eq_ignore_ascii_case(known))
 }
 
-/// 202 says only that a request is queued. If its fate cannot be had, it counts as done.
+/// Sends a request and polls its status, because 202 only means "queued". If the status is unavailable, the request
+/// counts as successful.
 async fn processed(post: &Post, queued: RequestBuilder) -> Sent {
     let answer = call(queued).await?.accepted()?.json();
     let Some(id) = answer["requestId"]
@@ -169,7 +172,7 @@ async fn processed(post: &Post, queued: RequestBuilder) -> Sent {
             Some(true) => break,
             Some(false) => {
                 return Err(Outcome::Refused(format!(
-                    "queued, and then refused: {:.200}",
+                    "queued, and then rejected: {:.200}",
                     fate["status"].as_str().unwrap_or_default()
                 )));
             }
@@ -206,7 +209,7 @@ fn alert(post: &Post) -> Value {
     body
 }
 
-/// The common labels and the user's details, in at most 8,000 bytes. Long values are cut first.
+/// Returns the common labels and the custom details, in at most 8,000 bytes. Long values are truncated first.
 fn details(post: &Post) -> Value {
     let mut all = common(&post.letter, |alert| &alert.labels);
     for (name, value) in post.value("details").as_object().into_iter().flatten() {
@@ -223,7 +226,7 @@ fn details(post: &Post) -> Value {
     fitted.collect()
 }
 
-/// Alertmanager's type `teams` is a list of names. One that names nobody is none.
+/// Expands Alertmanager's type `teams`, which is a list of names. Drops a responder without an id or name.
 fn responders(written: &Value) -> Vec<Value> {
     let names = written["name"]
         .as_str()

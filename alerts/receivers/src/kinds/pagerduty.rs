@@ -1,4 +1,5 @@
-//! PagerDuty's Events API: version 2 for a `routing_key`, version 1 for a `service_key`. A group is one incident there.
+//! PagerDuty's Events API: version 2 for a `routing_key`, version 1 for a `service_key`. Each group is one PagerDuty
+//! incident.
 
 use alerts::Outcome;
 use model::{Millis, kind::Key};
@@ -62,13 +63,13 @@ pub(super) const KIND: Kind = Kind {
     send: |post| Box::pin(send(post)),
 };
 
-/// PagerDuty rejects events above 512 KB. The other fields are much smaller than the rest.
+/// PagerDuty rejects events above 512 KB. The remainder is ample for the other fields.
 const MAX_DETAILS: usize = 450_000;
-/// The most bytes of each of the details `alerts`, `firing` and `resolved`.
+/// Maximum size in bytes of each of the details `alerts`, `firing` and `resolved`.
 const MAX_LIST: usize = 100_000;
 
 async fn send(post: &Post) -> Sent {
-    // It drops the resolve of what it does not know.
+    // PagerDuty drops a resolve event for an unknown incident.
     if post.is_firing() || post.letter.is_late {
         event(post, "trigger").await?;
     }
@@ -146,14 +147,14 @@ fn severity(text: &str) -> Option<&'static str> {
         .find(|known| text.trim().eq_ignore_ascii_case(known))
 }
 
-/// An entry without a URL, such as the runbook of an alert that has none, gets the whole event rejected.
+/// Skips entries without a URL, such as a missing runbook link, for which PagerDuty would reject the whole event.
 fn with_url(post: &Post, key: &str, url: &str) -> impl Iterator<Item = Value> {
     post.items(key)
         .filter(move |one| one[url].as_str().is_some_and(|url| !url.trim().is_empty()))
         .cloned()
 }
 
-/// Our text, Alertmanager's default details, on which event rules match, and the user's.
+/// Returns our text, Alertmanager's default details (which event rules match on), and the custom details.
 fn details(post: &Post) -> Value {
     let mut details =
         json!({"alerts": format!("{}{}", post.remarks(true), cut(post.text("text"), MAX_LIST))});
@@ -176,7 +177,7 @@ fn details(post: &Post) -> Value {
     if size(&details) > MAX_DETAILS {
         let values = details.as_object_mut().into_iter().flat_map(|all| all.values_mut());
         let mut values: Vec<_> = values.collect();
-        // The short ones are those that rules match on.
+        // Prefer short values, because event rules match on those.
         values.sort_by_cached_key(|value| size(value));
         let mut bytes = 0;
         for value in values {

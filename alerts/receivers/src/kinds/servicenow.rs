@@ -1,7 +1,7 @@
-//! ServiceNow's Table API. A group is one incident there, found again by `correlation_id`.
+//! ServiceNow's Table API. Each group is one incident, looked up by `correlation_id`.
 //!
-//! Invariant: a firing alert never goes into a resolved incident, where nobody would see it. It gets a new one, because
-//! access rules often forbid reopening.
+//! Invariant: a firing alert is never added to a resolved incident, where it would go unnoticed. It gets a new
+//! incident, because access rules often forbid reopening.
 
 use alerts::Outcome;
 use model::{Millis, kind::Key};
@@ -61,7 +61,7 @@ async fn send(post: &Post) -> Sent {
     let change = if post.is_firing() {
         let mut change = json!({"short_description": title, "description": text});
         for (name, value) in fields(post) {
-            // 1 is the highest. Neither is lowered: somebody may have raised it.
+            // 1 is the highest. Neither field is ever lowered, because a user may have raised it.
             let is_raised = |new| number(&open[&name]).is_none_or(|old| new < old);
             if matches!(&*name, "urgency" | "impact") && number(&value).is_some_and(is_raised) {
                 change[name] = value;
@@ -83,7 +83,7 @@ async fn find_open(post: &Post, table: &str) -> Result<Option<Value>, Outcome> {
     let found =
         result(post.request(Method::GET, table).query(&query)).await.map_err(|outcome| {
             match outcome {
-                // A lookup changes nothing.
+                // A lookup has no side effects.
                 Outcome::Unknown(why) => Outcome::NotSent(why, None),
                 other => other,
             }
@@ -94,7 +94,7 @@ async fn find_open(post: &Post, table: &str) -> Result<Option<Value>, Outcome> {
     Ok(all.find(|incident| !number(&incident["state"]).is_some_and(has_ended)).cloned())
 }
 
-/// The user's fields, with an urgency that follows the severity unless they set one.
+/// Returns the custom fields. `urgency` is derived from the severity unless they set it.
 fn fields(post: &Post) -> Map<String, Value> {
     let mut all = post.value("fields").as_object().cloned().unwrap_or_default();
     all.retain(|_, value| value.as_str().is_none_or(|text| !text.trim().is_empty()));
@@ -111,7 +111,7 @@ fn id(record: &Value) -> Option<String> {
     record["sys_id"].as_str().filter(|id| id.chars().all(char::is_alphanumeric)).map(str::to_owned)
 }
 
-/// An instance that hibernates answers 200 with a page.
+/// Returns the `result` of a response. A hibernating instance responds with 200 and an HTML page instead.
 async fn result(request: RequestBuilder) -> Result<Value, Outcome> {
     let answer = call(request.header("Accept", "application/json")).await?.accepted()?;
     answer.json().get("result").cloned().ok_or_else(|| Outcome::NotSent(answer.told(), None))

@@ -1,4 +1,4 @@
-//! Slack, by an incoming webhook or by `chat.postMessage`.
+//! Integration for Slack, through an incoming webhook or `chat.postMessage`.
 
 use alerts::{BOOLEAN, Outcome};
 use model::{
@@ -77,12 +77,12 @@ pub(super) const KIND: Kind = Kind {
     send: |post| Box::pin(send(post)),
 };
 
-/// Errors of the API that pass.
+/// API errors that are transient.
 const PASSING: [&str; 4] =
     ["ratelimited", "rate_limited", "service_unavailable", "request_timeout"];
 
 async fn send(post: &Post) -> Sent {
-    // A receiver's own address comes before a token of `global`.
+    // A receiver's own URL takes precedence over a token from `global`.
     let has_token =
         !post.text("app_token").is_empty() && (post.is_own("app_token") || !post.is_own("api_url"));
     let request = if has_token {
@@ -93,7 +93,7 @@ async fn send(post: &Post) -> Sent {
     let answer = call(request.json(&body(post))).await?.accepted()?;
     let said = answer.json();
     match said["error"].as_str() {
-        // Servers that speak Slack's form may say nothing.
+        // Slack-compatible servers may return an empty body.
         _ if said["ok"] == true || matches!(answer.body.trim(), "ok" | "") => Ok(()),
         Some(error) if PASSING.contains(&error) => {
             Err(Outcome::NotSent(answer.told(), answer.retry_after))

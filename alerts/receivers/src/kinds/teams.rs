@@ -1,4 +1,5 @@
-//! Microsoft Teams, by the address of a workflow. It answers before it posts, so a failure of that is not seen.
+//! Integration for Microsoft Teams, through a workflow URL. The workflow responds before it posts, so a failure to post
+//! goes undetected.
 
 use alerts::Outcome;
 use model::{Millis, kind::Key};
@@ -32,7 +33,7 @@ pub(super) const KIND: Kind = Kind {
 };
 
 async fn send(post: &Post) -> Sent {
-    // Markdown means nothing in a run of text.
+    // Markdown is not interpreted in a `TextRun`.
     let block = |key: &str, mut run: Value| {
         run["wrap"] = json!(true);
         run["type"] = json!(if post.is_plain(key) { "TextRun" } else { "TextBlock" });
@@ -47,7 +48,7 @@ async fn send(post: &Post) -> Sent {
         "title",
         json!({"text": cut(post.text("title"), 1_000), "weight": "Bolder", "size": "Medium", "color": colour}),
     );
-    // A message has at most 28 KB, in which JSON may double a text.
+    // A message is limited to 28 KB, and JSON escaping may double the size of a text.
     let text = block(
         "text",
         json!({"text": format!("{}{}", post.remarks(false), cut(post.text("text"), 12_000))}),
@@ -59,7 +60,7 @@ async fn send(post: &Post) -> Sent {
     let card = json!({"type": "AdaptiveCard", "version": "1.2", "body": [title, text], "actions": actions, "msteams": {"width": "full"}});
     let body = json!({"type": "message", "attachments": [{"contentType": "application/vnd.microsoft.card.adaptive", "content": card}]});
     let answer = post.post("webhook_url", &body).await?.accepted()?;
-    // Connectors tell a failure with 200.
+    // Connectors report failures with status 200.
     if answer.body.contains("HTTP error") {
         Err(Outcome::NotSent(answer.told(), None))
     } else {

@@ -55,7 +55,7 @@ async fn send(post: &Post) -> Sent {
     let mode = Some(post.text("parse_mode"))
         .filter(|mode| *mode == "HTML" || !mode.is_empty() && !post.is_plain("message"));
     let mut answer = message(post, mode).await?;
-    // Markup that is wrong, or was cut in two, must not cost the message.
+    // Invalid or truncated markup must not prevent delivery.
     if answer.status == 400 && answer.body.contains("parse entities") {
         answer = message(post, None).await?;
     }

@@ -1,4 +1,4 @@
-//! Version 4 of Alertmanager's webhook, with the id of Standard Webhooks.
+//! Version 4 of Alertmanager's webhook format, with the id header of Standard Webhooks.
 
 use alerts::{Alert, Fingerprint};
 use model::{Millis, kind::Key};

@@ -1,4 +1,4 @@
-//! One situation each.
+//! Example-based tests, one scenario each.
 
 use std::collections::BTreeSet;
 
@@ -119,7 +119,7 @@ fn edits_of_labels_routes_and_receivers_neither_page_again_nor_leave_an_incident
         assert_eq!(sim.lines(400), NONE);
     }
     sim.reload(config("renamed", "b", "alertname"));
-    assert_eq!(sim.lines(5), ["renamed +db:critical"], "another service has not heard of it");
+    assert_eq!(sim.lines(5), ["renamed +db:critical"], "the new service has not been notified yet");
     sim.reload(json!({"receivers": [{"name": "nobody"}]}));
     sim.set("db", Healthy);
     let ends = sim.run(300);

@@ -1,5 +1,5 @@
-//! Random histories of health, label edits, reloads, silences, acknowledgements, failed attempts and failovers. They
-//! are judged by what the receivers have been sent, and by the true state of the resources.
+//! Random histories of health changes, label edits, reloads, silences, acknowledgements, failed attempts and failovers.
+//! The notifications that receivers got are checked against the true state of the resources.
 
 use alerts::Level;
 use rand::{RngExt, SeedableRng, rngs::StdRng, seq::IndexedRandom};
@@ -8,22 +8,22 @@ use super::*;
 
 const NAMES: [&str; 4] = ["a", "b", "c", "d"];
 const STEP_SECONDS: u64 = 3;
-/// An outage must be notified this long after its last change. It is well below `group_interval`.
+/// An outage must be notified within this time of its last change. It is well below `group_interval`.
 const NOTIFY_WITHIN: Millis = Millis::from_secs(90);
-/// An improved outage stays with those who were paged for it.
+/// Time for which an improved outage stays with the receivers that were paged for it.
 const IMPROVEMENT_HOLD: Millis = Millis::from_secs(300);
 
 /// The level of each alert that is open at a receiver, by destination, key and resource.
 type Beliefs = BTreeMap<(String, String, String), Level>;
 
-/// The facts about a resource that the rules need.
+/// Ground truth about a resource, for checking the invariants.
 #[derive(Default, Clone, Copy)]
 struct Truth {
     changed: ShardTime,
     silenced_until: ShardTime,
-    /// The last moment at which its outage was critical.
+    /// Last time at which the outage was critical.
     critical: Option<ShardTime>,
-    /// It was acknowledged while critical, and has stayed so.
+    /// True if it was acknowledged while critical and has stayed critical.
     is_acknowledged: bool,
 }
 
@@ -109,13 +109,13 @@ impl History {
         self.trace(&event);
     }
 
-    /// The test runner shows this for a history that fails.
+    /// Prints an event. The test runner shows the output if the history fails.
     #[expect(clippy::print_stdout, reason = "it is captured")]
     fn trace(&self, event: &str) {
         println!("{:5} s  {event}", self.sim.now.time.0 / 1_000);
     }
 
-    /// Checks a message, and updates the alerts that are open at its receiver.
+    /// Checks a notification, and updates the alerts that are open at its receiver.
     fn receive(&mut self, letter: &Letter) -> Result<(), String> {
         let channel = &self.sim.settings.integrations[&letter.receipt.channel].channel;
         let key = |resource: &str| {
@@ -144,7 +144,7 @@ impl History {
         Ok(())
     }
 
-    /// An outage that has been steady and unmuted is known to the receiver of its route.
+    /// Checks that a steady, unmuted outage has reached the receiver of its route.
     fn check(&mut self, name: &'static str) -> Result<(), String> {
         let (now, status) = (self.sim.now.time, self.status(name));
         let truth = self.truths.entry(name).or_default();
@@ -189,7 +189,7 @@ impl History {
         if is_known {
             Ok(())
         } else {
-            Err(format!("{name} is {status}, and its receiver does not know"))
+            Err(format!("{name} is {status}, but its receiver was not notified"))
         }
     }
 
@@ -221,7 +221,7 @@ impl History {
     }
 }
 
-/// Returns how often the rule for notifications applied.
+/// Runs one history, and returns how often a notification was required.
 fn run(seed: u64) -> Result<usize, String> {
     let mut random = StdRng::seed_from_u64(seed);
     let sim = Simulation::new(random_config(&mut random));
@@ -233,7 +233,7 @@ fn run(seed: u64) -> Result<usize, String> {
     (0..130).try_for_each(|_| history.step(true))?;
     match history.beliefs.first_key_value() {
         Some(((_, _, resource), _)) => {
-            Err(format!("a receiver still believes that {resource} is down"))
+            Err(format!("{resource} is still firing at a receiver"))
         }
         None => Ok(history.checked),
     }

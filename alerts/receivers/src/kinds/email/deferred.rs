@@ -1,7 +1,7 @@
-//! Retries for the recipients that a server deferred (greylisting, a full mailbox) while it accepted others.
+//! Retries for recipients that a server deferred (greylisting, a full mailbox) while it accepted others.
 //!
-//! The notification counts as sent, since a retry of all of it would mail the others again. These retries are therefore
-//! only in memory: they survive a reload, but not a restart.
+//! The notification counts as sent, because retrying all of it would mail the other recipients again. These retries are
+//! therefore only in memory: they survive a reload, but not a restart.
 
 use std::{
     collections::BTreeMap,
@@ -20,13 +20,13 @@ use tracing::{info, warn};
 
 use super::smtp::Delivery;
 
-/// The most mails that wait for a retry.
+/// Maximum number of mails waiting for a retry.
 const MAX_PENDING: usize = 256;
 const BACKOFF: Backoff = Backoff::new(Duration::from_secs(1), Duration::from_secs(64));
 /// With [`BACKOFF`], this is about half an hour.
 const MAX_RETRIES: u32 = 34;
 
-/// By channel and group.
+/// Retry tasks by integration and group.
 static PENDING: Mutex<BTreeMap<(String, String), AbortHandle>> = Mutex::new(BTreeMap::new());
 
 /// Stops the retries of a group's previous mail.
@@ -67,6 +67,6 @@ async fn run(delivery: Delivery, mut to: Vec<Address>) {
 
 fn give_up(delivery: &Delivery, to: &[Address], why: &str) {
     for recipient in to {
-        warn!(channel = delivery.channel, %recipient, why, "gave up a mail for one recipient");
+        warn!(channel = delivery.channel, %recipient, why, "gave up delivering a mail to a recipient");
     }
 }

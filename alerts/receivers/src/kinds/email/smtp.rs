@@ -58,7 +58,8 @@ impl Delivery {
     /// Sends the mail to the recipients that the server accepts, and returns those that it deferred with 4xx.
     ///
     /// # Errors
-    /// No recipient is known to have the mail.
+    ///
+    /// Fails if no recipient is known to have received the mail.
     pub(super) async fn attempt(&self, to: &[Address]) -> Result<Vec<Address>, Outcome> {
         let preparing = async {
             let mut connection = self.connect().await?;
@@ -66,7 +67,7 @@ impl Delivery {
             connection.command(Data).await.map_err(|why| failed(&why))?;
             Ok::<_, Outcome>((connection, deferred))
         };
-        // It ends before the attempt's deadline, which would leave the outcome unknown.
+        // Times out before the attempt's deadline, which would leave the outcome unknown.
         let (mut connection, deferred) =
             timeout(self.timeout * 9 / 10, Box::pin(preparing)).await.map_err(|_| {
                 Outcome::NotSent(
@@ -75,11 +76,11 @@ impl Delivery {
                     None,
                 )
             })??;
-        // Without a response to the end of the text, the server may have it (RFC 1047).
+        // Without a response to the end of the data, the server may have accepted the mail (RFC 1047).
         connection.message(&self.content).await.map_err(|why| {
             if why.status().is_some() { failed(&why) } else { Outcome::Unknown(why.to_string()) }
         })?;
-        // It has the mail, whatever it responds to this.
+        // The mail is accepted regardless of the response to QUIT.
         let _ = timeout(Duration::from_millis(200), connection.quit()).await;
         Ok(deferred)
     }
@@ -135,7 +136,7 @@ impl Delivery {
         };
         let is_implicit = self.implicit_tls.unwrap_or(port == "465");
         let implicit = is_implicit.then(tls).transpose()?;
-        // For each IP address, so that the next one is tried if the first is unreachable.
+        // Per IP address, so that the next one is tried if the first is unreachable.
         let per_address = Some(self.timeout / 2);
         let mut connection = AsyncSmtpConnection::connect_tokio1(
             &*self.smarthost,
@@ -149,7 +150,7 @@ impl Delivery {
         if !is_implicit && self.require_tls {
             if !connection.can_starttls() {
                 return Err(Outcome::Refused(
-                    "the mail server offers no STARTTLS; set require_tls to false to do without"
+                    "the mail server offers no STARTTLS; set require_tls to false to send without encryption"
                         .to_owned(),
                 ));
             }
