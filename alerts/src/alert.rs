@@ -1,4 +1,4 @@
-//! One alert, from the first sign to its end.
+//! Lifecycle of one alert: pending, firing, resolved.
 
 use std::borrow::Cow;
 
@@ -7,10 +7,10 @@ use serde::{Deserialize, Serialize};
 
 use crate::{Fingerprint, Labels, NAME, Now, labels, labels::value};
 
-/// The name of the alerts that the health of resources raises.
+/// The `alertname` of health alerts.
 pub const HEALTH: &str = "BellwetherHealth";
 
-/// Evaluations are meant for multiples of their interval, and the two clocks do not tick together.
+/// Tolerance for timers: evaluations are scheduled at multiples of their interval, and the two clocks drift apart.
 const JITTER: Millis = Millis(50);
 
 /// Urgency of an alert. A rise is notified, a fall is not.
@@ -40,12 +40,12 @@ impl Level {
     }
 }
 
-/// Marks an alert as the outage of a resource, which is notified and escalated apart from earlier outages.
+/// Marks an alert as the outage of a resource, which is notified and escalated separately from earlier outages.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Outage {
     /// Follows the resource's health even if its owner has fixed the `severity` label.
     pub level: Level,
-    /// Start of the outage, which precedes firing by the hold time.
+    /// Start of the outage, which precedes firing by the pending time.
     pub since: WallTime,
 }
 
@@ -55,87 +55,87 @@ pub fn resource_subject(resource: &str, is_outage: bool) -> Fingerprint {
     Fingerprint::of(&labels([(if is_outage { "outage" } else { "unchecked" }, resource)]))
 }
 
-/// What is wrong now, by a rule or by the health of a resource.
+/// An alert that should be active now, according to a rule or the health of a resource.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct Wanted {
-    /// What tells it from others.
+    /// Identifying labels.
     pub labels: Labels,
-    /// What describes it.
+    /// Descriptive annotations.
     pub annotations: Labels,
-    /// The value of its rule's query.
+    /// Value of the rule's query.
     pub value: String,
-    /// Where to look.
+    /// Generator URL.
     pub link: String,
-    /// How long it must last to fire.
+    /// Time that the alert stays pending before it fires (`for`).
     pub hold: Millis,
-    /// Why nobody is to be told: it follows from something else, or is in maintenance.
+    /// Reason why notifications are suppressed: another resource is the cause, or maintenance is in progress.
     pub excuse: Option<String>,
-    /// For so long after an excuse it may still go away.
+    /// Time to recover after the suppression ends, before the alert is notified.
     pub grace: Millis,
-    /// Identifies the alert across changes of its labels. Without it, other labels make another alert.
+    /// Identifies the alert across label changes. Without it, different labels make a different alert.
     pub subject: Option<Fingerprint>,
     /// Set for the outage of a resource.
     pub outage: Option<Outage>,
-    /// How many resources follow from it, and the first of them.
+    /// Number of resources affected by this one, and the first few ids.
     pub impact: (usize, Vec<String>),
 }
 
-/// An alert that a client has sent.
+/// An alert posted by a client.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Posted {
-    /// What tells it from others.
+    /// Identifying labels.
     pub labels: Labels,
-    /// What describes it.
+    /// Descriptive annotations.
     pub annotations: Labels,
-    /// Where to look.
+    /// Generator URL.
     pub link: String,
-    /// Since when it fires.
+    /// Time at which it started firing.
     pub starts_at: WallTime,
-    /// For how long it was to go on when it was sent; zero if it has ended.
+    /// Remaining validity when it was posted; zero if it is resolved.
     pub lasts: Millis,
 }
 
-/// An alert. After its end it stays until all have been told.
+/// An alert. After it is resolved, it is retained until all receivers have been notified.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Alert {
-    /// What tells it from others.
+    /// Identifying labels.
     pub labels: Labels,
-    /// What describes it.
+    /// Descriptive annotations.
     pub annotations: Labels,
-    /// The value of its rule's query.
+    /// Value of the rule's query.
     pub value: String,
-    /// Where to look.
+    /// Generator URL.
     pub link: String,
-    /// Who raises it.
+    /// The rule or subsystem that raises it.
     pub origin: String,
-    /// Since when it is wanted; absent if it is not.
+    /// Time at which it became active; `None` if it is neither pending nor firing.
     pub active: Option<Now>,
-    /// How long it must be wanted to fire.
+    /// Time that it stays pending before it fires (`for`).
     pub hold: Millis,
-    /// When it last began to fire.
+    /// Time at which it last started firing.
     pub fired: Option<Now>,
-    /// When that ended.
+    /// Time at which it was resolved.
     pub ended: Option<Now>,
-    /// When it ends unless it is wanted again.
+    /// Time at which it resolves unless it is raised again.
     pub expires: Option<Now>,
     /// See [`Wanted::excuse`].
     pub excuse: Option<String>,
-    /// Who has acknowledged it.
+    /// User who acknowledged it.
     pub taken_by: Option<String>,
-    /// The incident that it belongs to; 0 until it fires.
+    /// Id of its incident; 0 until it fires.
     pub incident: u64,
     pub(crate) excused_until: Option<ShardTime>,
     pub(crate) taken_until: Option<ShardTime>,
-    /// What muted it when the incident was last told of that.
+    /// Mute reason last recorded in the incident's timeline.
     pub(crate) hushed: Option<String>,
-    /// It ended because its resource or rule was removed, not because anything recovered.
+    /// True if it ended because its resource or rule was removed, not because of a recovery.
     #[serde(skip_serializing_if = "is_default")]
     pub is_removed: bool,
     /// Start of the outage; set only for the outage of a resource.
     #[serde(skip_serializing_if = "is_default")]
     pub outage_since: Option<WallTime>,
-    /// Highest level, until an improvement has lasted.
+    /// Peak level. It drops only after an improvement has lasted.
     pub level: Level,
     /// See [`Wanted::subject`].
     #[serde(skip_serializing_if = "is_default")]
@@ -143,8 +143,8 @@ pub struct Alert {
     /// Set while an outage is better than its `level`.
     #[serde(skip_serializing_if = "is_default")]
     pub(crate) improved: Option<Improvement>,
-    /// Value of the desk's sequence when it last got worse or was unmuted. Channels notified before that are
-    /// notified again.
+    /// The dispatcher's sequence number when the alert last got worse or was unmuted. Integrations notified before that
+    /// are notified again.
     #[serde(skip_serializing_if = "is_default")]
     pub(crate) sequence: u64,
     /// See [`crate::Desk::withhold_ends`].
@@ -155,7 +155,7 @@ pub struct Alert {
     pub(crate) lifetime: Option<Millis>,
 }
 
-/// An outage that has improved stays on its routes for a while, so that one that wavers does not page again.
+/// An improved outage stays on its routes for a while, so that a flapping one does not page again.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Improvement {
     pub(crate) since: ShardTime,
@@ -163,7 +163,7 @@ pub(crate) struct Improvement {
     pub(crate) level: Level,
     /// `severity` and `health_status` before the improvement.
     pub(crate) peak_labels: Labels,
-    /// A message has shown the lower level, so a relapse must be notified.
+    /// True if a notification has shown the lower level, so a relapse must be notified.
     pub(crate) was_sent: bool,
 }
 
@@ -172,7 +172,7 @@ fn is_default<T: Default + PartialEq>(value: &T) -> bool {
 }
 
 impl Alert {
-    /// Whether it fires.
+    /// True if the alert is firing.
     #[must_use]
     pub fn is_firing(&self) -> bool {
         self.fired.is_some() && self.ended.is_none()
@@ -189,7 +189,7 @@ impl Alert {
         self.outage_since.is_some()
     }
 
-    /// True if wanting it again unchanged would do nothing, because no hold or grace time is running.
+    /// True if raising it again unchanged would do nothing, because no pending or grace timer is running.
     #[must_use]
     pub fn is_steady(&self) -> bool {
         self.excused_until.is_none() && (self.is_firing() || self.excuse.is_some())
@@ -206,10 +206,10 @@ impl Alert {
         }
     }
 
-    /// Completes a stored record, which may be of version 0.2.0.
+    /// Fills in the derived fields of a stored record, which may come from version 0.2.0.
     pub(crate) fn restore(&mut self) {
         let is_of_resource = self.origin.starts_with("health/");
-        // Until the leader has seen how the resource is.
+        // Withheld until the leader has checked the resource's health.
         self.is_end_withheld = is_of_resource && self.ended.is_some();
         if self.level == Level::UNRANKED {
             self.level = Level::of(self.label("severity"));
@@ -222,7 +222,7 @@ impl Alert {
         }
     }
 
-    /// `firing`, `pending` or `resolved`.
+    /// Returns `firing`, `pending` or `resolved`.
     #[must_use]
     pub fn state(&self) -> &'static str {
         match self.active {
@@ -232,13 +232,13 @@ impl Alert {
         }
     }
 
-    /// The value of a label; empty if there is none.
+    /// Returns the value of a label; empty if it is missing.
     #[must_use]
     pub fn label(&self, name: &str) -> &str {
         value(&self.labels, name)
     }
 
-    /// What is wrong, in a line.
+    /// Returns a one-line description of the problem.
     #[must_use]
     pub fn summary(&self) -> &str {
         let told = ["summary", "description", "message"]
@@ -247,14 +247,14 @@ impl Alert {
         told.and_then(|text| text.lines().next()).unwrap_or_else(|| self.label(NAME))
     }
 
-    /// Start and end: of the outage, or else of firing.
+    /// Returns the start and end of the outage, or else of the firing period.
     #[must_use]
     pub fn times(&self) -> (WallTime, Option<WallTime>) {
         let began = self.outage_since.unwrap_or(self.fired.unwrap_or_default().wall);
         (began, self.ended.map(|ended| ended.wall))
     }
 
-    /// Takes in that it is wanted. Says whether a successor must know at once.
+    /// Marks the alert as active and updates it. Returns true if the change must be stored immediately.
     pub(crate) fn want(&mut self, wanted: Wanted, now: Now) -> bool {
         let before = (self.active, self.expires, self.excuse.clone(), self.excused_until);
         if self.active.is_none() {
@@ -273,7 +273,7 @@ impl Alert {
         before != (self.active, self.expires, self.excuse.clone(), self.excused_until)
     }
 
-    /// Whether it has waited long enough to fire.
+    /// True if the alert has been pending long enough to fire.
     pub(crate) fn is_due(&self, now: Now) -> bool {
         let has_lasted =
             self.active.is_some_and(|since| since.time.plus(self.hold) <= now.time.plus(JITTER));

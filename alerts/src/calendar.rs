@@ -44,16 +44,16 @@ const TIMES: &[Key] = &[
     Key::new("end_time", SCALAR, "End as HH:MM, exclusive.").required(),
 ];
 
-/// First and last, both included.
+/// Inclusive ranges.
 type Ranges = Vec<(i16, i16)>;
 
-/// Moments that meet all of its conditions. An empty list is none.
+/// The times that meet all of its conditions. An empty list imposes no condition.
 #[derive(Debug, Clone)]
 pub(crate) struct Interval {
     minutes: Ranges,
-    /// They may go round the end of the week.
+    /// Ranges may wrap around the end of the week.
     weekdays: Ranges,
-    /// Negative ones count from the end of the month.
+    /// Negative days count from the end of the month.
     days: Ranges,
     months: Ranges,
     years: Ranges,
@@ -67,14 +67,14 @@ impl Interval {
             if start? >= end? {
                 times.problem(
                     "end_time",
-                    "it must be after start_time; write two times for a night",
+                    "it must be after start_time; use two ranges to span midnight",
                 );
             }
             Some((start?, end? - 1))
         });
         let ranges = |key, read: &dyn Fn(&str) -> Option<i16>, example: &str| {
             let one = |text: &String| {
-                range(text, read, key == "weekdays").ok_or_else(|| format!("expected such as {example}, the first not after the last; found {text:.40?}"))
+                range(text, read, key == "weekdays").ok_or_else(|| format!("expected a value or ascending range such as {example}; found {text:.40?}"))
             };
             table
                 .parse(key, |all| texts(all)?.iter().map(one).collect::<Result<Ranges, _>>())
@@ -149,7 +149,7 @@ fn minute(value: &Value) -> Result<i16, String> {
         .ok_or_else(|| "expected a time from 00:00 to 24:00".to_owned())
 }
 
-/// Reads the name of a time zone.
+/// Parses the name of a time zone.
 pub(crate) fn zone(value: &Value) -> Result<TimeZone, String> {
     match &*word(value)? {
         // The default must work without a time zone database.
@@ -159,7 +159,7 @@ pub(crate) fn zone(value: &Value) -> Result<TimeZone, String> {
                 .to_owned())
         }
         name => TimeZone::get(name).map_err(|_| {
-            format!("{name:.40?} is no time zone; expected such as Europe/Berlin or UTC")
+            format!("{name:.40?} is not a time zone; expected a name such as Europe/Berlin or UTC")
         }),
     }
 }

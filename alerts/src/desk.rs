@@ -1,6 +1,6 @@
-//! All that alerting knows, as pages of a book: alerts, groups, incidents, silences.
+//! Alerting state (alerts, groups, incidents, silences), stored as key-value records.
 //!
-//! Invariant: pages are written in an order in which any beginning of a change leaves a desk that can go on.
+//! Invariant: records are written in an order such that a partly written change still leaves valid state.
 
 mod deliver;
 mod explain;
@@ -31,35 +31,36 @@ pub use hush::Hush;
 pub use notes::{Acknowledgement, Note};
 use outlet::Outlet;
 
-/// The most alerts that are pending, firing or not yet told as resolved.
+/// Maximum number of alerts that are pending, firing, or waiting for their resolved notification.
 pub const MOST_ALERTS: usize = 50_000;
-/// How many incidents are kept.
+/// Number of incidents retained.
 pub const INCIDENTS_KEPT: u64 = 10_000;
-/// An alert that has ended stays for so long, in which Alertmanagers are told so.
+/// Retention of resolved alerts, during which they are forwarded to external Alertmanagers.
 const AFTERMATH: Millis = Millis::from_secs(900);
-/// A channel that fails is not told of what ended so long ago; if room is short, of what ended before [`AFTERMATH`].
+/// Notifications to a failing integration are dropped for alerts resolved this long ago. Near the alert limit,
+/// [`AFTERMATH`] applies instead.
 const PATIENCE: Millis = Millis::from_secs(3 * 86_400);
 const SILENCES_KEPT: Millis = Millis::from_secs(5 * 86_400);
 /// After a gap this long, posted alerts may have been rejected meanwhile.
 const STALL: Millis = Millis::from_secs(15);
-/// Time that clients then get to post again: two evaluations of Prometheus, and a margin.
+/// Time that clients then get to post again: two Prometheus evaluations plus a margin.
 const REPOST_GRACE: Millis = Millis::from_secs(150);
-/// How often texts and values that have changed are stored, and what is over is forgotten.
+/// Interval at which changed annotations and values are stored and expired state is deleted.
 const TIDY: Millis = Millis::from_secs(5);
 
-/// What the keys of pages begin with.
+/// Key prefixes of the stored records.
 pub mod pages {
-    /// Any node writes these.
+    /// Silences. Any node may write them.
     pub const SILENCE: &str = "silence/";
-    /// Any node writes these, and the leader takes them.
+    /// Requests for the leader. Any node may write them, and the leader consumes them.
     pub const NOTE: &str = "note/";
     pub(super) const HEAD: &str = "head";
-    /// One for each alert.
+    /// One record per alert.
     pub const ALERT: &str = "alert/";
     pub(super) const GROUP: &str = "group/";
     pub(super) const INCIDENT: &str = "incident/";
 
-    /// The page by which queries see an alert that is not stored, and so has no incident.
+    /// Builds the record through which queries see an unstored alert, which has no incident.
     #[must_use]
     pub fn unstored(
         id: crate::Fingerprint,
@@ -68,14 +69,14 @@ pub mod pages {
         (format!("{ALERT}{id}"), super::page(&crate::Alert { incident: 0, ..alert.clone() }))
     }
 
-    /// The key under which an incident is filed.
+    /// Returns the key under which an incident is archived.
     #[must_use]
     pub fn filed(incident: u64) -> String {
         format!("{incident:020}")
     }
 }
 
-/// The state of alerting.
+/// Alerting state machine: groups, routes and mutes alerts, and schedules their notifications.
 #[derive(Debug, Default)]
 pub struct Desk {
     head: Head,
@@ -83,7 +84,7 @@ pub struct Desk {
     groups: BTreeMap<String, Group>,
     incidents: BTreeMap<u64, Incident>,
     silences: BTreeMap<String, (Arc<[u8]>, Silence, Matchers)>,
-    // What follows from those.
+    // Derived from the fields above.
     by_origin: BTreeMap<String, BTreeSet<Fingerprint>>,
     by_cause: BTreeMap<String, u64>,
     /// Each alert's id under the fingerprint of its current labels, and under its subject.
@@ -91,26 +92,26 @@ pub struct Desk {
     /// Orders changes of alerts and notifications; see [`Alert::sequence`].
     sequence: u64,
     hushed: BTreeMap<Fingerprint, Hush>,
-    /// Alerts that are to be routed: they have begun to fire, or their labels have changed.
+    /// Alerts that need routing, because they started firing or their labels changed.
     unplaced: BTreeSet<Fingerprint>,
-    /// Groups whose messages are not yet in the queues of `lines`.
+    /// Groups whose notifications are not yet queued in `lines`.
     owing: BTreeSet<String>,
     lines: BTreeMap<String, Line>,
     dirty: Dirty,
     tidied: ShardTime,
-    /// The term of the leader that runs it.
+    /// Term of the leader that runs this dispatcher.
     term: u64,
     led_since: ShardTime,
     advanced: Option<ShardTime>,
-    /// How many alerts found no room.
+    /// Number of alerts dropped at the alert limit.
     turned_away: u64,
 }
 
 #[derive(Debug, Default, Serialize, Deserialize)]
 struct Head {
-    /// The number of the last incident.
+    /// Id of the latest incident.
     incidents: u64,
-    /// The links that acknowledge are made with it.
+    /// Secret from which acknowledgement links are derived.
     secret: String,
 }
 
@@ -118,7 +119,7 @@ struct Head {
 struct Dirty {
     head: bool,
     alerts: BTreeSet<Fingerprint>,
-    /// Alerts of which only texts have changed.
+    /// Alerts with only cosmetic changes, such as to annotations or the value.
     texts: BTreeSet<Fingerprint>,
     groups: BTreeSet<String>,
     incidents: BTreeSet<u64>,
@@ -126,19 +127,19 @@ struct Dirty {
     deleted: Vec<String>,
 }
 
-/// What is to be stored, in this order.
+/// Changes to store, in field order.
 #[derive(Debug, Default)]
 pub struct Changes {
-    /// Incidents that are over.
+    /// Finished incidents to archive.
     pub filed: Vec<(String, Arc<[u8]>)>,
-    /// Open pages; one without a value is deleted.
+    /// Live records. `None` deletes the record.
     pub open: Vec<(String, Option<Arc<[u8]>>)>,
-    /// Filed pages before this key are deleted.
+    /// Archived records before this key are deleted.
     pub forget_before: Option<String>,
 }
 
 impl Desk {
-    /// The desk of these pages, and the keys of those that cannot be read.
+    /// Loads a dispatcher from stored records. Also returns the keys of records that cannot be decoded.
     #[must_use]
     pub fn open(pages: &[(String, Arc<[u8]>)], plan: &Plan, now: Now) -> (Self, Vec<String>) {
         let (mut desk, mut unread) = (Self::default(), Vec::new());
@@ -181,14 +182,14 @@ impl Desk {
             }
             self.groups.insert(slot.to_owned(), group);
         } else if key.starts_with(pages::INCIDENT) {
-            // It is counted anew, since its alerts may not have been written.
+            // Recounted on load, because its alerts may not have been written.
             let incident = Incident { firing: 0, ..read(bytes)? };
             self.incidents.insert(incident.id, incident);
         }
         Some(())
     }
 
-    /// Takes in the silences among these pages, which are all that there are. Says whether any is new.
+    /// Replaces all silences with those in these records. Returns true if any is new or changed.
     pub fn read_silences(&mut self, pages: &[(String, Arc<[u8]>)]) -> bool {
         let (mut former, mut is_new) = (std::mem::take(&mut self.silences), false);
         let all = pages.iter().filter_map(|(key, bytes)| {
@@ -206,7 +207,8 @@ impl Desk {
         is_new
     }
 
-    /// Makes it the desk of a leader. The secret is for its links, unless it has one.
+    /// Activates the dispatcher for a new leader. `secret` is used for acknowledgement links unless one is already
+    /// stored.
     pub fn take_over(&mut self, term: u64, secret: String, now: Now) {
         (self.term, self.led_since) = (term, now.time);
         self.extend_posted(now);
@@ -217,8 +219,8 @@ impl Desk {
         }
     }
 
-    /// Keeps posted alerts firing until their clients have had time to post again. While nothing could be stored, the
-    /// lack of a refresh was our fault.
+    /// Keeps posted alerts firing until their clients have had time to post again. Clients could not refresh them while
+    /// writes were failing.
     fn extend_posted(&mut self, now: Now) {
         for alert in self.alerts.values_mut().filter(|alert| alert.origin == Self::POSTED) {
             let least = now.after(alert.lifetime.unwrap_or(REPOST_GRACE).min(REPOST_GRACE));
@@ -226,7 +228,7 @@ impl Desk {
         }
     }
 
-    /// Lets time pass: ends what has expired, and decides who is owed a message.
+    /// Advances time: resolves expired alerts, and decides which notifications are due.
     pub fn advance(&mut self, plan: &Plan, now: Now) {
         if self.advanced.replace(now.time).is_some_and(|last| now.time.since(last) > STALL) {
             self.extend_posted(now);
@@ -277,7 +279,7 @@ impl Desk {
         self.dirty.deleted.extend(old.map(|(id, _)| format!("{}{id}", pages::SILENCE)));
     }
 
-    /// What has changed since this was last asked.
+    /// Returns the changes since the last call.
     pub fn changes(&mut self) -> Changes {
         let Dirty { head, alerts, texts, groups, incidents, filed, deleted } =
             std::mem::take(&mut self.dirty);
@@ -294,7 +296,7 @@ impl Desk {
             .iter()
             .map(|slot| (format!("{}{slot}", pages::GROUP), self.groups.get(slot).map(page)));
         let open = head.into_iter().chain(incidents).chain(alerts).chain(groups);
-        // What others name is written before them, and deleted after them.
+        // Referenced records are written before the records that refer to them, and deleted after them.
         let (mut kept, gone): (Vec<_>, Vec<_>) = open.partition(|(_, value)| value.is_some());
         kept.extend(gone.into_iter().rev().chain(deleted.into_iter().map(|key| (key, None))));
         let oldest = self
@@ -309,57 +311,57 @@ impl Desk {
         }
     }
 
-    /// All alerts, those that have just ended included.
+    /// Returns all alerts, including recently resolved ones.
     pub fn alerts(&self) -> impl Iterator<Item = (Fingerprint, &Alert)> {
         self.alerts.iter().map(|(fingerprint, alert)| (*fingerprint, alert))
     }
 
-    /// Those of one origin.
+    /// Returns the alerts of one origin.
     pub fn alerts_of(&self, origin: &str) -> impl Iterator<Item = &Alert> {
         self.entries_of(origin).map(|(_, alert)| alert)
     }
 
-    /// The same with their ids.
+    /// Returns the alerts of one origin with their ids.
     pub fn entries_of(&self, origin: &str) -> impl Iterator<Item = (Fingerprint, &Alert)> {
         let ids = self.by_origin.get(origin).into_iter().flatten();
         ids.filter_map(|id| Some((*id, self.alerts.get(id)?)))
     }
 
-    /// One of them.
+    /// Returns an alert by id.
     #[must_use]
     pub fn alert(&self, fingerprint: Fingerprint) -> Option<&Alert> {
         self.alerts.get(&fingerprint)
     }
 
-    /// All groups.
+    /// Returns all groups.
     pub fn groups(&self) -> impl Iterator<Item = &Group> {
         self.groups.values()
     }
 
-    /// The incidents that are not filed yet, by number.
+    /// Returns the incidents that are not archived yet, by id.
     #[must_use]
     pub fn incidents(&self) -> &BTreeMap<u64, Incident> {
         &self.incidents
     }
 
-    /// The number of the last incident.
+    /// Returns the id of the latest incident.
     #[must_use]
     pub fn last_incident(&self) -> u64 {
         self.head.incidents
     }
 
-    /// All silences.
+    /// Returns all silences.
     pub fn silences(&self) -> impl Iterator<Item = &Silence> {
         self.silences.values().map(|(_, silence, _)| silence)
     }
 
-    /// How many alerts have found no room since it was opened.
+    /// Returns the number of alerts dropped at the alert limit since the dispatcher was loaded.
     #[must_use]
     pub fn turned_away(&self) -> u64 {
         self.turned_away
     }
 
-    /// Adds a line to the timelines of the incidents of these alerts.
+    /// Adds an entry to the timelines of these alerts' incidents.
     fn record(
         &mut self,
         alerts: impl IntoIterator<Item = Fingerprint>,
@@ -388,5 +390,5 @@ fn read<T: DeserializeOwned>(bytes: &[u8]) -> Option<T> {
 }
 
 fn page(value: &impl Serialize) -> Arc<[u8]> {
-    serde_json::to_vec(value).expect("pages are plain data").into()
+    serde_json::to_vec(value).expect("records are always serializable").into()
 }

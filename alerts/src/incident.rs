@@ -1,4 +1,4 @@
-//! The alerts of one cause, and what was done about them.
+//! Incidents: the alerts that share a cause, and a timeline of the response.
 
 use std::{collections::BTreeSet, fmt::Write};
 
@@ -7,72 +7,72 @@ use serde::{Deserialize, Serialize};
 
 use crate::{Alert, Fingerprint, Labels, Level, NAME, Now, shown};
 
-/// The most moments of a timeline. Beyond it those after the first twenty go.
+/// Maximum number of timeline entries. Beyond it, the oldest entries after the first twenty are dropped.
 const MOMENTS: usize = 100;
-/// The most alerts that are named.
+/// Maximum number of alerts listed.
 const MEMBERS: usize = 20;
-/// The same within so long is counted, not repeated.
+/// Identical timeline entries within this window are counted instead of repeated.
 const TOGETHER: Millis = Millis::from_secs(60);
 
-/// One cause, from its first alert until the last has ended.
+/// One cause, from its first alert until its last alert is resolved.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Incident {
-    /// They are numbered from 1.
+    /// Sequential number, starting at 1.
     pub id: u64,
-    /// A resource, or the name of an alert with where it fires.
+    /// A resource id, or an alert name followed by its cluster, namespace, service and job.
     pub cause: String,
     /// The summary of its most severe alert.
     pub title: String,
-    /// The severity of that one.
+    /// The severity of that alert.
     pub severity: String,
-    /// When the first alert fired.
+    /// Time at which the first alert fired.
     pub started: WallTime,
-    /// When the last one ended.
+    /// Time at which the last alert was resolved.
     pub ended: Option<Now>,
-    /// How many fire now.
+    /// Number of firing alerts.
     pub firing: usize,
-    /// The first of its alerts.
+    /// Its first alerts, up to a limit.
     pub alerts: Vec<Member>,
-    /// The most resources that followed from it at once.
+    /// Peak number of affected resources.
     pub impact: usize,
-    /// The first of them.
+    /// The first few affected resources.
     pub affected: Vec<String>,
-    /// Who took it last.
+    /// User who acknowledged it last.
     pub taken_by: Option<String>,
-    /// When it was first taken.
+    /// Time of the first acknowledgement.
     pub taken_at: Option<WallTime>,
     /// From the annotation `runbook_url` or `runbook`.
     pub runbook: Option<String>,
     /// The receivers that a notification has reached.
     pub notified: BTreeSet<String>,
-    /// What happened.
+    /// Events in chronological order.
     pub timeline: Vec<Moment>,
 }
 
 /// An alert of an incident.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Member {
-    /// Its id.
+    /// Id of the alert.
     pub fingerprint: Fingerprint,
-    /// Its labels.
+    /// Labels of the alert.
     pub labels: Labels,
-    /// When it first fired.
+    /// Time at which it first fired.
     pub fired: WallTime,
 }
 
-/// A line of a timeline.
+/// An entry in an incident's timeline.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Moment {
-    /// When.
+    /// Time of the event.
     pub at: WallTime,
-    /// What.
+    /// Description of the event.
     pub text: String,
-    /// How often within a minute.
+    /// Number of occurrences within a minute.
     pub times: u64,
 }
 
-/// What alerts have in common that belong to one incident.
+/// Returns the key shared by alerts that belong to the same incident.
 pub(crate) fn cause_of(alert: &Alert) -> String {
     if alert.label("health_status") == "UNKNOWN" && !alert.is_outage() {
         return "resources that cannot be checked".to_owned();
@@ -85,7 +85,7 @@ pub(crate) fn cause_of(alert: &Alert) -> String {
 }
 
 impl Incident {
-    /// Whether an alert that fires now belongs to it: a relapse does.
+    /// True if an alert that fires now joins this incident. A relapse within five minutes does.
     pub(crate) fn takes_more(&self, now: ShardTime) -> bool {
         self.ended.is_none_or(|ended| now.since(ended.time) < Millis::from_secs(300))
     }
@@ -116,7 +116,7 @@ impl Incident {
         }
     }
 
-    /// Takes in new labels of one of its alerts.
+    /// Updates the labels of one of its alerts.
     pub(crate) fn relabel(&mut self, fingerprint: Fingerprint, alert: &Alert) {
         self.retitle(alert);
         for member in self.alerts.iter_mut().filter(|member| member.fingerprint == fingerprint) {
@@ -135,7 +135,7 @@ impl Incident {
         let text = format!("{text:.500}");
         let mut recent =
             self.timeline.iter_mut().rev().take(2).filter(|moment| at.since(moment.at) < TOGETHER);
-        // What is told of a new alert is not counted with what came before it.
+        // Entries are not merged across a change of an alert's state.
         let is_turn = |moment: &Moment| {
             ["fired", "resolved", "got worse", "improved"]
                 .iter()
@@ -150,7 +150,7 @@ impl Incident {
         }
     }
 
-    /// `open`, `acknowledged` or `resolved`.
+    /// Returns `open`, `acknowledged` or `resolved`.
     #[must_use]
     pub fn state(&self) -> &'static str {
         match (&self.ended, &self.taken_by) {
@@ -160,7 +160,7 @@ impl Incident {
         }
     }
 
-    /// A report in Markdown. `similar` are earlier incidents of the same cause.
+    /// Returns a report in Markdown. `similar` are earlier incidents with the same cause.
     #[must_use]
     pub fn report(&self, similar: &[Self], now: WallTime) -> String {
         let lasted = |one: &Self| {
@@ -225,7 +225,7 @@ impl Incident {
     }
 }
 
-/// Text that stays text in Markdown. An underscore within a word means nothing there.
+/// Escapes text for Markdown. An underscore inside a word needs no escaping.
 fn plain(text: &str) -> String {
     let (mut out, mut is_in_word) = (String::new(), false);
     for found in text.chars() {

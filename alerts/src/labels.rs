@@ -1,4 +1,4 @@
-//! The labels that tell one alert from another.
+//! Alert labels and their fingerprints.
 
 use std::{collections::BTreeMap, fmt, str::FromStr};
 
@@ -18,7 +18,7 @@ pub const NAME: &str = "alertname";
 pub struct Fingerprint(u64);
 
 impl Fingerprint {
-    /// That of these labels.
+    /// Returns the fingerprint of these labels.
     #[must_use]
     pub fn of(labels: &Labels) -> Self {
         let texts = labels.iter().flat_map(|(name, value)| [name, value]);
@@ -48,7 +48,7 @@ impl FromStr for Fingerprint {
     }
 }
 
-/// Labels of these pairs. An empty value is no label; of two with one name the last counts.
+/// Builds labels from pairs. Empty values are dropped, and the last value of a duplicate name wins.
 pub fn labels<N: Into<String>, V: Into<String>>(pairs: impl IntoIterator<Item = (N, V)>) -> Labels {
     let mut all: Labels =
         pairs.into_iter().map(|(name, value)| (name.into(), value.into())).collect();
@@ -56,22 +56,23 @@ pub fn labels<N: Into<String>, V: Into<String>>(pairs: impl IntoIterator<Item = 
     all
 }
 
-/// As `{name="value", …}`.
+/// Formats labels as `{name="value", …}`.
 #[must_use]
 pub fn shown(labels: &Labels) -> String {
     let pairs: Vec<_> = labels.iter().map(|(name, value)| format!("{name}={value:?}")).collect();
     format!("{{{}}}", pairs.join(", "))
 }
 
-/// The value of a label; empty if there is none.
+/// Returns the value of a label; empty if it is missing.
 pub(crate) fn value<'a>(labels: &'a Labels, name: &str) -> &'a str {
     labels.get(name).map_or("", String::as_str)
 }
 
-/// Reads labels from a document.
+/// Decodes labels from a document.
 ///
 /// # Errors
-/// Says what is wrong.
+///
+/// Fails if the value is not a map of scalars, or a name is empty.
 pub fn decode_labels(value: &Value) -> Result<Labels, String> {
     let all = value.as_object().ok_or("expected names and values, such as {team: shop}")?;
     let pair = |(name, value): (&String, &Value)| match value {

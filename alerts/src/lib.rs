@@ -1,13 +1,14 @@
-//! What is an alert, and who is told of it when. Nothing here has a clock or a socket.
+//! Alerting logic: alert state, routing, muting and notification scheduling. This crate uses no clock and no network.
 //!
-//! A [`Plan`] is the configuration, and a [`Desk`] the state. Whoever runs the desk stores what it has changed before
-//! sending what it has decided, so that a successor goes on from there.
+//! A [`Plan`] is the configuration, and a [`Desk`] the state. The caller stores the dispatcher's changes before sending
+//! its notifications, so that a new leader can resume from the stored state.
 //!
 //! Invariants:
-//! - who may have been told that an alert fires is told that it has ended, whatever mutes it by then;
+//! - a receiver that may have got the firing notification also gets the resolved one, even if the alert is muted by
+//!   then;
 //! - an alert keeps its id, acknowledgement and incident when its labels, routes or receivers change;
-//! - a message is sent twice only if the outcome of an attempt is unknown;
-//! - durations are measured in the time of the log, so that a clock that jumps moves no timer.
+//! - a notification is sent twice only if the outcome of an attempt is unknown;
+//! - durations are measured in log time, so that a wall clock jump does not affect timers.
 
 mod alert;
 mod calendar;

@@ -1,4 +1,4 @@
-//! Conditions on labels, as Alertmanager writes them.
+//! Label matchers in Alertmanager's syntax.
 
 use std::{fmt, str::FromStr};
 
@@ -14,18 +14,18 @@ const OPERATORS: [(&str, Operator); 4] = [
     ("=", Operator::Is),
 ];
 
-/// Conditions that must all hold. A label that is missing has the empty value.
+/// Matchers that must all match. A missing label has the empty value.
 #[derive(Debug, Clone, Default)]
 pub struct Matchers(pub Vec<Matcher>);
 
 impl Matchers {
-    /// Whether all hold.
+    /// True if all matchers match.
     #[must_use]
     pub fn admit(&self, labels: &Labels) -> bool {
         self.0.iter().all(|matcher| matcher.admits(value(labels, &matcher.name)))
     }
 
-    /// Reads the three ways to write them: the keys of `matchers`, `match` and `match_re`.
+    /// Decodes the three notations, given the keys that correspond to `matchers`, `match` and `match_re`.
     pub(crate) fn decode(table: &Table<'_>, [list, equal, pattern]: [&'static str; 3]) -> Self {
         let listed = table.parse(list, |all| {
             texts(all)?.iter().map(|one| one.parse()).collect::<Result<Vec<Self>, _>>()
@@ -48,7 +48,7 @@ impl Matchers {
 impl FromStr for Matchers {
     type Err = String;
 
-    /// Reads `a=b`, `{a="b", c=~"d|e"}` and what lies between.
+    /// Parses `a=b` or `{a="b", c=~"d|e"}`. Braces and quotes are optional.
     fn from_str(text: &str) -> Result<Self, String> {
         let trimmed = text.trim();
         let mut rest = trimmed.strip_prefix('{').unwrap_or(trimmed);
@@ -56,14 +56,14 @@ impl FromStr for Matchers {
         let mut all = Vec::new();
         while !rest.trim().is_empty() {
             let (name, operator, value) =
-                next(&mut rest).ok_or_else(|| format!("{text:.80?} is no matcher; expected such as severity=\"critical\" or team=~\"a|b\""))?;
+                next(&mut rest).ok_or_else(|| format!("{text:.80?} is not a valid matcher; expected one such as severity=\"critical\" or team=~\"a|b\""))?;
             all.push(Matcher::new(&name, operator, &value)?);
         }
         Ok(Self(all))
     }
 }
 
-/// Takes one matcher, and the comma after it.
+/// Consumes one matcher and the comma after it.
 fn next(rest: &mut &str) -> Option<(String, Operator, String)> {
     let name = token(rest, |found| found.is_whitespace() || "{}!=~,\\\"'`".contains(found))
         .filter(|name| !name.is_empty())?;
@@ -78,7 +78,8 @@ fn next(rest: &mut &str) -> Option<(String, Operator, String)> {
     Some((name, operator, value))
 }
 
-/// Takes text in quotes, or up to where it `ends`. A backslash before anything but `"`, `\` and `n` is one.
+/// Consumes a quoted string, or text up to a character that matches `ends`. A backslash is literal unless it precedes
+/// `"`, `\` or `n`.
 fn token(rest: &mut &str, ends: impl Fn(char) -> bool) -> Option<String> {
     let start = rest.trim_start();
     let (inside, is_quoted) =

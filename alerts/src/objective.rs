@@ -1,4 +1,4 @@
-//! Service level objectives, and how fast their budget burns (Google's SRE workbook, "Alerting on SLOs").
+//! Service level objectives and error budget burn rates (Google's SRE workbook, "Alerting on SLOs").
 
 use model::{
     Millis, Resource, ResourceType, WallTime,
@@ -12,10 +12,11 @@ use serde_json::{Value, json};
 use crate::{LABELS, Labels, NAME, Wanted, labels};
 
 const MINUTE: Millis = Millis::from_secs(60);
-/// The severity, the long and the short window in minutes, and the share of the budget that the long one may take.
+/// Severity, long and short window in minutes, and the share of the budget that the long window may consume.
 const WINDOWS: [(&str, u64, u64, f64); 3] =
     [("critical", 60, 5, 0.02), ("critical", 360, 30, 0.05), ("warning", 4_320, 360, 0.1)];
-/// One failed check a minute would burn 16.7 times the budget of 99.9 %.
+/// Minimum downtime, in check intervals. One failed check at a one-minute interval would burn a 99.9 % budget at 16.7
+/// times the allowed rate.
 const LEAST_CHECKS: u64 = 3;
 
 const TARGET_RANGE: [f64; 2] = [50.0, 99.9999];
@@ -34,14 +35,14 @@ fn percent_schema([min, max]: [f64; 2]) -> Value {
     json!({"type": "number", "minimum": min, "maximum": max})
 }
 
-/// How much of a period some resources are to be up.
+/// Availability target for a set of resources over a period.
 #[derive(Debug, Clone)]
 pub struct Objective {
-    /// Its name.
+    /// Name of the objective.
     pub name: String,
-    /// From 0 to 1.
+    /// Target availability, from 0 to 1.
     pub target: f64,
-    /// The period, which ends now.
+    /// Rolling window, which ends now.
     pub period: Millis,
     /// The share of the time in WARNING that counts as down.
     pub degraded: f64,
@@ -50,16 +51,16 @@ pub struct Objective {
     labels: Labels,
 }
 
-/// The sums of an objective's resources over each window.
+/// Totals of an objective's resources over each window.
 #[derive(Debug, Clone, Default)]
 pub struct Burn {
     windows: [(Tally, Tally); 3],
-    /// The longest interval of a resource that was down.
+    /// The longest check interval of a resource that was down.
     interval: Millis,
 }
 
 impl Objective {
-    /// How far back [`Objective::burning`] looks.
+    /// Longest window that [`Objective::burning`] needs.
     pub const LOOKS_BACK: Millis = MINUTE.times(4_320);
 
     /// The keys of one objective.
@@ -88,7 +89,7 @@ impl Objective {
         Key::new("labels", LABELS, "Labels added to the objective's alerts."),
     ];
 
-    /// Reads one.
+    /// Decodes an objective.
     pub fn decode(table: &Table<'_>) -> Option<Self> {
         let selector = table.parse("selector", |text| {
             word(text)?.parse::<Selector>().map_err(|why| why.to_string())
@@ -107,7 +108,7 @@ impl Objective {
         })
     }
 
-    /// Whether it is about a resource.
+    /// True if the objective covers the resource.
     #[must_use]
     pub fn covers(&self, resource: &Resource) -> bool {
         self.resource_type.is_none_or(|wanted| wanted == resource.spec.resource_type)
@@ -123,7 +124,7 @@ impl Objective {
         WINDOWS.iter().zip(&burn.windows).find_map(
             |((severity, minutes, _, share), (long, short))| {
                 let window = MINUTE.times(*minutes);
-                // With a low target even a full outage would not reach the usual rate.
+                // With a low target, even a full outage would not reach the standard threshold.
                 let most =
                     (share * self.period.0 as f64 / window.0 as f64).min(0.9 / (1.0 - self.target));
                 let is_enough =
@@ -154,7 +155,7 @@ impl Objective {
 }
 
 impl Burn {
-    /// Adds the timeline of a resource that is checked so often.
+    /// Adds the timeline of a resource that is checked every `interval`.
     pub fn add(&mut self, spans: &[Span], interval: Millis, now: WallTime) {
         for ((_, long, short, _), sums) in WINDOWS.iter().zip(&mut self.windows) {
             let [long, short] =

@@ -1,4 +1,4 @@
-//! Who else is told: if nobody takes an alert, if it is their shift, or if a receiver fails.
+//! Escalation policies, on-call schedules and fallback receivers.
 
 use std::collections::BTreeMap;
 
@@ -49,7 +49,7 @@ const ESCALATION: &[Key] = &[
     Key::new(
         "steps",
         Takes::List(20, &Takes::Object(STEP)),
-        "Steps that run until somebody acknowledges.",
+        "Steps that run until the alert is acknowledged.",
     ),
 ];
 
@@ -63,16 +63,16 @@ const FALLBACK: &[Key] = &[
     Key::new("notify", SCALAR, "Receiver to notify while it fails.").required(),
 ];
 
-/// What Alertmanager's configuration has no words for. All names are those of its receivers.
+/// Settings that Alertmanager's configuration has no equivalent for. They refer to its receivers by name.
 #[derive(Debug, Clone, Default)]
 pub struct People {
-    /// Who is on call when.
+    /// On-call schedules, by name.
     pub schedules: BTreeMap<String, Schedule>,
     pub(crate) escalations: BTreeMap<String, Vec<Step>>,
     pub(crate) fallbacks: BTreeMap<String, String>,
 }
 
-/// Who is told, too, if nobody has acknowledged so long after the first notification.
+/// An additional receiver to notify if the alert is still unacknowledged `after` the first notification.
 #[derive(Debug, Clone)]
 pub(crate) struct Step {
     pub(crate) after: Millis,
@@ -80,7 +80,7 @@ pub(crate) struct Step {
     pub(crate) notify: String,
 }
 
-/// Receivers that take turns.
+/// An on-call rotation of receivers.
 #[derive(Debug, Clone)]
 pub struct Schedule {
     starts: ZonedDateTime,
@@ -106,7 +106,7 @@ impl People {
         "Backup receivers for failed deliveries.",
     );
 
-    /// Reads `schedules`, `escalations` and `fallbacks`.
+    /// Decodes `schedules`, `escalations` and `fallbacks`.
     pub fn decode(table: &Table<'_>, receivers: &[&str]) -> Self {
         let receiver = |name: &Value| one_of(word(name)?, receivers, "receiver");
         let schedules = table.each("schedules", |one| {
@@ -137,7 +137,7 @@ impl People {
         }
     }
 
-    /// The receiver that a step means at a moment.
+    /// Returns the receiver of a step at a given time.
     pub(crate) fn receiver<'a>(&'a self, step: &'a Step, at: WallTime) -> &'a str {
         self.schedules.get(&step.notify).map_or(&step.notify, |schedule| schedule.on_call(at).0)
     }
@@ -147,7 +147,7 @@ fn distinct<T>(table: &Table<'_>, key: &str, all: Vec<(String, T)>) -> BTreeMap<
     let mut found = BTreeMap::new();
     for (name, one) in all {
         if found.contains_key(&name) {
-            table.problem(key, format!("{name:?} is there twice"));
+            table.problem(key, format!("{name:?} is listed twice"));
         }
         found.insert(name, one);
     }
@@ -181,7 +181,7 @@ impl Schedule {
         Some(Self { starts: table.parse("starts", moment)?, shift, rotation: rotation?, overrides })
     }
 
-    /// Who is on call at a moment, and until when at least.
+    /// Returns the receiver on call at a given time, and the earliest time at which that may change.
     #[must_use]
     pub fn on_call(&self, at: WallTime) -> (&str, WallTime) {
         let guess = (at.0 - wall(&self.starts).0).div_euclid(self.shift.0.cast_signed());
@@ -203,7 +203,7 @@ impl Schedule {
         )
     }
 
-    /// Shifts of whole days begin at the same local time in summer and winter.
+    /// Returns the start of a shift. Shifts of whole days start at the same local time across daylight saving changes.
     fn beginning(&self, shift: i64) -> WallTime {
         let millis = shift * self.shift.0.cast_signed();
         let days = Span::new()
@@ -214,7 +214,7 @@ impl Schedule {
             .map_or(WallTime(wall(&self.starts).0 + millis), |local| wall(&local))
     }
 
-    /// A moment as the people on this schedule say it.
+    /// Formats a time in the schedule's time zone.
     #[must_use]
     pub fn local(&self, at: WallTime) -> String {
         zoned(at, self.starts.time_zone()).strftime("%a %Y-%m-%d %H:%M %Z").to_string()

@@ -1,4 +1,4 @@
-//! What a desk goes by.
+//! Configuration of the dispatcher.
 
 use std::collections::BTreeMap;
 
@@ -7,57 +7,58 @@ use serde::{Deserialize, Serialize};
 
 use crate::{People, Routing};
 
-/// The configuration, without what only the senders need.
+/// The dispatcher's configuration, without the settings that only senders need.
 #[derive(Debug, Clone, Default)]
 pub struct Plan {
-    /// Where alerts go.
+    /// Routing tree, inhibit rules and time intervals.
     pub routing: Routing,
-    /// Who else is told.
+    /// Escalation policies, schedules and fallbacks.
     pub people: People,
-    /// The channels of each receiver.
+    /// The integrations of each receiver.
     pub receivers: BTreeMap<String, Vec<Channel>>,
-    /// Channels of earlier configurations. They are only sent the end of incidents that are still open there.
+    /// Integrations of earlier configurations. They only get resolved notifications for incidents that are still open
+    /// there.
     pub retired: Vec<Channel>,
 }
 
-/// One way to reach a receiver.
+/// The dispatcher's view of one integration of a receiver.
 #[derive(Debug, Clone, Default)]
 pub struct Channel {
-    /// Such as `team/slack[0]`.
+    /// Name, such as `team/slack[0]`.
     pub name: String,
     /// Digest of its kind, address and key. Identifies it when it is renamed or moved to another receiver.
     pub destination: String,
-    /// Its address is a template, so that other labels may mean another destination.
+    /// True if its address is a template, so that different labels may mean a different destination.
     pub is_templated: bool,
-    /// The service opens one incident for each group and adds later messages to it without paging.
+    /// True if the service opens one incident per group and appends later notifications without paging.
     pub opens_incidents: bool,
-    /// Whether it is told that an alert has ended.
+    /// True if it gets resolved notifications.
     pub send_resolved: bool,
-    /// How many messages may be under way.
+    /// Maximum number of notifications in flight.
     pub at_once: usize,
-    /// The least time between two.
+    /// Minimum time between two notifications.
     pub pace: Millis,
-    /// How long one may take.
+    /// Timeout of one attempt.
     pub timeout: Millis,
 }
 
-/// A moment by both clocks.
+/// A point in time on both the log clock and the wall clock.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Now {
-    /// The time of the log, for durations.
+    /// Log time, for durations.
     pub time: ShardTime,
-    /// For people, calendars and silences.
+    /// Wall clock time, for display, time intervals and silences.
     pub wall: WallTime,
 }
 
 impl Now {
-    /// So much later.
+    /// Returns the time `span` later.
     #[must_use]
     pub fn after(self, span: Millis) -> Self {
         Self { time: self.time.plus(span), wall: self.wall.plus(span) }
     }
 
-    /// Another moment of the wall clock, by both.
+    /// Returns the time at which the wall clock reads `wall`, shifting both clocks equally.
     #[must_use]
     pub fn at(self, wall: WallTime) -> Self {
         Self { time: self.time.plus(wall.since(self.wall)).minus(self.wall.since(wall)), wall }
@@ -69,7 +70,7 @@ impl Plan {
         self.receivers.get(receiver).map_or(&[], Vec::as_slice)
     }
 
-    /// A channel of a receiver, or a retired one.
+    /// Looks up an integration of a receiver, or a retired one.
     pub(crate) fn channel(&self, receiver: &str, name: &str) -> Option<&Channel> {
         self.channels(receiver).iter().chain(&self.retired).find(|channel| channel.name == name)
     }

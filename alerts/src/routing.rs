@@ -1,4 +1,4 @@
-//! Routes, time intervals and inhibition, in the form of Alertmanager's configuration.
+//! Routes, time intervals and inhibit rules, in Alertmanager's configuration format.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,7 +14,7 @@ use crate::{
     scalars::{BOOLEAN, DURATION, LABELS, POSITIVE_DURATION},
 };
 
-/// The most entries of each list.
+/// Maximum number of entries in each list.
 pub(crate) const MOST: usize = 10_000;
 const MATCHERS: [&str; 3] = ["matchers", "match", "match_re"];
 
@@ -96,29 +96,29 @@ const NAMED_INTERVALS: Takes = Takes::List(
     ]),
 );
 
-/// Where alerts go. Without a configuration they go nowhere.
+/// Routing tree, inhibit rules and time intervals. The default routes nothing.
 #[derive(Debug, Clone, Default)]
 pub struct Routing {
-    /// The root first.
+    /// All routes, starting with the root.
     pub(crate) routes: Vec<Route>,
     pub(crate) inhibitions: Vec<Inhibition>,
     intervals: BTreeMap<String, Vec<Interval>>,
 }
 
-/// A node of the routing tree, with what it inherits.
+/// A node of the routing tree, including inherited settings.
 #[derive(Debug, Clone)]
 pub struct Route {
     /// The matchers from the root down to it.
     pub path: String,
-    /// Who is told.
+    /// Name of the receiver.
     pub receiver: String,
-    /// The labels that make a group; all if absent.
+    /// Labels to group by; `None` means all labels.
     pub group_by: Option<BTreeSet<String>>,
-    /// How long a new group waits.
+    /// Delay before the first notification of a new group.
     pub group_wait: Millis,
-    /// How often a group is looked at after that.
+    /// Time between later flushes of a group.
     pub group_interval: Millis,
-    /// After how long the same is sent again.
+    /// Time after which an unchanged notification is repeated.
     pub repeat_interval: Millis,
     pub(crate) mute: Vec<String>,
     pub(crate) active: Vec<String>,
@@ -135,7 +135,7 @@ pub(crate) struct Inhibition {
     pub(crate) equal: Vec<String>,
 }
 
-/// Reads the name of something that must be among `known`.
+/// Validates that `name` is in `known`.
 pub(crate) fn one_of(name: String, known: &[&str], what: &str) -> Result<String, String> {
     if known.contains(&&*name) {
         Ok(name)
@@ -158,7 +158,7 @@ impl Routing {
         Key::new("mute_time_intervals", NAMED_INTERVALS, "Older name of `time_intervals`."),
     ];
 
-    /// Reads `route`, `inhibit_rules` and the time intervals of a file that has these receivers.
+    /// Decodes `route`, `inhibit_rules` and the time intervals of a file that has these receivers.
     pub fn decode(root: &Table<'_>, receivers: &[&str]) -> Self {
         let mut routing = Self {
             inhibitions: root.each("inhibit_rules", |rule| Some(Inhibition::decode(rule))),
@@ -180,7 +180,7 @@ impl Routing {
             if table.raw("receiver").is_none() {
                 table.problem(
                     "receiver",
-                    "the root route needs a `receiver`, which gets what no other route takes",
+                    "the root route needs a `receiver`, which gets the alerts that no other route matches",
                 );
             }
             for key in MATCHERS.into_iter().chain([
@@ -194,7 +194,7 @@ impl Routing {
                 if table.raw(key).is_some_and(|value| !says_nothing(value)) {
                     table.problem(
                         key,
-                        "the root route takes all alerts at all times; move this into `routes`",
+                        "the root route must match all alerts at all times; move this into `routes`",
                     );
                 }
             }
@@ -245,7 +245,7 @@ impl Routing {
         place
     }
 
-    /// The routes that take an alert, in the order of the tree.
+    /// Returns the routes that match an alert, in tree order.
     pub fn matching(&self, labels: &Labels) -> impl Iterator<Item = &Route> {
         self.places(labels).into_iter().map(|place| &self.routes[place])
     }
@@ -275,7 +275,7 @@ impl Routing {
         }
     }
 
-    /// The time intervals because of which a route sends nothing at a moment.
+    /// Returns the time intervals that mute a route at a given time.
     #[must_use]
     pub fn muted_by(&self, route: &Route, at: WallTime) -> Vec<String> {
         let holds = |name: &&String| {
@@ -293,7 +293,7 @@ impl Routing {
 }
 
 impl Route {
-    /// What the root inherits.
+    /// Returns the defaults that the root route inherits.
     fn above_all(root: &Table<'_>) -> Self {
         Self {
             path: String::new(),
@@ -310,7 +310,7 @@ impl Route {
         }
     }
 
-    /// The labels of the group that an alert belongs to.
+    /// Returns the group labels of an alert.
     #[must_use]
     pub fn group_of(&self, labels: &Labels) -> Labels {
         let counts =
@@ -330,7 +330,7 @@ fn group_by(names: Vec<String>) -> Result<Option<BTreeSet<String>>, String> {
         _ if names.len() < count => Err("a label is named twice".to_owned()),
         _ if names.contains("") => Err("the name of a label is empty".to_owned()),
         (true, 1) => Ok(None),
-        (true, _) => Err("`...` means all labels, and stands alone".to_owned()),
+        (true, _) => Err("`...` means all labels, and cannot be combined with others".to_owned()),
         (false, _) => Ok(Some(names)),
     }
 }

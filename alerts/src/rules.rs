@@ -21,48 +21,48 @@ use crate::{
 };
 
 const MOST: usize = 10_000;
-/// Each rule has a copy of its group's name and labels: the most bytes of these copies in one file.
+/// Each rule has a copy of its group's name and labels. This limits the total size of those copies per file.
 const MAX_INHERITED_BYTES: usize = 32 << 20;
-/// The most actions of one template. Its parser recurses for each `else if`, and looks variables up one by one.
+/// Maximum number of actions in a template. The parser recurses for each `else if`, and looks up variables linearly.
 const MAX_ACTIONS: usize = 1_000;
-/// About what a label takes in memory beside its text.
+/// Approximate memory overhead of a label, in addition to its text.
 const LABEL_BYTES: usize = 200;
-/// What Prometheus defines before each template.
+/// Variables that Prometheus defines before each template.
 const VARIABLES: &str = "{{$labels := .Labels}}{{$externalLabels := .ExternalLabels}}{{$externalURL := .ExternalURL}}{{$value := .Value}}";
 
-/// Rules that are evaluated one after another.
+/// A group of rules, which are evaluated in order.
 #[derive(Debug, Clone)]
 pub struct Group {
-    /// Its name.
+    /// Name of the group.
     pub name: String,
-    /// The file that has it.
+    /// The file that defines it.
     pub file: String,
-    /// How often, if not as all others.
+    /// Evaluation interval, if it overrides the global one.
     pub interval: Option<Millis>,
-    /// How far in the past its queries look.
+    /// Offset into the past at which its queries are evaluated.
     pub query_offset: Millis,
     /// The rules.
     pub rules: Vec<Rule>,
 }
 
-/// A query whose result is kept as a metric, or alerts.
+/// A recording rule or an alerting rule.
 #[derive(Debug, Clone)]
 pub struct Rule {
-    /// That of the metric or of the alert.
+    /// Name of the metric or alert.
     pub name: String,
-    /// Whether it alerts.
+    /// True for an alerting rule.
     pub is_alert: bool,
-    /// What tells its alerts from those of other rules. It outlasts a change of its query.
+    /// Distinguishes its alerts from those of other rules. Unaffected by changes to the query.
     pub origin: String,
     /// The query, as written.
     pub expr: String,
-    /// `for`.
+    /// Value of `for`.
     pub hold: Millis,
-    /// `keep_firing_for`.
+    /// Value of `keep_firing_for`.
     pub keep: Millis,
-    /// As written.
+    /// Labels, with templates unexpanded.
     pub labels: Labels,
-    /// As written.
+    /// Annotations, with templates unexpanded.
     pub annotations: Labels,
     query: Query,
     /// The metrics that the query selects; an empty name for a selector without one.
@@ -71,16 +71,17 @@ pub struct Rule {
     limit: usize,
 }
 
-/// Runs what parses or evaluates queries or templates on a stack that is large enough.
+/// Runs `work` on a stack large enough to parse or evaluate queries and templates.
 ///
 /// # Panics
-/// If `work` does, or the system has no thread.
+///
+/// Panics if `work` does, or if the thread cannot be spawned.
 pub fn with_stack<T: Send>(work: impl FnOnce() -> T + Send) -> T {
     std::thread::scope(|scope| {
         let thread =
             std::thread::Builder::new().stack_size(promql::STACK).spawn_scoped(scope, work);
         thread
-            .expect("there is a thread")
+            .expect("cannot spawn a thread")
             .join()
             .unwrap_or_else(|panic| std::panic::resume_unwind(panic))
     })
@@ -120,7 +121,7 @@ impl Reader<'_> {
             .optional("limit", integer(0, u32::MAX.into()))
             .filter(|limit| *limit > 0)
             .map_or(usize::MAX, |limit| limit as usize);
-        // Only Thanos uses it; the schema of PrometheusRule has it for all.
+        // Only Thanos uses this key, but it is part of the PrometheusRule schema.
         fields.raw("partial_response_strategy");
         let shared = fields.optional("labels", decode_labels).unwrap_or_default();
         let rules = if self.may_inherit(fields, &name, &shared) {
@@ -176,7 +177,7 @@ impl Reader<'_> {
     }
 }
 
-/// Gives rules that are alike origins of their own.
+/// Makes the origins of otherwise identical rules unique.
 pub fn tell_apart(groups: &mut [Group]) {
     let mut seen = BTreeMap::<String, usize>::new();
     for rule in groups.iter_mut().flat_map(|group| &mut group.rules) {
@@ -198,7 +199,7 @@ fn query(value: &serde_json::Value) -> Result<(String, Query), String> {
     if query.is_instant() {
         Ok((expr, query))
     } else {
-        Err("expected a query that gives an instant vector or a scalar".to_owned())
+        Err("expected a query that returns an instant vector or a scalar".to_owned())
     }
 }
 
@@ -237,7 +238,7 @@ impl Rule {
             Some(_) if is_alert => Some("a rule has `record` or `alert`, not both"),
             None if !is_alert => Some("a rule needs `record` or `alert`"),
             Some(name) if name.contains(['{', '}']) => {
-                Some("it is the name of a metric, without braces; the query belongs into `expr`")
+                Some("expected the name of a metric, without braces; put the query in `expr`")
             }
             Some(_) if !annotations.is_empty() || hold.0 + keep.0 > 0 => {
                 Some("a recording rule has no `annotations`, `for` or `keep_firing_for`")
@@ -280,7 +281,7 @@ impl Rule {
         })
     }
 
-    /// Whether it may read what another rule writes, which must be stored by then.
+    /// True if this rule may read the output of `earlier`, which must then be stored first.
     #[must_use]
     pub fn needs(&self, earlier: &Self) -> bool {
         self.reads.contains("")

@@ -1,4 +1,4 @@
-//! Durations and truth values, as Prometheus and Alertmanager write them.
+//! Durations and booleans in the syntax of Prometheus and Alertmanager.
 
 use model::{
     Millis,
@@ -32,10 +32,11 @@ pub const LABELS: Takes = Takes::Own(&Form {
     schema: || json!({"title": "map of strings", "type": "object"}),
 });
 
-/// Reads one such as `1h30m`, or `0`.
+/// Parses a duration such as `1h30m` or `0`.
 ///
 /// # Errors
-/// It is none, or longer than a century.
+///
+/// Fails if the value is not a duration, or is longer than a century.
 pub fn span(value: &Value) -> Result<Millis, String> {
     let text = word(value).unwrap_or_default();
     Millis::parse_prometheus(&text).filter(|found| *found <= MAX_DURATION).ok_or_else(|| {
@@ -43,17 +44,18 @@ pub fn span(value: &Value) -> Result<Millis, String> {
     })
 }
 
-/// The same, but not zero.
+/// Parses a duration that must not be zero.
 pub(crate) fn positive(value: &Value) -> Result<Millis, String> {
     span(value).and_then(
         |found| if found.0 == 0 { Err("it cannot be zero".to_owned()) } else { Ok(found) },
     )
 }
 
-/// Reads a truth value as YAML 1.1 has it, which those two read.
+/// Parses a YAML 1.1 boolean, as Prometheus and Alertmanager do.
 ///
 /// # Errors
-/// It is none.
+///
+/// Fails if the value is not a boolean.
 pub fn truth(value: &Value) -> Result<bool, String> {
     match &*word(value)?.to_ascii_lowercase() {
         "true" | "yes" | "on" => Ok(true),

@@ -1,4 +1,4 @@
-//! Silences, in the form of Alertmanager's API.
+//! Silences, in the format of Alertmanager's API.
 
 use model::WallTime;
 use serde::{Deserialize, Serialize};
@@ -6,23 +6,23 @@ use series::{Matcher, Operator};
 
 use crate::{Labels, Matchers};
 
-/// Mutes the alerts that match, for a time.
+/// Mutes matching alerts for a period.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Silence {
-    /// A UUID; empty in a request for a new one.
+    /// A UUID; empty in a request to create a silence.
     pub id: String,
-    /// All must hold.
+    /// Matchers that must all match.
     pub matchers: Vec<Condition>,
-    /// From when.
+    /// Start time.
     pub starts_at: WallTime,
-    /// Until when.
+    /// End time.
     pub ends_at: WallTime,
-    /// When it was last written.
+    /// Time of the last update.
     pub updated_at: WallTime,
-    /// By whom.
+    /// Author.
     pub created_by: String,
-    /// Why.
+    /// Reason for the silence.
     pub comment: String,
 }
 
@@ -30,13 +30,13 @@ pub struct Silence {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Condition {
-    /// The label.
+    /// Label name.
     pub name: String,
-    /// A value or a pattern.
+    /// Value or regular expression.
     pub value: String,
-    /// Whether it is a pattern.
+    /// True if `value` is a regular expression.
     pub is_regex: bool,
-    /// False turns it round.
+    /// False negates the matcher.
     #[serde(default = "yes")]
     pub is_equal: bool,
 }
@@ -46,7 +46,7 @@ fn yes() -> bool {
 }
 
 impl Condition {
-    /// How it compares.
+    /// Returns the comparison operator.
     #[must_use]
     pub fn operator(&self) -> Operator {
         match (self.is_regex, self.is_equal) {
@@ -59,7 +59,7 @@ impl Condition {
 }
 
 impl Silence {
-    /// `pending`, `active` or `expired`.
+    /// Returns `pending`, `active` or `expired`.
     #[must_use]
     pub fn state(&self, now: WallTime) -> &'static str {
         match now {
@@ -69,10 +69,11 @@ impl Silence {
         }
     }
 
-    /// Its matchers.
+    /// Compiles the matchers.
     ///
     /// # Errors
-    /// One is wrong, or together they would silence every alert.
+    ///
+    /// Fails if a matcher is invalid, or if together they would silence every alert.
     pub fn compile(&self) -> Result<Matchers, String> {
         if self.matchers.iter().any(|one| one.name.is_empty()) {
             return Err("a matcher has no name".to_owned());
@@ -89,7 +90,7 @@ impl Silence {
         }
     }
 
-    /// The same, ended now.
+    /// Returns a copy that expires at `now`.
     #[must_use]
     pub fn expired(&self, now: WallTime) -> Self {
         Self {
@@ -100,7 +101,7 @@ impl Silence {
         }
     }
 
-    /// Whether `next` may keep its id: what it has muted so far stays true.
+    /// True if `next` may keep this silence's id, because it does not change what was muted in the past.
     #[must_use]
     pub fn may_become(&self, next: &Self, now: WallTime) -> bool {
         self.matchers == next.matchers

@@ -1,6 +1,6 @@
-//! Go's templates, with the functions of Prometheus and Alertmanager.
+//! Go templates, with the functions of Prometheus and Alertmanager.
 //!
-//! Invariant: a template ends soon and prints little, whatever it says.
+//! Invariant: the run time and output size of any template are bounded.
 
 mod functions;
 mod methods;
@@ -27,18 +27,18 @@ pub use time::moment;
 
 use crate::Labels;
 
-/// The most bytes that a template prints. The rest is cut off.
+/// Maximum output size in bytes. The rest is truncated.
 const LONGEST: usize = 256 * 1_024;
-/// The most fields, calls and turns of a loop in one run.
+/// Maximum number of field accesses, calls and loop iterations in one render.
 const STEPS: u64 = 1_000_000;
 const MAX_BRANCHES: usize = 1_000;
 const MAIN: &str = "";
 
-/// Templates that others call by name.
+/// Named templates that other templates can call.
 #[derive(Debug, Clone)]
 pub struct Library(BTreeMap<String, rewrite::Tree>);
 
-/// A template with all that it calls. A cheap clone.
+/// A compiled template, including the templates that it calls. Cheap to clone.
 #[derive(Clone)]
 pub struct Template {
     compiled: Arc<Compiled>,
@@ -51,27 +51,27 @@ enum Compiled {
     Html(gotmpl::html::Template),
 }
 
-/// What functions know of the run that calls them.
+/// State of one render, which template functions can access.
 #[derive(Debug, Clone, Default)]
 pub struct Surroundings {
     /// For `now` and `since`.
     now: WallTime,
     /// For `externalURL`.
     external_url: String,
-    /// What `query` answers.
+    /// Results for the `query` function, by query.
     pub(crate) answers: BTreeMap<String, Value>,
-    /// The query that it had no answer to.
+    /// The query that had no result yet.
     pub(crate) asked: Option<String>,
     steps: u64,
 }
 
 thread_local! {
-    // Functions are shared by all runs, and are handed nothing but their arguments.
+    // Functions are shared by all renders and receive only their arguments.
     static RUN: RefCell<Surroundings> = RefCell::default();
 }
 
 impl Surroundings {
-    /// Those of a run at a moment.
+    /// Creates the context for a render at `now`.
     #[must_use]
     pub fn new(now: WallTime, external_url: &str) -> Self {
         Self { now, external_url: external_url.to_owned(), ..Self::default() }
@@ -82,12 +82,12 @@ fn fault(text: impl Into<String>) -> TemplateError {
     TemplateError::Exec(text.into())
 }
 
-/// Counts work against the run.
+/// Charges steps to the budget of the current render.
 fn spend(steps: usize) -> gotmpl::Result<()> {
     RUN.with_borrow_mut(|run| {
         run.steps += steps as u64;
         if run.steps > STEPS {
-            Err(fault("it takes too many steps; does it loop?"))
+            Err(fault("the template takes too many steps; check it for loops"))
         } else {
             Ok(())
         }
@@ -95,11 +95,11 @@ fn spend(steps: usize) -> gotmpl::Result<()> {
 }
 
 impl Default for Library {
-    /// The templates that receivers use unless they are given others.
+    /// The built-in templates, which receivers use by default.
     fn default() -> Self {
         static BUILT_IN: LazyLock<Library> = LazyLock::new(|| {
             let mut library = Library(BTreeMap::new());
-            library.add(include_str!("template/default.tmpl")).expect("a test renders them");
+            library.add(include_str!("template/default.tmpl")).expect("the built-in templates are valid");
             library.0.values_mut().for_each(|tree| tree.is_built_in = true);
             library
         });
@@ -108,19 +108,21 @@ impl Default for Library {
 }
 
 impl Library {
-    /// Takes in what a file defines, which replaces what has the same name.
+    /// Adds the templates defined in a file, replacing those with the same name.
     ///
     /// # Errors
-    /// What is wrong, with its line.
+    ///
+    /// Returns the syntax error and its line.
     pub fn add(&mut self, source: &str) -> Result<(), String> {
         self.0.extend(parse(source)?.into_iter().filter(|(name, _)| name != MAIN));
         Ok(())
     }
 
-    /// Makes a template. In one for HTML, values are escaped as their place needs.
+    /// Compiles a template. HTML templates use contextual escaping.
     ///
     /// # Errors
-    /// What is wrong, or which template it calls that there is not.
+    ///
+    /// Fails on a syntax error or a call to an undefined template.
     pub fn compile(&self, source: &str, is_html: bool) -> Result<Template, String> {
         if !source.contains("{{") {
             return Ok(Template {
@@ -146,7 +148,7 @@ impl Library {
             let empty = gotmpl::html::Template::new("html")
                 .max_range_iters(STEPS)
                 .funcs(functions::all().clone());
-            // It escapes nothing without a text of its own.
+            // The library escapes nothing unless the root template has its own body.
             let empty = empty.parse(r#"{{ template "" . }}"#).map_err(|why| why.to_string())?;
             Compiled::Html(
                 trees
@@ -191,7 +193,7 @@ fn parse_trees(source: &str) -> Result<BTreeMap<String, rewrite::Tree>, String> 
     named.map(|(name, body)| Ok((name, rewrite::Tree::of(body)?))).collect()
 }
 
-/// Refuses what does not fit.
+/// A writer that fails once the output limit is reached.
 struct Bounded(String);
 
 impl Write for Bounded {
@@ -203,22 +205,23 @@ impl Write for Bounded {
 }
 
 impl Template {
-    /// Whether it only calls one of ours, which prints no markup of a user's.
+    /// True if it only calls a built-in template, which outputs no user-defined markup.
     #[must_use]
     pub fn is_built_in(&self) -> bool {
         self.is_built_in
     }
 
-    /// What it prints. It needs a large stack, such as [`promql::STACK`].
+    /// Renders the template. Needs a large stack, such as [`promql::STACK`].
     ///
     /// # Errors
-    /// Why it cannot be run with these data.
+    ///
+    /// Fails if the template cannot be executed with this data.
     pub fn render(&self, data: &Value, around: &mut Surroundings) -> Result<String, String> {
         let mut out = Bounded(String::new());
         (around.steps, around.asked) = (0, None);
         RUN.with_borrow_mut(|run| std::mem::swap(run, around));
         let outcome = match &*self.compiled {
-            Compiled::Plain(text) => out.write_str(text).map_err(|_| fault("it is too long")),
+            Compiled::Plain(text) => out.write_str(text).map_err(|_| fault("the template's output is too long")),
             Compiled::Text(all) => all.execute_template_fmt(&mut out, MAIN, data),
             Compiled::Html(all) => all.execute_fmt(&mut out, data),
         };
@@ -237,12 +240,12 @@ impl fmt::Debug for Template {
     }
 }
 
-/// Data with these fields.
+/// Builds template data with these fields.
 pub fn fields<'a>(all: impl IntoIterator<Item = (&'a str, Value)>) -> Value {
     Value::Map(Arc::new(all.into_iter().map(|(name, value)| (name.into(), value)).collect()))
 }
 
-/// Labels as data.
+/// Converts labels to template data.
 #[must_use]
 pub fn pairs(labels: &Labels) -> Value {
     fields(labels.iter().map(|(name, value)| (&**name, Value::from(&**value))))

@@ -1,7 +1,7 @@
-//! Attempts to notify: when each is made, and what became of it.
+//! Schedules notification attempts and records their outcomes.
 //!
-//! Invariant: an attempt is stored before it is made, and none follows it until its outcome is known or its time is
-//! over. So a resolve never overtakes its trigger.
+//! Invariant: an attempt is stored before it is made, and the next one waits until its outcome is known or it has timed
+//! out. So a resolve never overtakes its trigger.
 
 use std::collections::BTreeSet;
 
@@ -15,34 +15,34 @@ use super::{
 };
 use crate::{Alert, Channel, Fingerprint, Labels, Now, Plan};
 
-/// A channel that has failed for so long has its fallback told.
+/// The fallback receiver is notified once an integration has been failing for this long.
 const FALLBACK: Millis = Millis::from_secs(10);
-/// What a former leader has, after the time of its attempt, to say what became of it.
+/// Time after an attempt's deadline in which a former leader can still report its outcome.
 const RECEIPT: Millis = Millis::from_secs(2);
 
-/// A repeat is recorded in the timelines of so many of its alerts.
+/// Maximum number of alerts in whose timelines a repeated notification is recorded.
 const MAX_REPEATS_RECORDED: usize = 20;
 
-/// What all groups share of a channel, as this leader has seen it.
+/// This leader's send queue for one integration, shared by all groups.
 #[derive(Debug, Default)]
 pub(super) struct Line {
-    /// The groups that wait for it, by the time of their turn.
+    /// Waiting groups, ordered by due time.
     queue: BTreeSet<(ShardTime, String)>,
-    /// The groups for which a message is under way.
+    /// Groups with a notification in flight.
     busy: BTreeSet<String>,
     free_at: ShardTime,
-    /// Since when nothing has arrived, and the last error.
+    /// Start of the current run of failures, and the last error.
     failing: Option<(ShardTime, String)>,
 }
 
-/// A message to send.
+/// A notification to send.
 #[derive(Debug, Clone)]
 pub struct Letter {
-    /// To be handed back with the outcome.
+    /// Must be passed back with the outcome.
     pub receipt: Receipt,
-    /// To whom.
+    /// Name of the receiver.
     pub receiver: String,
-    /// The same whenever this message is sent.
+    /// Idempotency key, which is the same for every retry of this notification.
     pub id: String,
     /// See [`Group::id`].
     pub group_id: String,
@@ -50,19 +50,19 @@ pub struct Letter {
     pub group_key: String,
     /// See [`Group::labels`].
     pub group_labels: Labels,
-    /// Those that fire, the most urgent first, then those that have ended.
+    /// Firing alerts, most urgent first, followed by resolved alerts.
     pub alerts: Vec<(Fingerprint, Alert)>,
-    /// Who has it may acknowledge the group.
+    /// Secret that allows its holder to acknowledge the group.
     pub secret: String,
-    /// The group still has unresolved alerts, though muted ones are not listed.
+    /// True if the group still has unresolved alerts, including muted ones that are not listed.
     pub is_open: bool,
-    /// All of it began and ended before anything arrived.
+    /// True if all alerts fired and were resolved before any notification was delivered.
     pub is_late: bool,
-    /// It may have arrived before.
+    /// True if the notification may have been delivered before.
     pub may_repeat: bool,
 }
 
-/// What became of an attempt.
+/// Identifies a notification attempt and carries its outcome.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Receipt {
     /// See [`Channel::name`].
@@ -71,25 +71,25 @@ pub struct Receipt {
     pub outcome: Outcome,
     slot: String,
     group_id: String,
-    /// Its number, and the term of its leader: a deposed one may have made one with the same number.
+    /// Attempt number and leader term. A deposed leader may have used the same number.
     attempt: (u64, u64),
 }
 
-/// Whether a message has arrived.
+/// Outcome of a notification attempt.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Outcome {
-    /// It has.
+    /// Delivered.
     Sent,
-    /// It has not, and may later: after so long, if the receiver has said that.
+    /// Not delivered, but retryable. Includes the retry delay if the receiver requested one.
     NotSent(String, Option<Millis>),
-    /// It has not, and will not until somebody mends something.
+    /// Rejected. Retries will fail until the configuration or the receiver is fixed.
     Refused(String),
-    /// It may have.
+    /// Possibly delivered.
     Unknown(String),
 }
 
 impl Receipt {
-    /// The same with what has become of the attempt.
+    /// Returns the receipt with the given outcome.
     #[must_use]
     pub fn with(self, outcome: Outcome) -> Self {
         Self { outcome, ..self }
@@ -97,7 +97,8 @@ impl Receipt {
 }
 
 impl Desk {
-    /// Begins the attempts that are due. Store the changes, then send the letters, then hand in their receipts.
+    /// Starts the attempts that are due. The caller must store the changes, then send the notifications, then pass back
+    /// their receipts.
     pub fn letters(&mut self, plan: &Plan, now: Now) -> Vec<Letter> {
         for slot in std::mem::take(&mut self.owing) {
             for (name, outlet) in
@@ -116,7 +117,7 @@ impl Desk {
         letters
     }
 
-    /// The time at which an outlet next needs its channel; none if it is owed nothing.
+    /// Returns the time at which a group next needs the integration, or `None` if no notification is due.
     fn turn_of<'a>(
         &self,
         name: &str,
@@ -124,14 +125,14 @@ impl Desk {
         plan: &'a Plan,
     ) -> Option<(ShardTime, &'a Channel)> {
         let (owed, channel) = (outlet.owed?, plan.channel(&outlet.receiver, name)?);
-        // A former leader starts its timeout once the attempt is stored, which was before this term at the latest.
+        // A former leader starts its timeout once the attempt is stored, which happened before this term began.
         let over = |attempt: &Attempt| {
             attempt.until.max(self.led_since.plus(channel.timeout)).plus(RECEIPT)
         };
         Some((outlet.attempt.as_ref().map_or(owed.max(outlet.retry_at), over), channel))
     }
 
-    /// Handles the first entry in a channel's queue. None if there is none, or it must wait.
+    /// Handles the first entry in an integration's queue. Returns `None` if the queue is empty or must wait.
     fn serve_first(
         &mut self,
         name: &str,
@@ -142,7 +143,7 @@ impl Desk {
         let line = self.lines.get(name)?;
         let (at, slot) = line.queue.first().filter(|(at, _)| *at <= now.time)?.clone();
         let outlet = self.groups.get(&slot).and_then(|group| group.outlets.get(name));
-        // An outlet is queued again whenever its turn changes, so other entries are obsolete.
+        // A group is queued again whenever its due time changes, so entries with another time are obsolete.
         let turn = outlet.and_then(|outlet| self.turn_of(name, outlet, plan));
         let turn = turn.filter(|(due, _)| *due == at && !line.busy.contains(&slot));
         if turn.is_some_and(|(_, channel)| {
@@ -227,7 +228,7 @@ impl Desk {
         Some(letter)
     }
 
-    /// Takes in what became of an attempt.
+    /// Records the outcome of an attempt.
     pub fn settle(&mut self, receipt: &Receipt, now: Now) {
         let Receipt { channel, outcome, slot, .. } = receipt;
         let line = self.lines.entry(channel.clone()).or_default();
@@ -240,7 +241,7 @@ impl Desk {
         else {
             return;
         };
-        // Only the incidents that a message has news of are written again.
+        // Rewrite only the incidents for which the notification contained a change.
         let is_news = |id: &&Fingerprint| {
             !outlet.told.contains(id)
                 || self.alerts.get(id).is_some_and(|alert| alert.sequence > outlet.sequence)
@@ -300,7 +301,8 @@ impl Desk {
         }
     }
 
-    /// Tries again at once what was refused, and after a reload all that has failed: it may have been mended.
+    /// Retries rejected notifications immediately. After a reload, which may have fixed the cause, retries all failed
+    /// ones.
     pub fn retry(&mut self, is_reload: bool) {
         let outlets = self.groups.values_mut().flat_map(|group| group.outlets.values_mut());
         outlets
@@ -310,7 +312,7 @@ impl Desk {
         self.owing = self.groups.keys().cloned().collect();
     }
 
-    /// Tells no channel that fails of these alerts any more.
+    /// Stops trying to notify failing integrations of these alerts.
     pub(super) fn give_up(&mut self, alerts: &Ids, now: Now) {
         let mut dropped = Vec::new();
         for (slot, group) in &mut self.groups {
@@ -334,7 +336,7 @@ impl Desk {
         }
     }
 
-    /// Whether the fallback of an outlet's receiver is to be told.
+    /// True if the integration is failing badly enough to notify its receiver's fallback.
     pub(super) fn fails(&self, name: &str, outlet: &Outlet, now: Now) -> bool {
         let since = || self.lines.get(name)?.failing.as_ref().map(|(since, _)| *since);
         let is_down = || {
@@ -345,7 +347,8 @@ impl Desk {
         outlet.owed.is_some() && (outlet.is_refused || outlet.failures > 3 || is_down())
     }
 
-    /// True if a group's notifications reach nobody, because all of its channels and fallbacks fail.
+    /// True if some group's notifications cannot be delivered, because all of its integrations and fallbacks are
+    /// failing.
     #[must_use]
     pub fn is_undeliverable(&self, now: Now) -> bool {
         self.groups.values().any(|group| {
@@ -355,7 +358,7 @@ impl Desk {
         })
     }
 
-    /// The channels that are owed a message and fail, each with an error.
+    /// Returns the last error of each failing integration that has a notification due.
     #[must_use]
     pub fn failing(&self) -> Labels {
         let outlets = self
@@ -366,7 +369,7 @@ impl Desk {
         outlets.filter_map(|(name, outlet)| Some((name.clone(), outlet.error.clone()?))).collect()
     }
 
-    /// How many messages are owed.
+    /// Returns the number of notifications that are due but not yet delivered.
     #[must_use]
     pub fn owed(&self) -> usize {
         self.groups
@@ -376,19 +379,19 @@ impl Desk {
             .count()
     }
 
-    /// What the link has that acknowledges a group.
+    /// Returns the secret in a group's acknowledgement link.
     #[must_use]
     pub fn secret_of(&self, group: &Group) -> String {
         digest(&format!("{} {}", self.head.secret, group.id))
     }
 }
 
-/// That of an attempt, if nobody says better.
+/// Builds the receipt of an attempt, with an unknown outcome until a real one is reported.
 fn receipt(slot: &str, group: &Group, channel: &str, attempt: (u64, u64)) -> Receipt {
     Receipt {
         channel: channel.to_owned(),
         outcome: Outcome::Unknown(
-            "the node that sent it has not said what became of it".to_owned(),
+            "the sending node did not report the outcome".to_owned(),
         ),
         slot: slot.to_owned(),
         group_id: group.id.clone(),

@@ -1,23 +1,23 @@
-//! Why somebody was told of an alert, or was not.
+//! Explains why an alert was or was not notified.
 
 use model::{Millis, WallTime};
 
 use super::{Desk, Group, Hush};
 use crate::{Alert, Fingerprint, Labels, NAME, Plan, shown};
 
-/// The most alerts that are explained at once.
+/// Maximum number of alerts explained per request.
 const MOST: usize = 20;
 
-/// What stands between an alert and those who would be told.
+/// Explanation of an alert's notification status.
 #[derive(Debug, Clone)]
 pub struct Explanation {
-    /// The alert.
+    /// Id of the alert.
     pub fingerprint: Fingerprint,
-    /// Its labels.
+    /// Labels of the alert.
     pub labels: Labels,
     /// See [`Alert::state`].
     pub state: &'static str,
-    /// In sentences.
+    /// Human-readable reasons.
     pub reasons: Vec<String>,
 }
 
@@ -54,14 +54,14 @@ impl Desk {
 
     fn of_alert(&self, alert: &Alert, hush: Option<&Hush>, now: WallTime) -> Vec<String> {
         let first = match (alert.state(), alert.active, &alert.excuse) {
-            ("pending", _, Some(excuse)) => Some(format!("nobody is told: {excuse}")),
+            ("pending", _, Some(excuse)) => Some(format!("not notified: {excuse}")),
             ("pending", Some(since), None) => Some(format!(
-                "it has lasted {} of the {} that it must last",
+                "it has been pending for {}, and fires after {}",
                 Millis(now.since(since.wall).0 / 1_000 * 1_000),
                 alert.hold
             )),
             ("resolved", ..) => alert.times().1.map(|at| format!("it ended at {at}")),
-            _ => hush.map(|hush| format!("nobody is told: {}", self.hush_text(hush))),
+            _ => hush.map(|hush| format!("not notified: {}", self.hush_text(hush))),
         };
         let taken = alert
             .taken_by
@@ -84,12 +84,12 @@ fn of_group(
 ) -> Vec<String> {
     if alert.is_firing() && !group.members.contains(&fingerprint) {
         return vec![format!(
-            "it is no longer routed to {}, which is only sent its end",
+            "it is no longer routed to {}, which only gets the resolved notification",
             group.receiver
         )];
     }
     let route = group.route.map(|place| &plan.routing.routes[place]);
-    let path = route.map_or("that is gone", |route| &route.path);
+    let path = route.map_or("(since removed)", |route| &route.path);
     let mut lines = vec![format!(
         "the route {path} sends it to {}, in the group {} of {}",
         group.receiver,
@@ -102,26 +102,26 @@ fn of_group(
         lines.push(format!("that route is muted by the time interval {}", muted_by.join(", ")));
     } else if let Some(route) = route.filter(|_| !group.has_waited) {
         lines.push(format!(
-            "the group is new, and waits {} for more (group_wait)",
+            "the group is new, and waits {} for more alerts (group_wait)",
             route.group_wait
         ));
     } else if plan.channels(&group.receiver).is_empty() && steps.is_none() {
-        lines.push(format!("the receiver {} notifies nobody", group.receiver));
+        lines.push(format!("the receiver {} has no integrations", group.receiver));
     }
     for (name, outlet) in &group.outlets {
         let interval =
             route.map(|route| format!(", every {}", route.group_interval)).unwrap_or_default();
         lines.extend(match (&outlet.error, outlet.told_at) {
             (Some(error), _) if outlet.owed.is_some() => Some(format!(
-                "{name} has failed {} times, and is tried again: {error}",
+                "{name} has failed {} times, and is being retried: {error}",
                 outlet.failures
             )),
             (_, Some(at)) if outlet.told.contains(&fingerprint) && alert.is_firing() => {
-                Some(format!("{name} was told at {}", at.wall))
+                Some(format!("{name} was notified at {}", at.wall))
             }
-            _ if outlet.owed.is_some() => Some(format!("{name} is being told")),
+            _ if outlet.owed.is_some() => Some(format!("{name} is being notified")),
             _ if outlet.is_current && alert.hushed.is_none() => Some(format!(
-                "{name} is told when the group is next sent{interval} (group_interval)"
+                "{name} will be notified when the group is next sent{interval} (group_interval)"
             )),
             _ => None,
         });
@@ -129,7 +129,7 @@ fn of_group(
     let next = steps.and_then(|steps| steps.get(group.steps)).filter(|_| group.paged.is_some());
     lines.extend(next.map(|step| {
         format!(
-            "{} is told if nobody acknowledges within {}",
+            "{} will be notified unless it is acknowledged within {}",
             plan.people.receiver(step, now),
             step.after
         )

@@ -1,4 +1,4 @@
-//! Groups: alerts that are told together, by one clock.
+//! Aggregation groups: alerts that are notified together, on one timer.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,45 +12,45 @@ use super::{
 };
 use crate::{Alert, Fingerprint, Labels, Now, Plan};
 
-/// How often a group is looked at whose route is gone. It lasts until its alerts are told as resolved.
+/// Flush interval of a group whose route was removed. The group remains until its resolved notifications are sent.
 const ORPHAN: Millis = Millis::from_secs(10);
-/// A retired channel is given up after so many failures, since nobody can repair it any more.
+/// A retired integration is dropped after this many failures, because its configuration can no longer be fixed.
 const MAX_RETIRED_FAILURES: u32 = 10;
 
-/// Alerts of one route that have the same values of its `group_by`.
+/// Alerts of one route that have the same values for its `group_by` labels.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Group {
-    /// It lasts until all is resolved. Receivers know the group by it.
+    /// Identifies the group to receivers. Stable until all of its alerts are resolved.
     pub id: String,
-    /// Alertmanager's key of the group.
+    /// Alertmanager's group key.
     pub key: String,
     /// Digest of its route and labels.
     pub(super) base: String,
-    /// It holds outages that began together, and takes no more after its first notification.
+    /// True if it holds outages that began together. It accepts no more after its first notification.
     pub(super) is_batch: bool,
     /// The receiver of its route.
     pub receiver: String,
     /// The labels that its alerts share.
     pub labels: Labels,
-    /// Its alerts that fire.
+    /// Its firing alerts.
     #[serde(skip)]
     pub members: BTreeSet<Fingerprint>,
-    /// The time intervals that muted it when it was last looked at.
+    /// Time intervals that muted it at the last evaluation.
     pub muted_by: Vec<String>,
     #[serde(skip)]
     pub(super) route: Option<usize>,
-    /// When it is next looked at.
+    /// Time of the next flush.
     pub(super) next: ShardTime,
-    /// Whether `group_wait` is over.
+    /// True once `group_wait` has elapsed.
     pub(super) has_waited: bool,
-    /// Those that were muted then.
+    /// Members that were muted at the last flush.
     pub(super) held: BTreeSet<Fingerprint>,
-    /// Since when somebody should have taken it.
+    /// Start of the wait for an acknowledgement.
     pub(super) paged: Option<ShardTime>,
-    /// How many steps of its escalation are done.
+    /// Number of completed escalation steps.
     pub(super) steps: usize,
-    /// By the name of the channel.
+    /// Delivery state, by integration name.
     pub(super) outlets: BTreeMap<String, Outlet>,
 }
 
@@ -67,7 +67,7 @@ impl Group {
         self.members.iter().copied().chain(self.known()).collect()
     }
 
-    /// The alerts of which a receiver has heard, or is to.
+    /// Returns the alerts that have been or will be sent to a receiver.
     pub(super) fn known(&self) -> impl Iterator<Item = Fingerprint> {
         self.outlets.values().flat_map(Outlet::known)
     }
@@ -89,7 +89,7 @@ impl Desk {
         self.groups = groups;
     }
 
-    /// The alerts of a group that nothing mutes.
+    /// Returns the group's firing alerts that are not muted.
     pub(super) fn audible(&self, group: &Group) -> BTreeSet<Fingerprint> {
         let is_audible = |id: &&Fingerprint| {
             group.muted_by.is_empty() && !self.hushed.contains_key(id) && self.is_firing(**id)
@@ -106,7 +106,7 @@ impl Desk {
         GroupState { audible, sequence: sequences.max().unwrap_or_default(), alerts: &self.alerts }
     }
 
-    /// Says whether the group has changed in more than its clock.
+    /// Updates one group. Returns true if anything other than its timer changed.
     fn look_at(&mut self, group: &mut Group, plan: &Plan, now: Now) -> bool {
         let route = group.route.map(|place| &plan.routing.routes[place]);
         let muted_by =
@@ -139,7 +139,7 @@ impl Desk {
                 self.record(
                     audible.iter().copied(),
                     now,
-                    &format!("routed to {}, which notifies nobody", group.receiver),
+                    &format!("routed to {}, which has no integrations", group.receiver),
                 );
             }
             (group.held, group.has_waited) = (held, true);
@@ -192,7 +192,8 @@ impl Desk {
         before != (group.paged, group.steps)
     }
 
-    /// Has each receiver owed what it lacks: at the group's time, or at once if it has just become one.
+    /// Marks notifications as due for each receiver that is behind: at the group's flush, or immediately for a receiver
+    /// that was just added.
     fn choose_outlets(
         &mut self,
         group: &mut Group,
@@ -203,7 +204,7 @@ impl Desk {
     ) -> bool {
         let steps =
             plan.people.escalations.get(&group.receiver).into_iter().flatten().take(group.steps);
-        // What somebody has taken wakes no next shift.
+        // An acknowledged alert does not page the next on-call shift.
         let is_needed = |receiver: &&str| {
             repeat.is_some() || group.outlets.values().any(|outlet| outlet.receiver == *receiver)
         };
@@ -257,7 +258,7 @@ impl Desk {
         is_changed || !abandoned.is_empty()
     }
 
-    /// Has those who were told of these alerts told again, now that nobody works on them.
+    /// Notifies the receivers of these alerts again, because the alerts are no longer acknowledged.
     pub(super) fn remind(&mut self, alerts: &BTreeSet<Fingerprint>) {
         for (slot, group) in self
             .groups

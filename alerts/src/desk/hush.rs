@@ -1,4 +1,4 @@
-//! Why nobody is told of an alert that fires.
+//! Muting of firing alerts by silences, inhibit rules and suppression.
 
 use std::collections::BTreeMap;
 
@@ -7,7 +7,7 @@ use model::WallTime;
 use super::Desk;
 use crate::{Alert, Fingerprint, HEALTH, NAME, Now, Plan};
 
-/// What mutes an alert on all of its routes.
+/// Reasons why an alert is muted on all of its routes.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Hush {
     /// The ids of silences.
@@ -18,9 +18,9 @@ pub struct Hush {
     pub excuse: Option<String>,
 }
 
-/// The values by which an inhibit rule pairs an alert with others; none if it takes no part.
+/// Returns the values by which an inhibit rule pairs an alert with others, or `None` if the rule does not apply.
 ///
-/// The alerts of all resources share one name, and most lack labels such as `cluster`. Compared as in Alertmanager, one
+/// All health alerts share one name, and most have no labels such as `cluster`. Compared as in Alertmanager, one
 /// critical resource would mute every warning.
 fn pairing<'a>(alert: &'a Alert, equal: &[String]) -> Option<Vec<&'a str>> {
     let is_of_resource = alert.label(NAME) == HEALTH;
@@ -33,7 +33,7 @@ fn pairing<'a>(alert: &'a Alert, equal: &[String]) -> Option<Vec<&'a str>> {
 }
 
 impl Desk {
-    /// The alerts that are muted at a moment.
+    /// Returns the alerts that are muted at `now`.
     #[must_use]
     pub fn hushes(&self, plan: &Plan, now: WallTime) -> BTreeMap<Fingerprint, Hush> {
         let firing: Vec<_> = self.alerts().filter(|(_, alert)| alert.is_firing()).collect();
@@ -79,7 +79,7 @@ impl Desk {
         all
     }
 
-    /// The same for people.
+    /// Formats the reasons for display.
     #[must_use]
     pub fn hush_text(&self, hush: &Hush) -> String {
         let silences = hush.silenced_by.iter().filter_map(|id| self.silences.get(id));
@@ -101,7 +101,7 @@ impl Desk {
             .join("; ")
     }
 
-    /// Works them out, and tells the incidents what is new.
+    /// Recomputes the muted alerts, and records changes in their incidents.
     pub(super) fn hush(&mut self, plan: &Plan, now: Now) {
         let hushed = self.hushes(plan, now.wall);
         let is_news = |id: &Fingerprint, alert: &Alert| {

@@ -1,13 +1,13 @@
-//! Keeps an alert the same while its labels and its severity change.
+//! Preserves an alert's identity while its labels and severity change.
 //!
-//! Invariant: an alert's id is the fingerprint of the labels that it began with, and never changes.
+//! Invariant: an alert's id is the fingerprint of its initial labels, and never changes.
 
 use model::Millis;
 
 use super::{Desk, raise::ORPHAN};
 use crate::{Alert, Fingerprint, Labels, Level, Now, Wanted, alert::Improvement, labels, shown};
 
-/// An improvement counts once it has lasted this long. A relapse before that pages nobody again.
+/// An improvement takes effect once it has lasted this long. An earlier relapse does not page again.
 const IMPROVEMENT_HOLD: Millis = Millis::from_secs(300);
 
 /// The keys under which an alert is found in `by_identity`.
@@ -16,7 +16,7 @@ pub(super) fn identities(alert: &Alert) -> impl Iterator<Item = Fingerprint> + u
 }
 
 impl Desk {
-    /// The record that continues with `wanted`: one with the same labels or the same subject, an active one first.
+    /// Finds the alert that `wanted` continues: one with the same labels or subject, preferring an active one.
     pub(super) fn find(&self, origin: &str, wanted: &Wanted) -> Option<Fingerprint> {
         let under = |identity: Option<Fingerprint>| {
             let ids = identity.and_then(|identity| self.by_identity.get(&identity));
@@ -35,7 +35,7 @@ impl Desk {
     /// Creates the record of a new alert.
     pub(super) fn create(&mut self, wanted: &Wanted) -> Fingerprint {
         let mut id = Fingerprint::of(&wanted.labels);
-        // An alert that began with these labels may have others by now.
+        // The id may belong to an alert that started with these labels and has different ones by now.
         while self.alerts.contains_key(&id) {
             id = id.next();
         }
@@ -57,7 +57,7 @@ impl Desk {
         }
     }
 
-    /// Gives an alert the labels and the level that are wanted now, and returns the line for its timeline.
+    /// Applies the desired labels and level to an alert, and returns the entry for its timeline.
     pub(super) fn revise(&mut self, id: Fingerprint, wanted: &Wanted, now: Now) -> Option<String> {
         let alert = self.alerts.get_mut(&id)?;
         let severity = wanted.labels.get("severity").map_or("", String::as_str);
@@ -110,7 +110,7 @@ impl Desk {
         }
     }
 
-    /// Routes outages by their current severity once they have stayed better.
+    /// Routes outages by their current severity once the improvement has lasted.
     pub(super) fn confirm_improvements(&mut self, now: Now) {
         for (id, alert) in &mut self.alerts {
             let has_lasted =

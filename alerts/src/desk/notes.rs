@@ -1,4 +1,4 @@
-//! What other nodes leave for the leader.
+//! Requests that any node can queue for the leader.
 
 use std::collections::BTreeSet;
 
@@ -8,34 +8,34 @@ use serde::{Deserialize, Serialize};
 use super::{Desk, Group, Receipt, read};
 use crate::{Fingerprint, Now, Posted};
 
-/// Something that only the leader may do.
+/// An operation that only the leader may perform.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub enum Note {
-    /// Alerts that a client has sent.
+    /// Alerts posted by a client.
     Post(Vec<Posted>),
-    /// Somebody takes the alerts of an incident.
+    /// Acknowledges the alerts of an incident.
     TakeIncident(u64, Acknowledgement),
-    /// Somebody takes the alerts of a group, by its id.
+    /// Acknowledges the alerts of a group, by its id.
     TakeGroup(String, Acknowledgement),
-    /// Somebody gives an incident back.
+    /// Unacknowledges an incident, on behalf of the named user.
     Release(u64, String),
-    /// What became of messages that a former leader has sent.
+    /// Outcomes of notifications sent by a former leader.
     Receipts(Vec<Receipt>),
 }
 
-/// Somebody works on it: it is neither repeated nor escalated.
+/// Marks alerts as being worked on, so that they are neither repeated nor escalated.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Acknowledgement {
-    /// Who.
+    /// The acknowledging user.
     pub by: String,
-    /// What they say.
+    /// The user's comment.
     pub comment: String,
-    /// For how long; until it is resolved if absent.
+    /// Duration; `None` means until the alert is resolved.
     pub lasts: Option<Millis>,
 }
 
 impl Desk {
-    /// Does what a note asks, and deletes it.
+    /// Executes a request and deletes its record.
     pub fn take_note(&mut self, key: String, bytes: &[u8], now: Now) {
         match read(bytes) {
             Some(Note::Post(all)) => all.into_iter().for_each(|posted| self.post(posted, now)),
@@ -45,7 +45,7 @@ impl Desk {
                 self.acknowledge(&groups.flat_map(Group::alerts).collect(), &how, now);
             }
             Some(Note::Release(id, by)) => {
-                self.hand(&self.firing_in(id), None, &format!("given back by {by}"), now);
+                self.hand(&self.firing_in(id), None, &format!("unacknowledged by {by}"), now);
             }
             Some(Note::Receipts(all)) => all.iter().for_each(|receipt| self.settle(receipt, now)),
             None => {}
@@ -71,7 +71,7 @@ impl Desk {
         self.hand(alerts, Some((&how.by, how.lasts.map(|lasts| now.time.plus(lasts)))), &text, now);
     }
 
-    /// Gives alerts to somebody, or to nobody.
+    /// Sets or clears the acknowledgement of these alerts.
     pub(super) fn hand(
         &mut self,
         alerts: &BTreeSet<Fingerprint>,

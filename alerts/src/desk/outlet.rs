@@ -1,6 +1,6 @@
-//! Delivery state of one group on one channel: sent alerts, pending alerts and retries.
+//! Delivery state of one group on one integration: sent alerts, pending alerts and retries.
 //!
-//! Invariant: a message lists no muted alert as firing, and does not close an incident that still has one.
+//! Invariant: a notification lists no muted alert as firing, and does not close an incident that still has one.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -34,7 +34,7 @@ impl GroupState<'_> {
     }
 }
 
-/// Delivery state of one group on one channel.
+/// Delivery state of one group on one integration.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub(super) struct Outlet {
@@ -46,7 +46,7 @@ pub(super) struct Outlet {
     /// Alerts that it has been sent as firing.
     pub(super) told: Ids,
     pub(super) told_at: Option<Now>,
-    /// The desk's sequence when it was last sent firing alerts.
+    /// The dispatcher's sequence number when it was last sent firing alerts.
     pub(super) sequence: u64,
     /// Alerts still to be sent. With `is_unsure` they may have arrived already.
     pub(super) pending: Ids,
@@ -59,7 +59,7 @@ pub(super) struct Outlet {
     is_reminded: bool,
     pub(super) attempt: Option<Attempt>,
     pub(super) attempts: u64,
-    /// The id of the last message, and what was in it, until it has arrived.
+    /// Number and content digest of the last notification, until it is delivered.
     pub(super) message: Option<(u64, String)>,
     pub(super) failures: u32,
     pub(super) error: Option<String>,
@@ -77,11 +77,11 @@ pub(super) struct Attempt {
     pub(super) sequence: u64,
 }
 
-/// The alerts of a message.
+/// The alerts of a notification.
 pub(super) struct Content {
     pub(super) firing: Ids,
     pub(super) resolved: Ids,
-    /// The channel knows of further alerts that are not resolved, and are muted or routed elsewhere.
+    /// True if the integration was sent other alerts that are unresolved, but muted or routed elsewhere.
     pub(super) has_unlisted: bool,
 }
 
@@ -144,7 +144,7 @@ impl Outlet {
 
     /// Returns the alerts of the next notification, or `None` if none is due.
     pub(super) fn content(&mut self, channel: &Channel, state: &GroupState<'_>) -> Option<Content> {
-        // A fallback that is no longer needed is spared what it has not heard yet.
+        // A fallback that is no longer needed is not sent alerts that it has not received yet.
         let firing = if self.is_current { state.audible.clone() } else { Ids::new() };
         let is_unsure = self.is_unsure;
         self.pending.retain(|id| is_unsure || firing.contains(id) || !state.is_unresolved(id));
@@ -182,7 +182,7 @@ impl Outlet {
             Outcome::NotSent(why, asked) => (why, asked.unwrap_or(back_off)),
             Outcome::Refused(why) => (why, AFTER_REFUSAL),
             Outcome::Unknown(why) => {
-                // It may believe either of each.
+                // The receiver may now have each of these alerts as either firing or resolved.
                 self.told.retain(|id| !attempt.resolved.contains(id));
                 self.pending.extend(attempt.firing.difference(&self.told).chain(&attempt.resolved));
                 self.is_unsure = true;

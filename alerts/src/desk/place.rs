@@ -1,20 +1,20 @@
-//! Sorts alerts into groups.
+//! Assigns alerts to groups.
 //!
-//! Alerts of rules and clients share a group for each route and values of `group_by`, as in Alertmanager. Outages of
-//! resources share one only until its first notification: such a group is a *batch*. A later outage starts another
+//! Alerts from rules and clients share a group per route and `group_by` values, as in Alertmanager. Outages of
+//! resources share a group only until its first notification: such a group is a *batch*. A later outage starts another
 //! batch, with its own `group_wait`, escalation and key at the receiver.
 //!
-//! Invariant: an alert stays in the group that has notified of it wherever possible, so that an edit of labels, routes
-//! or receivers neither pages again nor loses the key under which an incident is open.
+//! Invariant: an alert stays in the group that notified of it wherever possible, so that editing labels, routes or
+//! receivers neither pages again nor loses the key under which an incident is open.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{Desk, Group, Outlet, group::digest};
 use crate::{Alert, Channel, Fingerprint, Labels, Now, Plan, Route, shown};
 
-/// Bounds the size of a message, and what is stored when one outage of a mass failure ends.
+/// Bounds the size of a notification, and of the write when one outage of a mass failure ends.
 const MAX_BATCH: usize = 250;
-/// A receiver that opens incidents gets a batch for each outage, until so many wait at once. Further ones share a
+/// A receiver that opens incidents gets one batch per outage, until this many are waiting. Further outages share a
 /// batch, so that a mass failure does not page thousands of times.
 const MAX_SEPARATE: usize = 10;
 
@@ -27,7 +27,7 @@ struct Placement {
     base: String,
 }
 
-/// How closely a group that knows an alert must fit its route.
+/// Required closeness of the match between an alert's previous group and its route.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Fit {
     Route,
@@ -35,10 +35,10 @@ enum Fit {
     Any,
 }
 
-/// The groups that take new alerts, by base and by whether they are batches.
+/// Groups that accept new alerts, keyed by base and batch flag.
 type Open = BTreeMap<(String, bool), Vec<String>>;
 
-/// The route's place in the tree is no part of it, so that it outlasts an edit elsewhere.
+/// Excludes the route's position in the tree, so that the digest survives edits to other routes.
 fn base(route: &Route, labels: &Labels) -> String {
     digest(&format!("{:?}", (&route.path, &route.receiver, &route.mute, &route.active, labels)))
 }
@@ -46,7 +46,7 @@ fn base(route: &Route, labels: &Labels) -> String {
 impl Group {
     fn is_open(&self, plan: &Plan) -> bool {
         let is_unsent = self.paged.is_none() && !self.outlets.values().any(Outlet::was_attempted);
-        // A muted outage would share the key of a later one, and page nobody when it is unmuted.
+        // A muted outage would share the key of a later one, and would not page when it is unmuted.
         let is_muted = || self.has_waited && self.outlets.is_empty();
         !self.is_batch || is_unsent && !(opens_incidents(plan, &self.receiver) && is_muted())
     }
@@ -57,7 +57,8 @@ fn opens_incidents(plan: &Plan, receiver: &str) -> bool {
 }
 
 impl Desk {
-    /// Routes all alerts by a new plan. A group that loses its alerts still notifies of their end.
+    /// Reroutes all alerts under a new configuration. A group that loses its alerts still sends their resolved
+    /// notifications.
     pub fn replan(&mut self, plan: &Plan, now: Now) {
         self.groups.values_mut().for_each(|group| group.route = None);
         self.unplaced = self.alerts.keys().copied().collect();
@@ -118,7 +119,7 @@ impl Desk {
         known
     }
 
-    /// A peak of which nobody was notified must not page after the outage has improved.
+    /// A peak that was never notified must not page after the outage has improved.
     fn drop_unnotified_peak(&mut self, id: Fingerprint, slots: Option<&BTreeSet<String>>) {
         let Some(alert) = self.alerts.get_mut(&id) else { return };
         let groups = slots.into_iter().flatten().filter_map(|slot| self.groups.get(slot));
@@ -145,7 +146,7 @@ impl Desk {
         plan.routing.places(&labels).into_iter().map(one).collect()
     }
 
-    /// Whether an alert can stay in a group. `shared` has the bases of the groups that are no batches.
+    /// True if an alert can stay in a group. `shared` has the bases of the groups that are not batches.
     fn fits(
         &self,
         slot: &str,
@@ -169,7 +170,7 @@ impl Desk {
         is_free && (fit == Fit::Any || fit == Fit::Receiver && group.receiver == *receiver)
     }
 
-    /// Puts an alert into a group, which takes on its route.
+    /// Adds an alert to a group, which adopts the alert's route.
     fn join(
         &mut self,
         slot: &str,
@@ -207,7 +208,7 @@ impl Desk {
         open
     }
 
-    /// Finds or creates the group for an alert that no group knows.
+    /// Finds or creates the group for an alert that has no previous group.
     fn open_group(
         &mut self,
         one: &Placement,
@@ -259,7 +260,8 @@ impl Desk {
         }
     }
 
-    /// Matches a group's outlets to the channels of a new plan by destination, since names change with edits.
+    /// Matches a group's delivery states to the integrations of a new configuration. Uses the destination, because
+    /// edits change names.
     fn rebind(&mut self, slot: &str, group: &mut Group, plan: &Plan, now: Now) {
         let mut outlets = Vec::from_iter(std::mem::take(&mut group.outlets));
         outlets.sort_by_key(|(_, outlet)| outlet.receiver != group.receiver);
@@ -293,10 +295,11 @@ impl Desk {
         }
     }
 
-    /// Records that a channel will not be notified of the end of its alerts.
+    /// Records that an integration will not get the resolved notifications for its alerts.
     pub(super) fn abandon(&mut self, name: &str, outlet: &Outlet, now: Now) {
         let text = format!(
-            "{name} was removed or changed, and will not be sent the end: close it there by hand"
+            "{name} was removed or changed, and will not get the resolved notification: close the incident there \
+             manually"
         );
         self.record(outlet.told.iter().copied(), now, &text);
     }

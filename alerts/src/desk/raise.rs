@@ -1,4 +1,4 @@
-//! How alerts begin and end.
+//! Raising and resolving alerts.
 
 use std::collections::BTreeSet;
 
@@ -7,16 +7,16 @@ use model::{Millis, ShardTime};
 use super::{Desk, MOST_ALERTS};
 use crate::{Fingerprint, Incident, Labels, Level, Now, Posted, Wanted, incident::cause_of};
 
-/// The origin of alerts whose own is no more.
+/// Origin of alerts whose original origin was removed.
 pub(super) const ORPHAN: &str = "orphan";
 
 impl Desk {
-    /// The origin of alerts that clients send.
+    /// Origin of alerts posted by clients.
     pub const POSTED: &str = "posted";
-    /// The origin of alerts about the monitor itself, for which there is always room.
+    /// Origin of alerts about the monitor itself, which are exempt from the alert limit.
     pub const OWN: &str = "own";
 
-    /// Takes in one alert that an origin wants now. Returns its id, unless it is not admitted.
+    /// Raises or refreshes one alert of an origin. Returns its id, or `None` if it is not admitted.
     pub fn want(&mut self, origin: &str, mut wanted: Wanted, now: Now) -> Option<Fingerprint> {
         let id = self.admit(origin, &wanted)?;
         let (impact, change) = (std::mem::take(&mut wanted.impact), self.revise(id, &wanted, now));
@@ -43,8 +43,8 @@ impl Desk {
         Some(id)
     }
 
-    /// Leaves an alert as it is, but for the reason why it is muted. Without `has_grace`, that ends as soon as it is
-    /// wanted again.
+    /// Changes only the suppression reason of an alert. Without `has_grace`, the suppression ends as soon as the alert
+    /// is raised again.
     pub fn excuse(&mut self, id: Fingerprint, excuse: Option<String>, has_grace: bool) {
         if let Some(alert) = self.alerts.get_mut(&id).filter(|alert| alert.excuse != excuse) {
             alert.excused_until = (excuse.is_some() && !has_grace).then_some(ShardTime(0));
@@ -53,7 +53,7 @@ impl Desk {
         }
     }
 
-    /// Holds back "resolved" for the ended alerts of an origin whose resources have failed again before it was sent.
+    /// Withholds the resolved notification for an origin's alerts whose resources failed again before it was sent.
     pub fn withhold_ends(&mut self, origin: &str, is_unhealthy: impl Fn(&str) -> bool) {
         for id in self.by_origin.get(origin).into_iter().flatten() {
             if let Some(alert) = self.alerts.get_mut(id) {
@@ -63,7 +63,7 @@ impl Desk {
         }
     }
 
-    /// Ends an alert, with annotations that say how.
+    /// Resolves an alert, with annotations that describe how it ended.
     pub fn resolve(&mut self, id: Fingerprint, annotations: Labels, is_removed: bool, now: Now) {
         if let Some(alert) = self.alerts.get_mut(&id) {
             (alert.annotations, alert.is_removed) = (annotations, is_removed);
@@ -71,7 +71,7 @@ impl Desk {
         self.end(id, now);
     }
 
-    /// Takes in all that an origin wants now. What it wants no more fires for `keep` longer.
+    /// Sets the complete list of an origin's active alerts. Alerts that are no longer listed keep firing for `keep`.
     pub fn raise(&mut self, origin: &str, wanted: Vec<Wanted>, keep: Millis, now: Now) {
         let mut unwanted = self.by_origin.get(origin).cloned().unwrap_or_default();
         for id in wanted.into_iter().filter_map(|one| self.want(origin, one, now)) {
@@ -93,7 +93,7 @@ impl Desk {
         }
     }
 
-    /// Ends the alerts of origins that are no more, unless another one wants them within `grace`: a rule that has moved.
+    /// Resolves the alerts of removed origins, unless another origin, such as a moved rule, raises them within `grace`.
     pub fn keep_origins(&mut self, exists: impl Fn(&str) -> bool, grace: Millis, now: Now) {
         let gone: Vec<_> = self
             .by_origin
@@ -129,10 +129,11 @@ impl Desk {
         }
     }
 
-    /// Has a record for what is wanted, unless there is no room or another origin has the same alert.
+    /// Finds or creates the record of an alert. Returns `None` at the alert limit, or if another origin owns the same
+    /// alert.
     fn admit(&mut self, origin: &str, wanted: &Wanted) -> Option<Fingerprint> {
         let known = self.find(origin, wanted);
-        // What nobody is told of leaves room for what somebody is.
+        // Suppressed alerts leave capacity for those that are notified.
         let room = if wanted.excuse.is_some() { MOST_ALERTS / 2 } else { MOST_ALERTS };
         if origin != Self::OWN && self.alerts.len() >= room && known.is_none() {
             self.turned_away += u64::from(wanted.excuse.is_none());
@@ -187,7 +188,7 @@ impl Desk {
         self.unplaced.insert(fingerprint);
     }
 
-    /// Tells the incident how much follows from an alert, if that is more than before.
+    /// Records in the incident how many resources an alert affects, if that is a new maximum.
     fn weigh(&mut self, fingerprint: Fingerprint, (count, first): (usize, Vec<String>)) {
         let id = self
             .alerts
@@ -231,7 +232,7 @@ impl Desk {
         }
     }
 
-    /// Ends what clients have not sent again, and acknowledgements whose time is over.
+    /// Expires posted alerts that were not refreshed, orphaned alerts, and acknowledgements.
     pub(super) fn expire(&mut self, now: Now) {
         let (mut ended, mut lapsed) = (Vec::new(), BTreeSet::new());
         for (fingerprint, alert) in &mut self.alerts {

@@ -1,4 +1,4 @@
-//! A desk with a clock and receivers that the test moves.
+//! Tests of the dispatcher with a simulated clock and mock receivers.
 
 use model::{
     WallTime,
@@ -19,12 +19,13 @@ struct Office {
     desk: Desk,
     book: BTreeMap<String, Arc<[u8]>>,
     now: Now,
-    /// Receivers that fail, and how.
+    /// Failing receivers, with the outcome that each returns.
     broken: BTreeMap<&'static str, Outcome>,
 }
 
 impl Office {
-    /// Groups wait 10 s, are looked at each minute, and repeat each hour. It is Monday, 08:00 UTC.
+    /// `group_wait` is 10 s, `group_interval` 1 minute and `repeat_interval` 1 hour. The clock starts on a Monday at
+    /// 08:00 UTC.
     fn new(mut config: Value) -> Self {
         for (key, value) in [
             ("receiver", "team"),
@@ -96,7 +97,7 @@ impl Office {
         letters
     }
 
-    /// What arrives within so many seconds.
+    /// Runs for `seconds` and returns the delivered notifications.
     fn pass(&mut self, seconds: u64) -> Vec<String> {
         let mut arrived = Vec::new();
         for second in 1..=seconds {
@@ -270,7 +271,7 @@ fn an_alert_whose_route_is_edited_away_is_sent_to_the_new_receiver_and_resolved_
     assert_eq!(office.pass(60), ["51 ann -a", "51 team -a"]);
 }
 
-/// Alerts come and go while attempts fail in every way and leaders end between any two steps.
+/// Alerts fire and resolve while attempts fail in every way and leaders change between any two steps.
 #[test]
 fn a_receiver_ends_up_believing_the_truth_and_hears_twice_only_what_may_have_been_lost() {
     for seed in 0..60 {

@@ -12,29 +12,29 @@ use crate::{
     template::{Surroundings, Template, Value, fields, pairs},
 };
 
-/// The metric that tells which alerts are pending or firing.
+/// Name of the metric that lists pending and firing alerts.
 pub(super) const ALERTS: &str = "ALERTS";
-/// The most queries that the templates of one alert make.
+/// Maximum number of queries made by a template of one alert.
 const QUERIES: usize = 10;
-/// The most bytes of a label, and of an annotation.
+/// Maximum size in bytes of a label and of an annotation.
 const LONGEST: [usize; 2] = [1_024, 8_192];
 
-/// What rules are evaluated with.
+/// Context for evaluating rules.
 #[derive(Debug, Clone, Copy)]
 pub struct Asking<'a> {
-    /// The samples.
+    /// The time series store.
     pub store: &'a Store,
-    /// What a query may take.
+    /// Resource limits of a query.
     pub bounds: &'a Bounds,
-    /// The moment that is asked about.
+    /// Evaluation timestamp.
     pub at: WallTime,
-    /// For templates.
+    /// External labels, for templates.
     pub external_labels: &'a Labels,
-    /// For templates and links.
+    /// External URL, for templates and links.
     pub external_url: &'a str,
 }
 
-/// What came of a rule.
+/// Result of evaluating a rule.
 #[derive(Debug)]
 pub enum Evaluation {
     /// Series to be stored.
@@ -43,7 +43,7 @@ pub enum Evaluation {
     Wanted(Vec<Wanted>),
 }
 
-/// The series that a rule wrote last. One that it writes no more ends at once.
+/// The series that a rule wrote last. A series that it stops writing gets a staleness marker.
 #[derive(Debug, Default)]
 pub struct Written(HashSet<series::Labels>);
 
@@ -61,7 +61,7 @@ impl Asking<'_> {
         )
     }
 
-    /// Runs a template again for each query that it turns out to make.
+    /// Renders a template, rerunning it after each query that it makes.
     fn expand(
         &self,
         template: &Template,
@@ -80,7 +80,7 @@ impl Asking<'_> {
             });
             around.answers.insert(asked, samples.collect::<Vec<_>>().into());
         }
-        Err(format!("it makes {QUERIES} queries or more"))
+        Err(format!("the template makes {QUERIES} queries or more"))
     }
 }
 
@@ -96,10 +96,11 @@ pub(super) fn value(series: &Series) -> f64 {
 }
 
 impl Rule {
-    /// Evaluates it. It needs a stack of [`promql::STACK`].
+    /// Evaluates the rule. Needs a stack of [`promql::STACK`].
     ///
     /// # Errors
-    /// Why there is no result; its alerts then stay as they are.
+    ///
+    /// Fails if the query fails, a limit is exceeded or labels collide. The rule's alerts then stay unchanged.
     pub fn evaluate(&self, asking: &Asking<'_>) -> Result<Evaluation, String> {
         let mut found = asking.vector(&self.query)?;
         let most = if self.is_alert { self.limit.min(crate::MOST_ALERTS) } else { self.limit };
@@ -176,7 +177,7 @@ impl Rule {
 }
 
 impl Written {
-    /// Adds what a rule has recorded to a batch.
+    /// Adds a rule's output to a batch, with staleness markers for series that have disappeared.
     pub fn record(&mut self, all: Vec<Series>, at: WallTime, batch: &mut Batch) {
         let former = std::mem::take(&mut self.0);
         for Series { labels, samples } in all {
@@ -193,7 +194,7 @@ impl Written {
         former.difference(&self.0).for_each(|gone| batch.push_float(gone, at.0, STALE));
     }
 
-    /// The series `ALERTS` of a rule's alerts.
+    /// Returns the `ALERTS` series for a rule's alerts.
     pub fn states<'a>(alerts: impl Iterator<Item = &'a Alert>) -> Vec<Series> {
         let series = |alert: &Alert| {
             let own = alert.labels.iter().map(|(name, value)| (&**name, &**value));

@@ -11,7 +11,7 @@ const KIND: &str = "PrometheusRule";
 /// Reads the keys of a plain rule file.
 type Read<'a> = &'a mut dyn FnMut(&mut Fields<'_>) -> Vec<Group>;
 
-/// Reads a plain rule file, an object, or a list of them. A list may have other objects beside, as Helm renders them.
+/// Reads a plain rule file, an object, or a list of objects. A list may also contain other kinds, as Helm renders them.
 pub(super) fn decode(root: &mut Fields<'_>, read: Read<'_>) -> Vec<Group> {
     let mut skipped = None;
     let found = object(root, read, &mut skipped);

@@ -1,23 +1,23 @@
-//! How promtool's unit tests write series and their values.
+//! Notation for series and values in promtool's unit tests.
 
 use series::{Labels, Operator, STALE};
 
-/// The most values of one series.
+/// Maximum number of values in one series.
 const MOST: usize = 1_000_000;
 
-/// Reads `name{a="b"}`, or `{}`.
+/// Parses `name{a="b"}` or `{}`.
 pub(super) fn series(text: &str) -> Result<Labels, String> {
     if matches!(text.trim(), "" | "{}") {
         return Ok(Labels::default());
     }
     let all = super::with_stack(|| promql::selector(text)).map_err(|why| why.to_string())?;
     if all.iter().any(|one| one.operator != Operator::Is) {
-        return Err("a series has labels with `=` only".to_owned());
+        return Err("the labels of a series may only use `=`".to_owned());
     }
     Ok(Labels::of(all.iter().map(|one| (&*one.name, &*one.value))))
 }
 
-/// Reads such as `1 2+2x3 _ _x2 stale`. A value that is left out is none.
+/// Parses values such as `1 2+2x3 _ _x2 stale`. An omitted value is `None`.
 pub(super) fn values(text: &str) -> Result<Vec<Option<f64>>, String> {
     if text.contains("{{") {
         return Err(
@@ -27,7 +27,7 @@ pub(super) fn values(text: &str) -> Result<Vec<Option<f64>>, String> {
     let mut all = Vec::new();
     for word in text.split_whitespace() {
         let more = expand(word, MOST - all.len());
-        all.extend(more.ok_or_else(|| format!("{word:.40?} is not such as 1, 1+2x10, _, _x3 or stale, or makes more than {MOST} values"))?);
+        all.extend(more.ok_or_else(|| format!("{word:.40?} is not a value such as 1, 1+2x10, _, _x3 or stale, or expands to more than {MOST} values"))?);
     }
     Ok(all)
 }

@@ -1,4 +1,4 @@
-//! Unit tests of rules, in the form of `promtool test rules`. They run the evaluation and the desk that a node runs.
+//! Unit tests for rules, in the format of `promtool test rules`. They use the same evaluator and dispatcher as a node.
 
 use std::{
     collections::BTreeSet,
@@ -24,10 +24,10 @@ use crate::{
 const MINUTE: Millis = Millis::from_secs(60);
 const PATIENCE: Duration = Duration::from_secs(120);
 
-/// A file of tests.
+/// A test file.
 #[derive(Debug)]
 pub struct Suite {
-    /// The files of rules, as written.
+    /// Paths of the rule files, as written.
     pub rule_files: Vec<String>,
     /// The tests.
     pub cases: Vec<Case>,
@@ -36,10 +36,10 @@ pub struct Suite {
     is_fuzzy: bool,
 }
 
-/// Series, and what is expected of the rules with them.
+/// Input series, and the results expected from the rules.
 #[derive(Debug)]
 pub struct Case {
-    /// Its name, which may be empty.
+    /// Name of the test, which may be empty.
     pub name: String,
     start: WallTime,
     interval: Millis,
@@ -127,7 +127,7 @@ impl Case {
 }
 
 impl Suite {
-    /// Reads one.
+    /// Decodes a test file.
     pub fn decode(root: &mut Fields<'_>) -> Self {
         let interval = root.optional("evaluation_interval", positive).unwrap_or(MINUTE);
         Self {
@@ -139,7 +139,7 @@ impl Suite {
         }
     }
 
-    /// Runs a test with an empty store, and says what was not as expected. It needs a stack of [`promql::STACK`].
+    /// Runs a test on an empty store, and returns its failures. Needs a stack of [`promql::STACK`].
     #[must_use]
     pub fn run(&self, case: &Case, groups: &[Group], store: &Store) -> Vec<String> {
         let bounds = Bounds {
@@ -170,7 +170,7 @@ impl Suite {
         failures
     }
 
-    /// Evaluates the rules from the start to the last moment that is asked about.
+    /// Evaluates the rules from the start until the last `eval_time`.
     fn play(
         &self,
         case: &Case,
@@ -195,7 +195,7 @@ impl Suite {
         let (mut desk, mut failures) = (Desk::default(), Vec::new());
         for elapsed in (0..=last.0).step_by(self.interval.0 as usize).map(Millis) {
             if Instant::now() > asking.bounds.deadline {
-                return Err(format!("it takes more than {PATIENCE:?}; raise evaluation_interval"));
+                return Err(format!("the test takes more than {PATIENCE:?}; raise evaluation_interval"));
             }
             let now = Now { time: ShardTime(elapsed.0), wall: case.start.plus(elapsed) };
             for (rule, offset, written) in &mut rules {

@@ -129,7 +129,7 @@ pub(super) fn all() -> &'static FuncMap {
 }
 
 fn at(all: &[Value], place: usize) -> Result<&Value> {
-    all.get(place).ok_or_else(|| fault("a function lacks an argument"))
+    all.get(place).ok_or_else(|| fault("a function call is missing an argument"))
 }
 
 fn text(all: &[Value], place: usize) -> Result<&str> {
@@ -162,14 +162,14 @@ fn bound(all: &[Value]) -> Result<Value> {
     let length = text(all, 0).map_or(0, str::len);
     spend(1 + length / 256)?;
     match at(all, 0)? {
-        _ if length > 4 * LONGEST => Err(fault("it makes a text of more than a mebibyte")),
-        // What `index` finds of a label that is missing.
+        _ if length > 4 * LONGEST => Err(fault("the template builds a string of more than 1 MiB")),
+        // `index` returns nil for a missing label.
         Value::Nil => Ok("".into()),
         found => Ok(found.clone()),
     }
 }
 
-/// Lists share what they hold, so a small one may print gigabytes.
+/// Charges for the expanded size of a value. Lists share their elements, so a small one may print gigabytes.
 fn weighed(made: Value) -> Result<Value> {
     let mut open = vec![&made];
     while let Some(value) = open.pop() {
@@ -201,7 +201,7 @@ fn query(all: &[Value]) -> Result<Value> {
     let query = text(all, 0)?;
     RUN.with_borrow_mut(|run| {
         run.asked = Some(query.to_owned()).filter(|query| !run.answers.contains_key(query));
-        run.answers.get(query).cloned().ok_or_else(|| fault("only rules can query"))
+        run.answers.get(query).cloned().ok_or_else(|| fault("`query` is only available in the templates of rules"))
     })
 }
 
@@ -209,7 +209,7 @@ fn label<'a>(sample: &'a Value, name: &str) -> &'a str {
     sample.field("Labels").and_then(|labels| labels.field(name)?.as_str()).unwrap_or_default()
 }
 
-/// The time that is the second argument. `now` is a number, as in Prometheus.
+/// Returns the second argument as a time. `now` is a number, as in Prometheus.
 fn moment_of(all: &[Value]) -> Result<String> {
     at(all, 1).map(|found| {
         found.as_float().map_or_else(|| found.to_string(), |seconds| to_time(seconds).to_string())
@@ -231,7 +231,7 @@ fn to_json(value: &Value) -> serde_json::Value {
         Value::Int(number) => json!(number),
         Value::Float(number) => json!(number),
         Value::List(all) => all.iter().map(to_json).collect(),
-        // Alerts and their groups have the names of the webhook there.
+        // In JSON, alerts and groups use the field names of the webhook format.
         Value::Map(all) if all.contains_key("Fingerprint") || all.contains_key("CommonLabels") => {
             let one = |(name, value): (&Arc<str>, &Value)| {
                 let time = value.as_str().and_then(|text| {

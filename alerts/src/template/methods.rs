@@ -1,14 +1,14 @@
-//! Fields, and the methods that Alertmanager's data and Go's times have.
+//! Field access, and the methods of Alertmanager's template data and Go's time values.
 
 use gotmpl::{Result, Value};
 
 use super::{fault, fields, spend, time};
 use crate::NAME;
 
-/// The arguments are a value, a path such as `Alerts.Firing`, and those of the last method.
+/// The arguments are a value, a path such as `Alerts.Firing`, and the arguments of the last method.
 pub(super) fn get(arguments: &[Value]) -> Result<Value> {
     let [base, Value::String(path), rest @ ..] = arguments else {
-        return Err(fault("a field of nothing"));
+        return Err(fault("field access without a value"));
     };
     let (mut found, mut names) = (base.clone(), path.split('.').peekable());
     while let Some(name) = names.next() {
@@ -39,7 +39,7 @@ fn step(of: &Value, name: &str, arguments: &[Value]) -> Result<Option<Value>> {
                 map.iter().filter(|(name, _)| names.iter().all(|gone| gone.as_str() != Some(name)));
             Ok(Some(fields(kept.map(|(name, value)| (&**name, value.clone())))))
         }
-        // A label that is missing is empty.
+        // A missing label is empty.
         (Value::Map(_) | Value::Nil, _, []) => Ok(Some(Value::from(""))),
         (Value::List(all), "Names" | "Values", []) => list(
             all.iter().filter_map(|pair| pair.field(name.trim_end_matches('s')).cloned()).collect(),

@@ -1,4 +1,4 @@
-//! Numbers for people, digit for digit as Prometheus prints them.
+//! Human-readable number formats that match Prometheus's output exactly.
 
 /// Go's `%.4g`.
 pub(super) fn four_digits(value: f64) -> String {
@@ -10,7 +10,7 @@ pub(super) fn shortest(value: f64) -> String {
     general(&format!("{value:e}"), 6).unwrap_or_else(|| promql::text(value))
 }
 
-/// Without its exponent if that is below `long`. None of what is not finite.
+/// Omits the exponent if it is below `long`. Returns `None` for values that are not finite.
 fn general(scientific: &str, long: i32) -> Option<String> {
     let (digits, exponent) = scientific.split_once('e')?;
     Some(match exponent.parse::<i32>().ok()? {
@@ -19,7 +19,7 @@ fn general(scientific: &str, long: i32) -> Option<String> {
     })
 }
 
-/// Divides by `step` for each of the prefixes that it takes; a step below 1 makes a small number larger.
+/// Divides by `step` once per prefix used. A step below 1 scales a small number up.
 fn scaled(mut value: f64, step: f64, prefixes: &[&str]) -> String {
     let mut prefix = "";
     for next in prefixes {
