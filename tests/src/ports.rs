@@ -1,8 +1,7 @@
-//! Ports for programs that are started later.
+//! Allocates ports for programs that are started later.
 //!
-//! Invariant: none is from the range that the kernel takes ports from for connections
-//! (`ip_local_port_range`, ip(7)). Such a port may be gone between the choice and the start of the
-//! program that is to listen on it.
+//! Invariant: no port comes from the kernel's ephemeral range (`ip_local_port_range`, ip(7)), because an outgoing
+//! connection could take such a port before the program binds it.
 
 use std::{
     hash::{BuildHasher, RandomState},
@@ -15,22 +14,23 @@ use std::{
 
 use anyhow::{Result, bail};
 
-/// What lies below belongs to services.
+/// Lower ports are left to system services.
 const LOWEST: u32 = 10_240;
-/// Where the kernel does not say from which port on it takes them.
+/// Start of the ephemeral range if the kernel does not report it.
 const USUAL: u32 = 32_768;
 
-/// Programs begin anywhere, so that two that run side by side do not choose the same; and none is
-/// chosen again before its turn, so that it need not be listened on at once.
+/// The next port to try. It starts at a random position so that concurrent processes choose different ports, and
+/// advances round-robin so that a port need not be bound immediately.
 static NEXT: LazyLock<AtomicU32> = LazyLock::new(|| {
     let random = RandomState::new().hash_one(std::process::id());
     AtomicU32::new((random >> 40) as u32)
 });
 
-/// A port of the loopback interface that nobody listens on, and no connection is given.
+/// Returns a free loopback port outside the ephemeral range.
 ///
 /// # Errors
-/// Where no port is left.
+///
+/// Fails if no port is free.
 pub fn free_port() -> Result<u16> {
     let range = range();
     for _ in 0..range.len() {
@@ -40,7 +40,7 @@ pub fn free_port() -> Result<u16> {
             return Ok(port);
         }
     }
-    bail!("all ports from {} to {} are taken", range.start, range.end - 1)
+    bail!("all ports from {} to {} are in use", range.start, range.end - 1)
 }
 
 fn range() -> std::ops::Range<u32> {
@@ -49,7 +49,7 @@ fn range() -> std::ops::Range<u32> {
     let mut bounds = told.split_whitespace().map_while(|bound| bound.parse::<u32>().ok());
     match (bounds.next(), bounds.next()) {
         (Some(first), _) if first > LOWEST => LOWEST..first,
-        // It has been set to begin at the bottom: what is left is above.
+        // The ephemeral range starts at the bottom, so use the ports above it.
         (Some(_), Some(last)) if last < 65_000 => last + 1..65_536,
         _ => LOWEST..USUAL,
     }

@@ -1,5 +1,4 @@
-//! Programs that tests start, what a process costs, and what its host measures, read from `/proc`
-//! (proc(5)).
+//! Child processes of tests, and process and host resource usage read from `/proc` (proc(5)).
 
 mod started;
 
@@ -12,19 +11,20 @@ pub use started::{Process, below};
 /// The unit of times in `/proc`: USER_HZ, which Linux's ABI fixes at 100.
 const TICKS_PER_SECOND: f64 = 100.0;
 
-/// The cost of a process so far.
+/// The resource usage of a process so far.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub struct Cost {
-    /// Processor time in user and system mode, in seconds.
+    /// CPU time in user and system mode, in seconds.
     pub cpu_seconds: f64,
     /// Resident memory, in bytes.
     pub resident_bytes: u64,
 }
 
-/// Reads the cost of a live process.
+/// Reads the resource usage of a running process.
 ///
 /// # Errors
-/// Where there is no such process or no `/proc`.
+///
+/// Fails if the process or `/proc` does not exist.
 pub fn cost(pid: u32) -> Result<Cost> {
     let stat = fs::read_to_string(format!("/proc/{pid}/stat"))?;
     let status = fs::read_to_string(format!("/proc/{pid}/status"))?;
@@ -32,16 +32,16 @@ pub fn cost(pid: u32) -> Result<Cost> {
     Ok(Cost { cpu_seconds: cpu_seconds(&stat)?, resident_bytes: resident * 1024 })
 }
 
-/// Fields 14 and 15, utime and stime, counted from after the command in parentheses, which
-/// may hold anything.
+/// Sums fields 14 and 15 (utime and stime). Fields are counted after the parenthesised command, which may contain any
+/// character.
 fn cpu_seconds(stat: &str) -> Result<f64> {
     let (_, rest) = stat.rsplit_once(')').context("no command in stat")?;
     let mut fields = rest.split_whitespace().skip(11);
-    let mut ticks = || -> Result<f64> { Ok(fields.next().context("stat is short")?.parse()?) };
+    let mut ticks = || -> Result<f64> { Ok(fields.next().context("stat has too few fields")?.parse()?) };
     Ok((ticks()? + ticks()?) / TICKS_PER_SECOND)
 }
 
-/// The processors' time since the host started, in ticks.
+/// The host's CPU time since boot, in ticks.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct CpuTime {
     busy: u64,
@@ -49,15 +49,17 @@ pub struct CpuTime {
 }
 
 impl CpuTime {
-    /// Reads it now.
+    /// Reads the current counters.
     ///
     /// # Errors
-    /// Where there is no `/proc`.
+    ///
+    /// Fails if `/proc` is not available.
     pub fn now() -> Result<Self> {
         Self::parse(&fs::read_to_string("/proc/stat")?)
     }
 
-    /// user nice system idle iowait irq softirq steal; the guests' are within user and nice.
+    /// The fields are user, nice, system, idle, iowait, irq, softirq and steal. Guest time is included in user and
+    /// nice.
     fn parse(stat: &str) -> Result<Self> {
         let line = stat.lines().next().context("/proc/stat is empty")?;
         let ticks: Vec<u64> =
@@ -67,9 +69,9 @@ impl CpuTime {
         Ok(Self { busy: total - idle, total })
     }
 
-    /// The share of time in use between an earlier reading and this one, 0 to 100.
+    /// CPU utilisation since an earlier sample, from 0 to 100.
     #[must_use]
-    #[expect(clippy::cast_precision_loss, reason = "ticks between two readings are few")]
+    #[expect(clippy::cast_precision_loss, reason = "the tick count between two samples is small")]
     pub fn percent_since(self, earlier: Self) -> f64 {
         let total = self.total.saturating_sub(earlier.total);
         let busy = self.busy.saturating_sub(earlier.busy);
@@ -77,10 +79,11 @@ impl CpuTime {
     }
 }
 
-/// The share of memory that is not available, 0 to 100.
+/// The percentage of memory that is not available.
 ///
 /// # Errors
-/// Where there is no `/proc`.
+///
+/// Fails if `/proc` is not available.
 #[expect(clippy::cast_precision_loss, reason = "memory in kB is far below 2^53")]
 pub fn memory_percent() -> Result<f64> {
     let meminfo = fs::read_to_string("/proc/meminfo")?;
@@ -89,10 +92,11 @@ pub fn memory_percent() -> Result<f64> {
     Ok((total - available) * 100.0 / total)
 }
 
-/// The highest `Use%` that `df` shows of this host's own file systems, 0 to 100.
+/// The highest `Use%` that `df` reports for the host's local file systems.
 ///
 /// # Errors
-/// Where there is no `df`.
+///
+/// Fails if `df` is not available.
 pub fn disk_percent() -> Result<f64> {
     let mut df = std::process::Command::new("df");
     df.args(["-P", "-l"]);
@@ -103,7 +107,7 @@ pub fn disk_percent() -> Result<f64> {
     if let Some(percent) = listed {
         return Ok(percent);
     }
-    // In a container the root may be all there is.
+    // In a container, the root may be the only file system.
     let root = std::process::Command::new("df").args(["-P", "/"]).output()?;
     fullest(&String::from_utf8_lossy(&root.stdout)).context("df lists no file system")
 }

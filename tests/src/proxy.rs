@@ -1,4 +1,4 @@
-//! Stands between clients and a server: connections through it can stall without being closed, and can be cut.
+//! A TCP proxy that can stall connections without closing them, or cut them.
 
 use std::{
     io,
@@ -15,7 +15,7 @@ use tokio::{
 
 const CHUNK: usize = 16 * 1024;
 
-/// See the module. It ends when the value is dropped, with all connections.
+/// A running proxy. It stops on drop, closing all connections.
 #[derive(Debug)]
 pub struct Proxy {
     address: SocketAddr,
@@ -26,15 +26,16 @@ pub struct Proxy {
 #[derive(Debug, Clone, Copy, Default)]
 struct State {
     stalls: bool,
-    /// How often everything was cut.
+    /// The number of calls to [`Proxy::cut`].
     cuts: u64,
 }
 
 impl Proxy {
-    /// One on loopback, in front of this server.
+    /// Starts a proxy on loopback in front of `server`.
     ///
     /// # Errors
-    /// Where no port is left.
+    ///
+    /// Fails if no port is free.
     pub async fn start(server: SocketAddr) -> Result<Self> {
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await?;
         let address = listener.local_addr()?;
@@ -43,23 +44,23 @@ impl Proxy {
         Ok(Self { address, state, task })
     }
 
-    /// Where clients find the server.
+    /// The address that clients connect to.
     #[must_use]
     pub fn address(&self) -> SocketAddr {
         self.address
     }
 
-    /// Connections stay open, and new ones are taken, but nothing passes until [`Proxy::flow`].
+    /// Stops forwarding until [`Proxy::flow`] is called. Connections stay open, and new ones are accepted.
     pub fn stall(&self) {
         self.state.send_modify(|state| state.stalls = true);
     }
 
-    /// Everything passes again, what was held back first.
+    /// Resumes forwarding, starting with the buffered data.
     pub fn flow(&self) {
         self.state.send_modify(|state| state.stalls = false);
     }
 
-    /// Closes all connections. New ones are taken.
+    /// Closes all connections. New ones are still accepted.
     pub fn cut(&self) {
         self.state.send_modify(|state| state.cuts += 1);
     }
@@ -82,7 +83,7 @@ async fn serve(listener: TcpListener, server: SocketAddr, state: Receiver<State>
 async fn connection(client: TcpStream, server: SocketAddr, mut state: Receiver<State>) {
     let (cuts, own) = (state.borrow().cuts, state.clone());
     tokio::select! {
-        // Whoever has closed it knows why.
+        // I/O errors are ignored: the side that closed the connection knows the reason.
         _ = pass(client, server, own) => {}
         _ = state.wait_for(|state| state.cuts != cuts) => {}
     }
@@ -114,7 +115,7 @@ async fn copy(
     }
 }
 
-/// An error means that the proxy ends, and this with it.
+/// Waits until forwarding is enabled. An error means that the proxy is shutting down, which also ends this task.
 async fn flows(state: &mut Receiver<State>) {
     let _ = state.wait_for(|state| !state.stalls).await;
 }
@@ -127,7 +128,7 @@ mod tests {
 
     use super::*;
 
-    /// A server that says everything again.
+    /// Starts an echo server.
     async fn echo() -> SocketAddr {
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await.unwrap();
         let address = listener.local_addr().unwrap();
@@ -157,7 +158,7 @@ mod tests {
         proxy.flow();
         assert_eq!(says(&mut stream).await.unwrap(), 4);
         proxy.cut();
-        assert_eq!(says(&mut stream).await.unwrap(), 0, "it is closed");
+        assert_eq!(says(&mut stream).await.unwrap(), 0, "the connection is closed");
         let mut next = TcpStream::connect(proxy.address()).await.unwrap();
         next.write_all(b"again").await.unwrap();
         assert_eq!(says(&mut next).await.unwrap(), 5);

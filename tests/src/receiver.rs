@@ -1,4 +1,4 @@
-//! A receiver of notifications that keeps all that it is sent, and answers as it is told to.
+//! A mock notification receiver that records every request and returns scripted responses.
 
 use std::{
     net::IpAddr,
@@ -19,56 +19,57 @@ use serde_json::Value;
 use tokio::net::TcpListener;
 use tokio_util::task::AbortOnDropHandle;
 
-/// A request that has come.
+/// A recorded request.
 #[derive(Debug, Clone)]
 pub struct Call {
-    /// When.
+    /// The arrival time.
     pub at: Instant,
-    /// Its method.
+    /// The HTTP method.
     pub method: Method,
-    /// With its query.
+    /// The path, including the query string.
     pub path: String,
-    /// Its headers.
+    /// The request headers.
     pub headers: HeaderMap,
-    /// Null if it is no JSON.
+    /// The body; null if it is not JSON.
     pub body: Value,
 }
 
-/// An answer.
+/// A scripted response.
 #[derive(Debug, Clone, Default)]
 pub struct Reply {
-    /// Its status.
+    /// The HTTP status.
     pub status: u16,
-    /// Its body.
+    /// The response body.
     pub body: String,
-    /// In seconds.
+    /// The `Retry-After` header, in seconds.
     pub retry_after: Option<u64>,
-    /// How long it takes.
+    /// The delay before the response is sent.
     pub delay: Duration,
 }
 
 impl Reply {
-    /// One that comes at once.
+    /// Creates a response without delay.
     #[must_use]
     pub fn of(status: u16, body: &str) -> Self {
         Self { status, body: body.to_owned(), ..Self::default() }
     }
 }
 
-/// See the module. It ends when it is dropped.
+/// A running receiver. It stops on drop.
 #[derive(Debug)]
 pub struct Receiver {
-    /// Without a slash at its end.
+    /// The base URL, without a trailing slash.
     pub url: String,
     calls: Arc<Mutex<Vec<Call>>>,
     _server: AbortOnDropHandle<std::io::Result<()>>,
 }
 
 impl Receiver {
-    /// Starts one on a port that the system chooses.
+    /// Starts a receiver on an ephemeral port.
     ///
     /// # Errors
-    /// It cannot listen.
+    ///
+    /// Fails if the port cannot be bound.
     pub fn listen(
         ip: IpAddr,
         answer: impl Fn(&Call) -> Reply + Send + Sync + 'static,
@@ -104,7 +105,7 @@ impl Receiver {
         Ok(Self { url, calls, _server: AbortOnDropHandle::new(tokio::spawn(server.into_future())) })
     }
 
-    /// The requests whose paths begin so, in the order in which they came.
+    /// Returns the requests whose path starts with `path`, in arrival order.
     #[must_use]
     pub fn calls(&self, path: &str) -> Vec<Call> {
         self.calls.lock().iter().filter(|call| call.path.starts_with(path)).cloned().collect()

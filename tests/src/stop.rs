@@ -1,4 +1,4 @@
-//! Being asked to end.
+//! Graceful shutdown on SIGINT and SIGTERM.
 
 use anyhow::{Result, bail};
 use tokio::{
@@ -7,16 +7,17 @@ use tokio::{
     sync::oneshot,
 };
 
-/// What a shell says of a program that a signal ended.
+/// The exit code that shells report for an interrupted program.
 const INTERRUPTED: i32 = 130;
 
-/// Works until it is done, or this process is asked to end by SIGINT or SIGTERM. Then the work is dropped, and
-/// with it ends what it holds: no node or broker stays behind. Whoever asks twice does not wait for that.
+/// Runs `work` until it completes or this process receives SIGINT or SIGTERM. On a signal the future is dropped, which
+/// stops the nodes and brokers that it owns. A second signal exits immediately.
 ///
 /// # Errors
-/// What the work answers, or that it was stopped.
+///
+/// Returns the error of `work`, or an error naming the signal.
 pub async fn unless_stopped<T>(work: impl Future<Output = Result<T>>) -> Result<T> {
-    // Before the work begins, which may hold this task up for long.
+    // Install the handlers first: `work` may block this task for a long time.
     let mut interrupt = signal(SignalKind::interrupt())?;
     let mut terminate = signal(SignalKind::terminate())?;
     let (tell, stopped) = oneshot::channel();
@@ -25,7 +26,7 @@ pub async fn unless_stopped<T>(work: impl Future<Output = Result<T>>) -> Result<
             _ = interrupt.recv() => "SIGINT",
             _ = terminate.recv() => "SIGTERM",
         };
-        // Nobody waits any more where the work is done.
+        // The receiver is gone if the work has already completed.
         let _ = tell.send(by);
         select! {
             _ = interrupt.recv() => {}

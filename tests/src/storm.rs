@@ -1,5 +1,5 @@
-//! Nodes are killed at random moments while targets flip and clients write; afterwards nothing
-//! that was acknowledged is missing, no event is lost, and the ledger agrees with the targets.
+//! Crash test: nodes are killed at random times while targets flap and clients write. Afterwards, no acknowledged write
+//! or event may be missing, and the ledger must agree with the targets' logs.
 
 use std::{
     collections::BTreeMap,
@@ -26,16 +26,16 @@ const HTTP: usize = 150;
 const TCP: usize = 50;
 const WRITERS: u64 = 4;
 const INTERVAL: Duration = Duration::from_secs(1);
-/// A node that is killed again and again may take this long to acknowledge one write.
+/// Time limit for one write to be acknowledged while nodes are repeatedly killed.
 const ACKNOWLEDGED: Duration = Duration::from_secs(60);
 const SETTLED: Duration = Duration::from_secs(60);
 
-/// The last version that was acknowledged of each resource.
+/// The last acknowledged version of each resource.
 pub type Acknowledged = BTreeMap<String, u64>;
 
-/// See the module.
+/// A running crash test.
 pub struct Storm {
-    /// The nodes of one cluster, running.
+    /// The running nodes of one cluster.
     pub nodes: Vec<Node>,
     http: Targets,
     tcp: Targets,
@@ -43,16 +43,17 @@ pub struct Storm {
     stop: Arc<AtomicBool>,
     writers: Vec<JoinHandle<Result<Acknowledged>>>,
     kills: Vec<Instant>,
-    /// How long each start took.
+    /// The duration of each restart.
     pub restarts: Vec<Duration>,
 }
 
 impl Storm {
-    /// Declares targets and begins to flip them and to write. Declarations take `timing` as the
-    /// nodes' default: an interval of a second.
+    /// Declares the targets, then starts flipping them and writing. The declarations use the nodes' default `timing`,
+    /// whose interval must be one second.
     ///
     /// # Errors
-    /// Where a node does not take a declaration.
+    ///
+    /// Fails if a node does not accept a declaration.
     pub async fn start(nodes: Vec<Node>, seed: u64) -> Result<Self> {
         let http = Targets::start(Protocol::Http, HTTP).await?;
         let tcp = Targets::start(Protocol::Tcp, TCP).await?;
@@ -77,7 +78,7 @@ impl Storm {
         Ok(run)
     }
 
-    /// Every watched target: its resource's id, its switch, its check.
+    /// Every monitored target, as (resource id, target, check).
     fn watched(&self) -> impl Iterator<Item = (String, &Arc<Target>, Value)> {
         let http =
             (0..HTTP).map(|n| (format!("http:{n}"), self.http.target(n), self.http.check(n)));
@@ -102,10 +103,11 @@ impl Storm {
         self.nodes[0].client()
     }
 
-    /// Kills a node after a while.
+    /// Kills a node after a delay.
     ///
     /// # Errors
-    /// Where it did not run.
+    ///
+    /// Fails if it is not running.
     pub async fn kill_after(&mut self, victim: usize, moment: Duration) -> Result<()> {
         tokio::time::sleep(moment).await;
         self.nodes[victim].kill()?;
@@ -113,26 +115,28 @@ impl Storm {
         Ok(())
     }
 
-    /// Starts a node again and waits until it is ready.
+    /// Restarts a node and waits until it is ready.
     ///
     /// # Errors
-    /// Shows the end of its log where it does not get ready.
+    ///
+    /// Fails with the tail of its log if it does not become ready.
     pub async fn launch(&mut self, victim: usize) -> Result<()> {
         self.restarts.push(self.nodes[victim].launch().await?);
         Ok(())
     }
 
-    /// The slowest of the starts.
+    /// The duration of the slowest restart.
     #[must_use]
     pub fn slowest_restart(&self) -> Duration {
         self.restarts.iter().max().copied().unwrap_or_default()
     }
 
-    /// Ends the writing and the flipping, and judges. Returns how many writes were acknowledged
-    /// and how many events are in the files of more than one node.
+    /// Stops writing and flipping, and checks all invariants. Returns the number of acknowledged writes and the number
+    /// of events in more than one node's file.
     ///
     /// # Errors
-    /// Shows what is wrong.
+    ///
+    /// Returns the violations.
     pub async fn judge(&mut self) -> Result<(usize, usize)> {
         let acknowledged = self.stop_writing().await?;
         self.every_acknowledged_write_is_there(&acknowledged).await?;
@@ -175,11 +179,11 @@ impl Storm {
         oracle::none("acknowledged writes", &missing)
     }
 
-    /// Once nothing flips any more, every resource shows what its target is.
+    /// Stops flipping, and checks that every resource's health converges to its target's state.
     async fn everybody_agrees_with_the_targets(&mut self) -> Result<()> {
-        self.flipper.take().context("nothing flips")?.stop().await;
+        self.flipper.take().context("the flipper is not running")?.stop().await;
         let client = self.client();
-        eventually("all health is that of the targets", SETTLED, async || {
+        eventually("every resource's health matches its target", SETTLED, async || {
             let rows = client.list("resource_type=ENDPOINT&limit=5000").await?;
             let shown: BTreeMap<&str, &Value> = rows
                 .iter()
@@ -229,9 +233,9 @@ impl Storm {
         let settled = now_millis();
         let mut wrong = Vec::new();
         for (id, target, _) in self.watched() {
-            let ledger = eventually("all slots up to now have ended", SETTLED, async || {
+            let ledger = eventually("all past slots have ended", SETTLED, async || {
                 let ledger = oracle::adds_up(&client.coverage(Some(&id)).await?)?;
-                let to = WallTime::parse_rfc3339(&ledger.to).context("`to` is no time")?;
+                let to = WallTime::parse_rfc3339(&ledger.to).context("`to` is not a timestamp")?;
                 ensure!(to.0 >= settled, "{id}: the watermark is {}", ledger.to);
                 Ok(ledger)
             })
@@ -247,7 +251,7 @@ fn now_millis() -> i64 {
     i64::try_from(now).unwrap_or(i64::MAX)
 }
 
-/// Declares resources and changes them, through kills, and remembers what was acknowledged.
+/// Creates and updates resources while nodes are killed, and returns the acknowledged versions.
 async fn write(
     clients: Vec<Client>,
     stop: Arc<AtomicBool>,
@@ -278,7 +282,7 @@ async fn write(
     Ok(acknowledged)
 }
 
-/// Asks one node after another, any of which may be down.
+/// Retries a write on random nodes, any of which may be down.
 async fn put(
     clients: &[Client],
     random: &mut StdRng,

@@ -1,7 +1,7 @@
-//! Targets to watch, which keep their own account of every probe that reached them.
+//! Mock check targets that log every probe they receive.
 //!
-//! Invariant: a probe is in the log before it is answered, so that what the node counted can
-//! be judged by what the targets saw (SEMANTICS 7).
+//! Invariant: a probe is logged before the response is sent, so that the node's counts can be checked against the
+//! targets' logs (SEMANTICS 7).
 
 mod serve;
 
@@ -18,16 +18,16 @@ use anyhow::Result;
 use rand::{Rng, RngExt, SeedableRng, rngs::StdRng};
 use tokio::{net::TcpListener, task::JoinHandle};
 
-/// One probe as its target saw it.
+/// One probe, as logged by its target.
 #[derive(Debug, Clone, Copy)]
 pub struct Probe {
-    /// When it arrived.
+    /// The arrival time.
     pub at: Instant,
-    /// Whether the target was up and answered so.
+    /// True if the target responded as up.
     pub up: bool,
 }
 
-/// One thing to probe, which is up or down by a switch.
+/// One target that can be switched up or down.
 #[derive(Debug)]
 pub struct Target {
     up: AtomicBool,
@@ -39,20 +39,20 @@ impl Target {
         Self { up: AtomicBool::new(true), log: Mutex::default() }
     }
 
-    /// Notes a probe and says how to answer it.
+    /// Logs a probe, and returns true if the target is up.
     fn probed(&self) -> bool {
         let up = self.is_up();
         self.locked().push(Probe { at: Instant::now(), up });
         up
     }
 
-    /// Whether it answers that it is well.
+    /// Returns true if the target responds as healthy.
     #[must_use]
     pub fn is_up(&self) -> bool {
         self.up.load(Ordering::SeqCst)
     }
 
-    /// Switches it.
+    /// Switches the target up or down.
     pub fn set_up(&self, up: bool) {
         self.up.store(up, Ordering::SeqCst);
     }
@@ -68,16 +68,16 @@ impl Target {
     }
 }
 
-/// How targets are spoken to.
+/// The protocol that targets serve.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Protocol {
     /// `GET /t/N` on one port: 200 and "ok", or 503.
     Http,
-    /// A port for each target, which sends "ok" or "down" on connection.
+    /// One port per target, which sends "ok" or "down" on connect.
     Tcp,
 }
 
-/// Targets of one protocol. They stop to listen when this is dropped.
+/// A set of targets with one protocol. They stop listening on drop.
 #[derive(Debug)]
 pub struct Targets {
     protocol: Protocol,
@@ -87,18 +87,20 @@ pub struct Targets {
 }
 
 impl Targets {
-    /// Targets that answer on loopback ports of their own, all up.
+    /// Starts `count` targets on loopback, all up.
     ///
     /// # Errors
-    /// Where no port is left.
+    ///
+    /// Fails if no port is free.
     pub async fn start(protocol: Protocol, count: usize) -> Result<Self> {
         Self::start_at(Ipv4Addr::LOCALHOST.into(), protocol, count).await
     }
 
-    /// The same at an address of the caller's choice.
+    /// Like [`Targets::start`], on the given address.
     ///
     /// # Errors
-    /// As [`Targets::start`].
+    ///
+    /// Same as [`Targets::start`].
     pub async fn start_at(ip: IpAddr, protocol: Protocol, count: usize) -> Result<Self> {
         let targets: Vec<_> = (0..count).map(|_| Arc::new(Target::new())).collect();
         let ports = if protocol == Protocol::Http { 1 } else { count };
@@ -108,10 +110,11 @@ impl Targets {
         Ok(this)
     }
 
-    /// Listens, again on the same ports after [`Targets::stop`].
+    /// Starts listening; after [`Targets::stop`], on the same ports as before.
     ///
     /// # Errors
-    /// Where somebody else has taken a port meanwhile.
+    ///
+    /// Fails if another process has taken a port in the meantime.
     pub async fn listen(&mut self) -> Result<()> {
         for (n, address) in self.addresses.iter_mut().enumerate() {
             let listener = TcpListener::bind(*address).await?;
@@ -125,7 +128,7 @@ impl Targets {
         Ok(())
     }
 
-    /// Closes all ports and connections: from now on, connections are refused.
+    /// Closes all listeners and connections, so that new connections are refused.
     pub async fn stop(&mut self) {
         for server in self.servers.drain(..) {
             server.abort();
@@ -145,25 +148,25 @@ impl Targets {
         self.addresses[n]
     }
 
-    /// How many there are.
+    /// The number of targets.
     #[must_use]
     pub fn len(&self) -> usize {
         self.targets.len()
     }
 
-    /// Whether there is none.
+    /// Returns true if there are no targets.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.targets.is_empty()
     }
 
-    /// One of them.
+    /// The target at index `n`.
     #[must_use]
     pub fn target(&self, n: usize) -> &Arc<Target> {
         &self.targets[n]
     }
 
-    /// A check of one of them, as it stands in a declaration.
+    /// The `check` of a declaration that probes target `n`.
     #[must_use]
     pub fn check(&self, n: usize) -> serde_json::Value {
         match self.protocol {
@@ -183,12 +186,12 @@ impl Drop for Targets {
     }
 }
 
-/// Switches random targets at random moments until it is dropped.
+/// Flips random targets at random times until dropped.
 #[derive(Debug)]
 pub struct Flipper(JoinHandle<()>);
 
 impl Flipper {
-    /// Switches one of `targets` on average every `pause`.
+    /// Flips one of `targets` every `pause` on average.
     #[must_use]
     pub fn start(targets: Vec<Arc<Target>>, pause: Duration, seed: u64) -> Self {
         Self(tokio::spawn(async move {
@@ -201,7 +204,7 @@ impl Flipper {
         }))
     }
 
-    /// Stops to switch: when this returns, all targets stay as they are.
+    /// Stops flipping. No target changes after this returns.
     pub async fn stop(self) {
         self.0.abort();
         while !self.0.is_finished() {
@@ -216,7 +219,7 @@ impl Drop for Flipper {
     }
 }
 
-/// Between half of a span and one and a half.
+/// Returns a random duration between 0.5 and 1.5 times `span`.
 fn jittered(span: Duration, random: &mut impl Rng) -> Duration {
     span.mul_f64(random.random_range(0.5..1.5))
 }

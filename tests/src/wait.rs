@@ -1,4 +1,4 @@
-//! Waiting for a condition, with a bound and without a fixed sleep.
+//! Polls for a condition with a timeout, instead of a fixed sleep.
 
 use std::{
     fmt::Display,
@@ -10,10 +10,11 @@ use anyhow::{Result, bail};
 
 const PAUSE: Duration = Duration::from_millis(20);
 
-/// Asks until the answer is `Ok`, at most for `limit`.
+/// Polls `ask` until it returns `Ok`.
 ///
 /// # Errors
-/// Names `what` and the last reason why it was not yet so.
+///
+/// Fails after `limit`, with `what` and the last error.
 pub async fn eventually<T, E, F, Fut>(what: &str, limit: Duration, mut ask: F) -> Result<T>
 where
     E: Display,
@@ -27,7 +28,7 @@ where
             Err(why) => why,
         };
         if started.elapsed() >= limit {
-            bail!("not within {limit:?}: {what}; last: {why:#}");
+            bail!("timed out after {limit:?} waiting until {what}; last error: {why:#}");
         }
         tokio::time::sleep(PAUSE).await;
     }

@@ -1,4 +1,4 @@
-//! A watch as an outsider reads it: server-sent events with the cursor as their id.
+//! A black-box watch client: server-sent events with the cursor as their id.
 
 use std::time::Duration;
 
@@ -7,45 +7,45 @@ use eventsource_stream::Eventsource;
 use futures_util::{Stream, StreamExt, stream::BoxStream};
 use serde_json::Value;
 
-/// One line of a watch.
+/// One message of a watch.
 #[derive(Debug, Clone)]
 pub struct Change {
     /// `snapshot`, `synced`, `declared`, `updated`, `transition`, `removed`, `bookmark` or
     /// `overflow`.
     pub kind: String,
-    /// Where to resume after it; absent on `snapshot` rows.
+    /// The cursor for resuming after this message; absent on `snapshot` rows.
     pub cursor: Option<String>,
-    /// What it tells.
+    /// The payload.
     pub data: Value,
 }
 
 impl Change {
-    /// The resource that it tells of.
+    /// The id of the affected resource.
     #[must_use]
     pub fn resource_id(&self) -> Option<&str> {
         self.field("resource_id").as_str()
     }
 
-    /// The health that it tells.
+    /// The reported health status.
     #[must_use]
     pub fn status(&self) -> Option<&str> {
         self.field("health_status").as_str()
     }
 
-    /// Why the health is so.
+    /// The reason for the health status.
     #[must_use]
     pub fn reason(&self) -> Option<&str> {
         self.field("reason").as_str()
     }
 
-    /// The place among the resource's published events; CloudEvents carry it as text.
+    /// The position among the resource's published events. CloudEvents encode it as a string.
     #[must_use]
     pub fn sequence(&self) -> Option<u64> {
         let sequence = &self.data["sequence"];
         sequence.as_u64().or_else(|| sequence.as_str()?.parse().ok())
     }
 
-    /// A field of the row, or of the payload where the change is told as an event.
+    /// Returns a field of the resource row, or of the event payload if the message is a CloudEvent.
     fn field(&self, name: &str) -> &Value {
         let payload = &self.data["data"]["infrastructure_status"];
         if payload.is_null() { &self.data[name] } else { &payload[name] }
@@ -62,22 +62,24 @@ impl Watch {
         Self { changes: read(response).boxed() }
     }
 
-    /// The next line.
+    /// Returns the next message.
     ///
     /// # Errors
-    /// Where the stream ends, breaks, or says nothing for `limit`.
+    ///
+    /// Fails if the stream ends, breaks, or is idle for `limit`.
     pub async fn next(&mut self, limit: Duration) -> Result<Change> {
         match tokio::time::timeout(limit, self.changes.next()).await {
-            Err(_) => bail!("the watch says nothing for {limit:?}"),
+            Err(_) => bail!("no watch message for {limit:?}"),
             Ok(None) => bail!("the watch has ended"),
             Ok(Some(change)) => change,
         }
     }
 
-    /// The next line that `wanted` accepts; others are passed over.
+    /// Returns the next message that `wanted` accepts, skipping others.
     ///
     /// # Errors
-    /// Where none comes within `limit`; names what was seen instead.
+    ///
+    /// Fails after `limit`, listing the skipped messages.
     pub async fn find(
         &mut self,
         limit: Duration,
@@ -95,15 +97,16 @@ impl Watch {
         };
         let found = tokio::time::timeout(limit, search).await;
         found
-            .context("not in time")
+            .context("timed out")
             .and_then(|found| found)
-            .with_context(|| format!("seen instead:\n{}", seen.join("\n")))
+            .with_context(|| format!("received instead:\n{}", seen.join("\n")))
     }
 
-    /// Reads the snapshot; returns its rows and the first cursor.
+    /// Reads the snapshot, and returns its rows and the first cursor.
     ///
     /// # Errors
-    /// Where `synced` does not come, or a snapshot row carries a cursor.
+    ///
+    /// Fails if `synced` does not arrive or a snapshot row has a cursor.
     pub async fn snapshot(&mut self, limit: Duration) -> Result<(Vec<Value>, String)> {
         let mut rows = Vec::new();
         loop {
@@ -119,7 +122,7 @@ impl Watch {
 
 fn read(response: reqwest::Response) -> impl Stream<Item = Result<Change>> + Send {
     response.bytes_stream().eventsource().map(|event| {
-        let event = event.context("the watch broke")?;
+        let event = event.context("the watch stream failed")?;
         let data = serde_json::from_str(&event.data).unwrap_or(Value::String(event.data));
         let cursor = Some(event.id).filter(|id| !id.is_empty());
         Ok(Change { kind: event.event, cursor, data })

@@ -1,7 +1,6 @@
-//! An event file as a consumer must find it: no gap, no inversion, no repeat.
+//! Checks an event file for what a consumer must never see: gaps, reordering or duplicates.
 //!
-//! Invariant: shares nothing with the program's own `events verify`, so that a mistake there
-//! does not hide itself.
+//! Invariant: shares no code with the product's `events verify`, so that a bug there cannot mask itself.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -12,50 +11,51 @@ use anyhow::{Context, Result, ensure};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-/// A life of a resource id: subject and incarnation.
+/// One incarnation of a resource: its subject and incarnation id.
 type Life = (String, String);
 
-/// One event, as far as the verdicts need it.
+/// The fields of an event that the checks need.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Told {
     /// The CloudEvents id.
     pub id: String,
     /// The last part of the type: `declared`, `updated` or `removed`.
     pub kind: String,
-    /// The resource.
+    /// The resource id.
     pub subject: String,
-    /// Which life of it.
+    /// The incarnation of the resource.
     pub incarnation: String,
-    /// When, as RFC 3339 in UTC with milliseconds, which sorts as text.
+    /// The timestamp, as RFC 3339 in UTC with milliseconds, so that it sorts as text.
     pub time: String,
-    /// The place among the resource's events.
+    /// The position among the resource's events.
     pub sequence: u64,
     /// The shard.
     pub shard: u64,
-    /// The place in the shard's outbox.
+    /// The position in the shard's outbox.
     pub offset: u64,
-    /// The term of the entry that decided it.
+    /// The Raft term of the entry that produced the event.
     pub term: u64,
-    /// The health from now on.
+    /// The new health status.
     pub status: String,
-    /// The health before.
+    /// The previous health status.
     pub previous: Option<String>,
-    /// Why.
+    /// The reason for the status.
     pub reason: String,
 }
 
-/// All events of a file, in its order.
+/// The events of one file.
 #[derive(Debug, Clone, Default)]
 pub struct EventFile {
-    /// In the order of the file.
+    /// The events, in file order.
     pub events: Vec<Told>,
 }
 
 impl EventFile {
-    /// Reads a file; one that is not there yet is empty.
+    /// Reads an event file; a missing file counts as empty.
     ///
     /// # Errors
-    /// Names the line that is torn or not as the contract says.
+    ///
+    /// Names the line that is torn or violates the contract.
     pub fn read(path: &Path) -> Result<Self> {
         let text = match std::fs::read_to_string(path) {
             Err(e) if e.kind() == std::io::ErrorKind::NotFound => String::new(),
@@ -64,10 +64,11 @@ impl EventFile {
         Self::parse(&text)
     }
 
-    /// Reads the text of one.
+    /// Parses the content of an event file.
     ///
     /// # Errors
-    /// As [`EventFile::read`].
+    ///
+    /// Same as [`EventFile::read`].
     pub fn parse(text: &str) -> Result<Self> {
         ensure!(text.is_empty() || text.ends_with('\n'), "the last line is torn");
         let events = text.lines().enumerate().map(|(n, line)| {
@@ -77,17 +78,17 @@ impl EventFile {
         Ok(Self { events: events.collect::<Result<_>>()? })
     }
 
-    /// The files of several nodes as one history, each event once, and how many were in more
-    /// than one of them.
+    /// Merges the files of several nodes into one deduplicated history. Also returns the number of duplicates.
     ///
     /// # Errors
-    /// Names a place that two files tell differently.
+    ///
+    /// Fails if two files have different events at the same shard and offset.
     pub fn merge(files: &[Self]) -> Result<(Self, usize)> {
         let mut places: BTreeMap<(u64, u64), &Told> = BTreeMap::new();
         let mut repeats = 0;
         for event in files.iter().flat_map(|file| &file.events) {
             if let Some(known) = places.insert((event.shard, event.offset), event) {
-                ensure!(known == event, "one place, two events: {known} and {event}");
+                ensure!(known == event, "two different events at one offset: {known} and {event}");
                 repeats += 1;
             }
         }
@@ -101,14 +102,14 @@ impl EventFile {
         self.events.iter().filter(|event| event.subject == id).collect()
     }
 
-    /// The highest sequence of each life.
+    /// The highest sequence number of each resource incarnation.
     #[must_use]
     pub fn last_sequences(&self) -> BTreeMap<Life, u64> {
         self.events.iter().map(|event| (event.life(), event.sequence)).collect()
     }
 
-    /// Everything that a consumer must never see (SEMANTICS 8 to 11). Holds for the file of a
-    /// single node's sink that was there from the founding.
+    /// Returns all violations of SEMANTICS 8 to 11. Applies to the file of a single node whose sink has existed since
+    /// bootstrap.
     #[must_use]
     pub fn violations(&self) -> Vec<String> {
         let mut wrong = Vec::new();
@@ -117,11 +118,11 @@ impl EventFile {
         let mut lives: BTreeMap<Life, &Told> = BTreeMap::new();
         for event in &self.events {
             if !ids.insert(event.id.as_str()) {
-                wrong.push(format!("repeat: {event}"));
+                wrong.push(format!("duplicate: {event}"));
             }
             let next = offsets.get(&event.shard).map_or(1, |last| last + 1);
             if event.offset != next {
-                wrong.push(format!("shard {} wants offset {next}: {event}", event.shard));
+                wrong.push(format!("shard {}: expected offset {next}: {event}", event.shard));
             }
             offsets.insert(event.shard, event.offset);
             wrong.extend(event.follows(lives.insert(event.life(), event)));
@@ -133,21 +134,21 @@ impl EventFile {
 impl Told {
     fn parse(value: &Value) -> Result<Self> {
         let text = |name: &str| {
-            value[name].as_str().map(str::to_owned).with_context(|| format!("no text {name}"))
+            value[name].as_str().map(str::to_owned).with_context(|| format!("no string field {name}"))
         };
         let number = |name: &str| {
             let found = &value[name];
             let read = found.as_u64().or_else(|| found.as_str()?.parse().ok());
-            read.with_context(|| format!("no number {name}"))
+            read.with_context(|| format!("no numeric field {name}"))
         };
         ensure!(value["specversion"] == "1.0", "not a CloudEvent of version 1.0");
-        ensure!(value["data"]["event_id"] == value["id"], "event_id is not the id");
+        ensure!(value["data"]["event_id"] == value["id"], "event_id differs from id");
         let status = &value["data"]["infrastructure_status"];
-        ensure!(status["resource_id"] == value["subject"], "the subject is not the resource");
-        ensure!(status["metrics"]["pod_count"].is_u64(), "pod_count is no number");
+        ensure!(status["resource_id"] == value["subject"], "the subject differs from resource_id");
+        ensure!(status["metrics"]["pod_count"].is_u64(), "pod_count is not a number");
         let kind = text("type")?;
-        let kind = kind.strip_prefix("io.bellwether.infrastructure.").context("foreign type")?;
-        let kind = kind.split('.').nth(1).context("short type")?;
+        let kind = kind.strip_prefix("io.bellwether.infrastructure.").context("unknown event type prefix")?;
+        let kind = kind.split('.').nth(1).context("the event type is too short")?;
         Ok(Self {
             id: text("id")?,
             kind: kind.to_owned(),
@@ -164,32 +165,32 @@ impl Told {
         })
     }
 
-    /// Which life of which resource it belongs to.
+    /// The resource incarnation that the event belongs to.
     #[must_use]
     pub fn life(&self) -> Life {
         (self.subject.clone(), self.incarnation.clone())
     }
 
-    /// What is wrong with this one after the one before it in the same life.
+    /// Checks this event against its predecessor in the same incarnation, and returns any violation.
     fn follows(&self, before: Option<&Self>) -> Option<String> {
         let Some(before) = before else {
             let begins = self.sequence == 1 && self.kind == "declared";
-            return (!begins).then(|| format!("a life begins in the middle: {self}"));
+            return (!begins).then(|| format!("an incarnation does not start with its declaration: {self}"));
         };
         if self.sequence != before.sequence + 1 {
-            return Some(format!("after sequence {}: {self}", before.sequence));
+            return Some(format!("does not follow sequence {}: {self}", before.sequence));
         }
         if before.kind == "removed" {
-            return Some(format!("after the end: {self}"));
+            return Some(format!("event after removal: {self}"));
         }
         if self.time < before.time {
             return Some(format!("earlier than {}: {self}", before.time));
         }
         if self.kind == "updated" {
             if self.previous.as_deref() != Some(&before.status) {
-                return Some(format!("the health before was {}: {self}", before.status));
+                return Some(format!("the previous status should be {}: {self}", before.status));
             }
-            // Something else that is wrong is told, too, and so has another reason.
+            // An event may leave the status unchanged if it reports a different problem, and thus a different reason.
             if self.status == before.status && self.reason == before.reason {
                 return Some(format!("no change: {self}"));
             }
@@ -263,8 +264,8 @@ mod tests {
             ("gap", gap),
             ("repeat", repeat),
             ("inversion", inversion),
-            ("lost head", lost_head),
-            ("wrong state before", wrong_before),
+            ("missing first event", lost_head),
+            ("wrong previous status", wrong_before),
         ] {
             assert!(!EventFile { events }.violations().is_empty(), "{name}");
         }

@@ -1,33 +1,31 @@
-//! What the node counted against what its targets saw (SEMANTICS 7).
+//! Compares the node's probe counts with the probes that its targets received (SEMANTICS 7).
 //!
-//! `results answered ≤ probes received ≤ ok + failed + missed after sending + repeats + in
-//! flight at kills`. A probe in flight at a kill is lost or repeated: both are counted by the
-//! probes that the target saw shortly before a kill.
+//! `results ≤ probes received ≤ ok + failed + missed after sending + repeats + in flight at kills`. A probe in flight
+//! at a kill is either lost or repeated; both cases are bounded by the probes that the target received shortly before a
+//! kill.
 
 use std::time::{Duration, Instant};
 
 use crate::{oracle::Ledger, targets::Probe};
 
-/// Reasons for which a slot can end as missed although its probe was sent.
+/// Reasons for which a slot can be missed even though its probe was sent.
 const AFTER_SENDING: [&str; 3] = ["changed", "crashed", "takeover"];
 
-/// What a killed node had sent, its target may read a moment after the kill.
+/// How long after a kill a target may still read a request from its socket buffer.
 const IN_THE_SOCKET: Duration = Duration::from_millis(200);
 
-/// When the node was killed, and what was seen before the ledger was read.
+/// The timing needed to bound the probe counts.
 #[derive(Debug, Clone)]
 pub struct Bounds {
-    /// The moments of the kills.
+    /// The times of the kills.
     pub kills: Vec<Instant>,
-    /// Longer than this before a kill, a result was durable: the interval, within which a
-    /// slot has to end.
+    /// Results older than this at a kill were already durable. Equals the check interval, within which a slot must end.
     pub in_flight: Duration,
-    /// Probes that arrived up to here had their slots ended when the ledger was read.
+    /// The slots of all probes received up to this time had ended when the ledger was read.
     pub settled: Instant,
 }
 
-/// What is wrong with one resource's counts. `probes` is the target's log read *after* the
-/// ledger.
+/// Returns the violations in one resource's counts. `probes` is the target's log, read *after* the ledger.
 #[must_use]
 pub fn within_bounds(id: &str, ledger: &Ledger, probes: &[Probe], bounds: &Bounds) -> Vec<String> {
     let mut wrong = Vec::new();
@@ -39,7 +37,7 @@ pub fn within_bounds(id: &str, ledger: &Ledger, probes: &[Probe], bounds: &Bound
         ("failed results", ledger.failed, down),
     ] {
         if counted > seen {
-            wrong.push(format!("{id}: {counted} {what}, but the target answered {seen}"));
+            wrong.push(format!("{id}: {counted} {what}, but the target served {seen}"));
         }
     }
     let settled = count(probes, |p| p.at <= bounds.settled);
@@ -48,8 +46,8 @@ pub fn within_bounds(id: &str, ledger: &Ledger, probes: &[Probe], bounds: &Bound
     let most = ledger.ok + ledger.failed + sent + at_kills;
     if settled > most {
         wrong.push(format!(
-            "{id}: the target saw {settled} probes, the ledger accounts for {most} ({ledger:?}, \
-             {at_kills} in flight at kills)"
+            "{id}: the target received {settled} probes, the ledger accounts for {most} ({ledger:?}, {at_kills} \
+             in flight at kills)"
         ));
     }
     wrong

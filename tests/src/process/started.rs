@@ -1,4 +1,4 @@
-//! Programs that a test or a benchmark starts: ready, what they cost, stopped by their id.
+//! Child processes of a test or benchmark: readiness, resource usage, and termination by process id.
 
 use std::{
     fs,
@@ -12,27 +12,28 @@ use rustix::process::{Pid, Signal, kill_process};
 
 use super::{Cost, cost};
 
-/// How often a program is asked whether it is ready.
+/// Interval at which readiness and exit are polled.
 const ASK_EVERY: Duration = Duration::from_millis(20);
 const STOP_WITHIN: Duration = Duration::from_secs(10);
-/// The lines of its log that a failed start shows.
+/// Number of log lines shown after a failed start.
 const LAST_WORDS: usize = 20;
 
-/// A program of ours. It is killed when the value is dropped, and when this process ends.
+/// A child process. It is killed on drop, and when this process exits.
 #[derive(Debug)]
 pub struct Process {
     name: String,
     child: Child,
-    /// Waits for the end of this process, whose statics nobody drops, and kills the program then.
+    /// A watchdog that kills the child when this process exits, because values in statics are never dropped.
     guard: Child,
     log: PathBuf,
 }
 
 impl Process {
-    /// Starts a program; what it says goes to a file.
+    /// Starts a program with its output redirected to `log`.
     ///
     /// # Errors
-    /// Where it cannot be started.
+    ///
+    /// Fails if the program cannot be spawned.
     pub fn start(name: &str, command: &mut Command, log: &Path) -> Result<Self> {
         let output =
             fs::File::create(log).with_context(|| format!("cannot write {}", log.display()))?;
@@ -43,25 +44,27 @@ impl Process {
         Ok(Self { name: name.to_owned(), child, guard, log: log.to_owned() })
     }
 
-    /// Its process id.
+    /// The process id.
     #[must_use]
     pub fn pid(&self) -> u32 {
         self.child.id()
     }
 
-    /// Processor time and resident memory so far.
+    /// CPU time and resident memory so far.
     ///
     /// # Errors
-    /// Where it has ended, or there is no `/proc`.
+    ///
+    /// Fails if the process has exited or `/proc` is not available.
     pub fn cost(&self) -> Result<Cost> {
         cost(self.pid())
     }
 
-    /// Its proportional share of memory in bytes: shared pages count by their users (proc(5),
+    /// The proportional set size (PSS) in bytes, which divides shared pages among their users (proc(5),
     /// `smaps_rollup`).
     ///
     /// # Errors
-    /// Where it has ended, or there is no `/proc`.
+    ///
+    /// Fails if the process has exited or `/proc` is not available.
     pub fn proportional_bytes(&self) -> Result<u64> {
         let text = fs::read_to_string(format!("/proc/{}/smaps_rollup", self.pid()))?;
         let line = text.lines().find(|line| line.starts_with("Pss:")).context("no Pss")?;
@@ -69,19 +72,20 @@ impl Process {
         Ok(kilobytes * 1024)
     }
 
-    /// Asks until the answer is yes, for at most `within`.
+    /// Polls `ready` until it returns true, and returns the time taken.
     ///
     /// # Errors
-    /// Where it ends before, or takes longer.
-    pub async fn until_ready<Asked: Future<Output = bool>>(
+    ///
+    /// Fails if the process exits first or `within` elapses.
+    pub async fn until_ready<Fut: Future<Output = bool>>(
         &mut self,
         within: Duration,
-        mut ready: impl FnMut() -> Asked,
+        mut ready: impl FnMut() -> Fut,
     ) -> Result<Duration> {
         let began = Instant::now();
         while !ready().await {
             if let Some(status) = self.ended()? {
-                bail!("{} ended before it was ready: {status}\n{}", self.name, self.last_words());
+                bail!("{} exited before it was ready: {status}\n{}", self.name, self.last_words());
             }
             if began.elapsed() > within {
                 bail!("{} was not ready within {within:?}\n{}", self.name, self.last_words());
@@ -91,7 +95,7 @@ impl Process {
         Ok(began.elapsed())
     }
 
-    /// The end of what it has said.
+    /// The last lines of the process's log.
     fn last_words(&self) -> String {
         let log = fs::read(&self.log).unwrap_or_default();
         let log = String::from_utf8_lossy(&log);
@@ -102,21 +106,23 @@ impl Process {
     /// Sends a signal.
     ///
     /// # Errors
-    /// Where it has ended.
+    ///
+    /// Fails if the process has exited.
     pub fn signal(&mut self, signal: Signal) -> Result<()> {
-        ensure!(!self.has_ended()?, "{} has ended", self.name);
+        ensure!(!self.has_ended()?, "{} has exited", self.name);
         Ok(kill_process(Pid::from_child(&self.child), signal)?)
     }
 
-    /// Whether it has ended.
+    /// Returns true if the process has exited.
     ///
     /// # Errors
-    /// Where the system does not say.
+    ///
+    /// Fails if its status cannot be queried.
     pub fn has_ended(&mut self) -> Result<bool> {
         Ok(self.ended()?.is_some())
     }
 
-    /// How it has ended; absent while it runs.
+    /// Returns the exit status, or `None` while the process is running.
     fn ended(&mut self) -> Result<Option<ExitStatus>> {
         let status = self.child.try_wait()?;
         if status.is_some() {
@@ -125,22 +131,24 @@ impl Process {
         Ok(status)
     }
 
-    /// Ends it at once, as a power cut would for the program.
+    /// Kills the process with SIGKILL, to simulate a crash.
     ///
     /// # Errors
-    /// Where it cannot be waited for.
+    ///
+    /// Fails if waiting for the process fails.
     pub fn kill(&mut self) -> Result<()> {
-        // First the guard: afterwards the program's number may be another process's.
+        // Stop the watchdog first: once the child is reaped, its id may be reused by another process.
         end(&mut self.guard)?;
         end(&mut self.child).with_context(|| format!("cannot wait for {}", self.name))
     }
 
-    /// Asks it to end, and kills it where it does not.
+    /// Sends SIGTERM, and kills the process if it does not exit in time.
     ///
     /// # Errors
-    /// Where it cannot be waited for.
+    ///
+    /// Fails if waiting for the process fails.
     pub async fn stop(&mut self) -> Result<()> {
-        // It may have ended by itself, which is what is wanted.
+        // Ignore errors: the process may have exited already.
         let _ = self.signal(Signal::TERM);
         let began = Instant::now();
         while began.elapsed() < STOP_WITHIN && !self.has_ended()? {
@@ -151,7 +159,7 @@ impl Process {
 }
 
 fn end(child: &mut Child) -> std::io::Result<()> {
-    // It may have ended by itself, which is what is wanted.
+    // Ignore errors: the process may have exited already.
     let _ = child.kill();
     child.wait().map(drop)
 }
@@ -165,12 +173,12 @@ fn guard(child: &Child) -> Result<Child> {
 
 impl Drop for Process {
     fn drop(&mut self) {
-        // A destructor has nobody to tell; a process that has ended is waited for at once.
+        // A destructor cannot report errors. Waiting for a process that has exited returns immediately.
         let _ = self.kill();
     }
 }
 
-/// The command of a program below a tracer: the words of its command line up to the program.
+/// Builds a command that runs `program` under a tracer. `tracer` is the command line that precedes the program.
 #[must_use]
 pub fn below(tracer: &[String], program: &Path) -> Command {
     let Some((first, rest)) = tracer.split_first() else { return Command::new(program) };
@@ -205,6 +213,6 @@ mod tests {
         let mut process =
             Process::start("etcd", &mut command, &directory.path().join("log")).unwrap();
         let error = process.until_ready(Duration::from_secs(5), async || false).await.unwrap_err();
-        assert!(error.to_string().starts_with("etcd ended before it was ready"), "{error}");
+        assert!(error.to_string().starts_with("etcd exited before it was ready"), "{error}");
     }
 }

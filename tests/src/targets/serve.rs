@@ -1,4 +1,4 @@
-//! The servers behind the targets: just enough HTTP/1.1 (RFC 9112), and a banner over TCP.
+//! The servers behind the targets: minimal HTTP/1.1 (RFC 9112), and a TCP banner.
 
 use std::sync::Arc;
 
@@ -10,10 +10,10 @@ use tokio::{
 
 use super::Target;
 
-/// A request head that is longer is not a probe's.
+/// Maximum size of a request head; probes never send more.
 const MAX_HEAD: usize = 16 * 1024;
 
-/// Serves `GET /t/N`. Connections end with the task, because it owns them.
+/// Serves `GET /t/N`. The task owns its connections, so they close when it is aborted.
 pub(super) async fn http(listener: TcpListener, targets: Vec<Arc<Target>>) {
     let targets: Arc<[_]> = targets.into();
     let mut connections = JoinSet::new();
@@ -22,7 +22,7 @@ pub(super) async fn http(listener: TcpListener, targets: Vec<Arc<Target>>) {
     }
 }
 
-/// Sends the state of one target to whoever connects.
+/// Sends the target's state to every client that connects.
 pub(super) async fn tcp(listener: TcpListener, target: Arc<Target>) {
     let mut connections = JoinSet::new();
     while let Some(mut stream) = accept(&listener, &mut connections).await {
@@ -58,7 +58,7 @@ async fn http_connection(mut stream: TcpStream, targets: Arc<[Arc<Target>]>) {
     }
 }
 
-/// One request's head; `unread` keeps what came after it.
+/// Reads one request head; any bytes after it stay in `unread`.
 async fn read_head(stream: &mut TcpStream, unread: &mut Vec<u8>) -> Option<String> {
     loop {
         if let Some(end) = unread.windows(4).position(|window| window == b"\r\n\r\n") {

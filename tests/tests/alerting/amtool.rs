@@ -1,4 +1,4 @@
-//! Beside Alertmanager's own tool.
+//! Compatibility tests against amtool, Alertmanager's CLI.
 
 use anyhow::{Result, ensure};
 use bellwether_tests::{Node, binary, control};
@@ -67,16 +67,16 @@ async fn integration_alertmanager_two_hundred_trees_route_as_they_do_in_alertman
                 &[&["route", "test", "-f", "routes.yml"], &labels[..]].concat(),
                 files.0.path(),
             )?)?;
-            // It warns of values without quotes first.
+            // amtool first prints warnings about unquoted values.
             ensure!(
                 found.lines().last() == theirs.lines().last(),
-                "seed {seed}: {labels:?} go to {found}, not to {theirs}: {routes}"
+                "seed {seed}: {labels:?} are routed to {found}, but amtool routes them to {theirs}: {routes}"
             );
             several += usize::from(found.contains(','));
         }
     }
     control::note(&format!(
-        "600 alerts in 200 trees go where amtool says, {several} of them to several receivers"
+        "600 alerts in 200 routing trees are routed as by amtool, {several} of them to several receivers"
     ));
     ensure!(several > 100);
     Ok(())
@@ -158,7 +158,7 @@ async fn integration_alertmanager_a_file_that_amtool_refuses_is_refused_with_its
         ensure!(
             run(&amtool, &["check-config", "routes.yml"], files.0.path())?.status.success()
                 == is_sound,
-            "amtool differs: {text}"
+            "amtool disagrees: {text}"
         );
         let found = run(&ours, &["check", "routes", "routes.yml"], files.0.path())?;
         let told = String::from_utf8(found.stderr)?;
@@ -209,7 +209,7 @@ async fn integration_alertmanager_amtool_adds_and_lists_alerts_and_sets_changes_
         (ask(&["silence", "query", "-q"])?, ask(&["config", "routes", "test", "a=b"])?),
         (id.clone(), "team".to_owned())
     );
-    ensure!(!ask(&["config", "show"])?.contains(&to.url), "an address may be a secret");
+    ensure!(!ask(&["config", "show"])?.contains(&to.url), "receiver URLs may be secret and must be redacted");
     assert_eq!(to.calls("/team").len(), 1);
     ask(&["silence", "expire", &id])?;
     assert_eq!(calls(&to, "/team", 2).await?[1].body["groupLabels"], json!({"alertname": "Quiet"}));

@@ -1,4 +1,4 @@
-//! `increase()` misses the first event of a counter that does not exist before it.
+//! Counters must start at zero: `increase()` misses the first increment of a counter that did not exist before.
 
 use anyhow::Result;
 use bellwether_tests::Node;

@@ -1,4 +1,4 @@
-//! Receivers that are down, floods, and bad input.
+//! Notification delivery with failing receivers, alert floods and invalid input.
 
 use std::{
     sync::{
@@ -75,11 +75,11 @@ async fn a_flood_for_a_receiver_that_hangs_delays_no_other_and_is_told_whole() -
     post(&client, &[json!({"alertname": "Other"})], true).await?;
     let took = calls(&to, "/other", 1).await?[0].at - began;
     control::note(&format!(
-        "beside 10,000 groups for a receiver that hangs, another was told after {took:.1?}"
+        "with 10,000 groups queued for a hanging receiver, another receiver was notified after {took:.1?}"
     ));
-    // Behind them it would have waited for hours.
+    // Queued behind those groups, the notification would have waited for hours.
     ensure!(to.calls("/hangs").len() < 500);
-    bellwether_tests::eventually("all are told", PATIENCE, async || {
+    bellwether_tests::eventually("all alerts are notified", PATIENCE, async || {
         ensure!(
             to.calls("/counts")
                 .iter()

@@ -1,4 +1,4 @@
-//! Mail, to a real SMTP server that asks for STARTTLS and a password.
+//! Email delivery to a real SMTP server that requires STARTTLS and a password.
 
 use std::process::Command;
 
@@ -47,7 +47,7 @@ async fn integration_mail_arrives_as_one_thread_and_each_refusal_has_its_outcome
     let node = Node::start(&files.config(json!({}))).await?;
     let alert = [json!({"alertname": "Test", "evil": "x\r\nBcc: eve@example.net"})];
     post(&node.client(), &alert, true).await?;
-    eventually("each has its outcome", PATIENCE, async || {
+    eventually("every receiver has the expected outcome", PATIENCE, async || {
         let found = outcomes(&node).await?;
         let expected = [
             ("good", "sent"),

@@ -1,4 +1,4 @@
-//! Alerts, incidents and uptime: the real binary, beside amtool, promtool and a real mail server.
+//! End-to-end tests of alerts, incidents and uptime, with amtool, promtool and a real mail server.
 
 mod amtool;
 mod counters;

@@ -1,4 +1,4 @@
-//! What people read, and what a pager service is sent, for the outages of resources.
+//! The content of chat and PagerDuty notifications for resource outages.
 
 use anyhow::{Result, ensure};
 use bellwether_tests::{Client, Method, Node, receiver::Reply};
@@ -39,7 +39,7 @@ async fn a_chat_is_told_what_is_down_for_how_long_it_was_and_that_a_removal_is_n
     let alerts = client.get("/api/v2/alerts").await?.json();
     for url in [&*link, alerts[0]["generatorURL"].as_str().unwrap_or_default()] {
         let page = client.get(url.trim_start_matches(&base)).await?.text;
-        // The second is what a binary says that was built without Node.js.
+        // The second case is the placeholder page of a binary built without Node.js.
         ensure!(page.contains("<html") || page.contains("without its pages"), "{url}: {page}");
     }
     for fact in [
@@ -49,7 +49,7 @@ async fn a_chat_is_told_what_is_down_for_how_long_it_was_and_that_a_removal_is_n
         "team=shop",
         &format!("Incident 1: {link}"),
     ] {
-        ensure!(text.contains(fact), "{fact} is missing in {text}");
+        ensure!(text.contains(fact), "{fact} is missing from {text}");
     }
 
     declare(&client, "service:shop", check("up")).await?;

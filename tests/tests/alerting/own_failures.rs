@@ -1,4 +1,4 @@
-//! The monitor's own trouble is reported, and never passes for a recovery.
+//! Bellwether's own failures are reported, and are never mistaken for a recovery.
 
 use std::sync::{
     Arc,
@@ -17,7 +17,7 @@ async fn a_single_node_with_a_full_disk_pages_and_lists_that_alert() -> Result<(
     let files = Files::new(json!({"receivers": [webhook("team", &to)]}))?;
     let mut node = Node::start(&files.config(json!({}))).await?;
     ensure!(node.terminate(PATIENCE).await?.success());
-    // No file system has this much to spare.
+    // No file system has this much free space.
     node.launcher().set("BELLWETHER_NODE__DISK_RESERVE", &(1_u64 << 50).to_string());
     node.launch().await?;
     let page = &calls(&to, "/team", 1).await?[0].body;
@@ -81,7 +81,7 @@ async fn the_heartbeat_stops_while_a_notification_reaches_nobody() -> Result<()>
     let node = Node::start(&files.config(json!({"heartbeat": heartbeat}))).await?;
     calls(&to, "/beat", 1).await?;
     post(&node.client(), &[json!({"alertname": "Test"})], true).await?;
-    eventually("five beats are missing", PATIENCE, async || {
+    eventually("five heartbeats are missed", PATIENCE, async || {
         ensure!(to.calls("/beat").pop().context("none")?.at.elapsed().as_secs() >= 5);
         Ok(())
     })

@@ -1,4 +1,4 @@
-//! From the health of resources to one page, and what people do with it.
+//! From resource health to a single page, and then acknowledgement and escalation.
 
 use anyhow::{Context, Result, ensure};
 use bellwether_tests::{Client, Method, Node, control, eventually};
@@ -18,7 +18,7 @@ async fn report(client: &Client, id: &str, outcome: &str) -> Result<()> {
     client.observe(id, &json!({"outcome": outcome})).await?.success().map(drop)
 }
 
-/// Three racks: one fails first and recovers first, one last, and one somewhere among its hosts.
+/// Three racks: one changes state before its hosts, one after them, and one at a random point among them.
 #[tokio::test]
 async fn a_rack_and_its_hosts_fail_in_any_order_and_that_is_one_page_and_one_resolve() -> Result<()>
 {
@@ -51,7 +51,8 @@ async fn a_rack_and_its_hosts_fail_in_any_order_and_that_is_one_page_and_one_res
             for incident in ["1", "2", "3"] {
                 says(&node, &["incidents", "show", incident], "and 90 more").await?;
             }
-            // One that waits as long as a host does: once it is paged for, each of those would have been.
+            // This host has the same delay as the racks' hosts: once it is paged, any page for them would have been
+            // sent too.
             declare(&client, "host:well", &[]).await?;
             declare(&client, "host:alone", &["host:well"]).await?;
             report(&client, "host:alone", "critical").await?;
@@ -93,7 +94,7 @@ async fn what_nobody_takes_is_escalated_and_a_link_takes_it_only_by_its_button()
     post(&client, &[json!({"alertname": "Test"})], true).await?;
     let link = calls(&to, "/ann", 1).await?[0].body["acknowledgeURL"]
         .as_str()
-        .context("no link")?
+        .context("no acknowledge link")?
         .replace(&format!("http://{}", node.address()), "");
     let page = client.get(&link).await?.success()?.text;
     ensure!(
@@ -169,7 +170,7 @@ async fn alertmanagers_are_sent_alerts_and_the_heartbeat_ends_with_the_majority(
     declare(&client, "host:a", &[]).await?;
     report(&client, "host:a", "critical").await?;
     let ends = |alert: &Value| {
-        alert["endsAt"].as_str().and_then(model::WallTime::parse_rfc3339).context("no end")
+        alert["endsAt"].as_str().and_then(model::WallTime::parse_rfc3339).context("no endsAt")
     };
     for peer in ["/one/api/v2/alerts", "/two/api/v2/alerts"] {
         let alert = calls(&to, peer, 1).await?[0].body[0].clone();
@@ -179,7 +180,7 @@ async fn alertmanagers_are_sent_alerts_and_the_heartbeat_ends_with_the_majority(
         );
     }
     report(&client, "host:a", "ok").await?;
-    eventually("the end is sent", PATIENCE, async || {
+    eventually("the resolved alert is sent", PATIENCE, async || {
         ensure!(
             ends(&to.calls("/two").pop().context("none")?.body[0])?.0
                 <= bellwether_tests::history::now()
@@ -192,7 +193,7 @@ async fn alertmanagers_are_sent_alerts_and_the_heartbeat_ends_with_the_majority(
     for other in (0..3).filter(|node| *node != leader) {
         cluster.nodes[other].kill()?;
     }
-    eventually("five beats are missing", PATIENCE, async || {
+    eventually("five heartbeats are missed", PATIENCE, async || {
         ensure!(to.calls("/beat").pop().context("none")?.at.elapsed().as_secs() >= 5);
         Ok(())
     })

@@ -1,4 +1,4 @@
-//! Each kind of receiver, against a mock that answers in the form of the service.
+//! Tests each receiver kind against a mock that responds like the real service.
 
 use std::time::Duration;
 
@@ -36,12 +36,12 @@ fn configured(name: &str, kind: &str, url: &str) -> Value {
     json!({"name": name, format!("{kind}_configs"): [config]})
 }
 
-/// Opsgenie is asked for the open alert before each create request.
+/// Returns true for the lookup of the open alert that precedes each Opsgenie create request.
 fn is_alias_lookup(call: &Call) -> bool {
     call.method == Method::GET && call.path.ends_with("identifierType=alias")
 }
 
-/// What each service says if all is well. ServiceNow finds an incident once it has one.
+/// Returns each service's success response. ServiceNow finds an incident once one has been created.
 fn usual(call: &Call, has_incident: bool) -> Reply {
     match call.path.split('/').nth(1).unwrap_or_default() {
         "slack" => Reply::of(200, "ok"),
@@ -141,7 +141,7 @@ async fn each_kind_opens_and_closes_in_its_own_form_and_text_stays_text() -> Res
     Ok(())
 }
 
-/// A kind, an answer, what follows from it, and the least seconds until the next attempt.
+/// Receiver kind, response status, response body, expected outcome, and minimum seconds until the retry.
 type Row = (&'static str, u16, &'static str, &'static str, u64);
 
 const PARTICULAR: [Row; 14] = [
@@ -222,7 +222,7 @@ async fn each_answer_of_each_kind_has_its_outcome_and_its_pause() -> Result<()> 
     ))?;
     let node = Node::start(&files.config(json!({}))).await?;
     post(&node.client(), &[json!({"alertname": "Test"})], true).await?;
-    eventually("each has its outcome", PATIENCE, async || {
+    eventually("every receiver has the expected outcome", PATIENCE, async || {
         let found = outcomes(&node).await?;
         let missing = all
             .iter()
@@ -239,7 +239,7 @@ async fn each_answer_of_each_kind_has_its_outcome_and_its_pause() -> Result<()> 
         ensure!(made[1].at - made[0].at >= Duration::from_millis(row.4 * 1_000 - 20), "{row:?}");
     }
     for (place, row) in rows.iter().enumerate().filter(|(_, row)| row.4 == 0) {
-        // One asks what has become of its request, and one tries without markup.
+        // Opsgenie also polls the status of its request, and Telegram retries once without markup.
         assert_eq!(
             to.calls(&format!("/{place}/")).iter().filter(|call| !is_alias_lookup(call)).count(),
             if row.2.contains("requestId") || row.2.contains("entities") { 2 } else { 1 },
@@ -295,7 +295,7 @@ async fn settings_that_cannot_work_are_warnings_of_each_check_and_of_start_and_r
     }
     files.write("teams.url", &format!("http://127.0.0.1:{}", free_port()?))?;
     node.client().send(Method::POST, "/-/reload", &[], None).await?.success()?;
-    eventually("the start and the reload log them", PATIENCE, async || {
+    eventually("the warnings are logged at startup and on reload", PATIENCE, async || {
         let log = node.log(1_000_000);
         ensure!(counts(&log) == [2, 1, 2, 2, 2], "{log}");
         Ok(())
@@ -325,11 +325,11 @@ async fn the_link_of_a_notification_works_at_the_external_url_that_a_reload_has_
     post(&client, &[json!({"alertname": "Test"})], true).await?;
     let link = calls(&to, "/team", 1).await?.remove(0).body["acknowledgeURL"].take();
     let path = link.as_str().and_then(|link| link.strip_prefix(origin)).unwrap_or_default();
-    // One proxy strips the prefix, and another does not.
+    // Reverse proxies may or may not strip the prefix.
     for path in [path, path.trim_start_matches("/ops")] {
         assert_eq!(status(Method::GET, path, &new).await?, 200, "{path}");
     }
-    // This one replaces `Host`.
+    // This simulates a proxy that rewrites `Host`.
     assert_eq!(status(Method::POST, path, &[("origin", "http://new.example.org")]).await?, 403);
     assert_eq!(status(Method::POST, path, &[("origin", origin)]).await?, 200);
     Ok(())

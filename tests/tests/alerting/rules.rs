@@ -1,4 +1,4 @@
-//! Rules: in a node, and beside promtool.
+//! Alerting and recording rules, in a node and compared with promtool.
 
 use anyhow::{Result, ensure};
 use bellwether_tests::{Node, binary, eventually, history::Api};
@@ -25,7 +25,7 @@ async fn a_rule_reads_what_the_one_before_records_and_its_timer_outlasts_a_kill(
         ensure!(rule["alerts"][0]["activeAt"].is_string(), "{rule}");
         Ok(rule["alerts"][0]["activeAt"].clone())
     };
-    let since = eventually("it is pending", PATIENCE, &active_at).await?;
+    let since = eventually("the alert is pending", PATIENCE, &active_at).await?;
     node.kill()?;
     node.launch().await?;
     let page = calls(&to, "/team", 1).await?.remove(0).body;
@@ -34,7 +34,7 @@ async fn a_rule_reads_what_the_one_before_records_and_its_timer_outlasts_a_kill(
         (&json!({"alertname": "Big", "by": "rule", "severity": "warning"}), &json!("rule: 42"))
     );
     assert_eq!(active_at().await?, since);
-    eventually("it is a series", PATIENCE, || api.value("ALERTS{alertstate='firing'}")).await?;
+    eventually("the ALERTS series exists", PATIENCE, || api.value("ALERTS{alertstate='firing'}")).await?;
     files.write("a.rules", &rules(100))?;
     node.signal(rustix::process::Signal::HUP)?;
     assert_eq!(calls(&to, "/team", 2).await?[1].body["status"], "resolved");

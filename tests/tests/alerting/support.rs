@@ -1,4 +1,4 @@
-//! What the tests of alerting share.
+//! Shared helpers of the alerting tests.
 
 use std::{
     net::Ipv4Addr,
@@ -17,11 +17,11 @@ use tempfile::TempDir;
 
 pub(crate) const PATIENCE: Duration = Duration::from_secs(120);
 
-/// A folder with `routes.yml`.
+/// A temporary directory with `routes.yml`.
 pub(crate) struct Files(pub(crate) TempDir);
 
 impl Files {
-    /// Groups wait half a second, and are looked at each second.
+    /// Writes the routes with `group_wait: 500ms` and `group_interval: 1s`.
     pub(crate) fn new(mut routes: Value) -> Result<Self> {
         for (key, value) in [
             ("group_wait", json!("500ms")),
@@ -57,12 +57,12 @@ pub(crate) fn willing() -> Result<Receiver> {
     receiver(|_| Reply::of(200, ""))
 }
 
-/// A receiver whose webhook has its name as the path.
+/// Returns a webhook receiver whose URL path is its name.
 pub(crate) fn webhook(name: &str, to: &Receiver) -> Value {
     json!({"name": name, "webhook_configs": [{"url": format!("{}/{name}", to.url)}]})
 }
 
-/// Routes by which each of these receivers gets every alert of the name `Test`.
+/// Returns routes that send every alert named `Test` to each of these receivers.
 pub(crate) fn to_all(receivers: &[Value]) -> Value {
     let routes = receivers.iter().map(
         |one| json!({"receiver": one["name"], "matchers": ["alertname=Test"], "continue": true}),
@@ -70,7 +70,7 @@ pub(crate) fn to_all(receivers: &[Value]) -> Value {
     json!({"route": {"routes": routes.collect::<Value>()}, "receivers": ([&[json!({"name": "nobody"})], receivers].concat())})
 }
 
-/// Sends alerts with these labels, as firing or as resolved. Their summary has all sorts of markup.
+/// Posts firing or resolved alerts with these labels. Their summary contains several kinds of markup.
 pub(crate) async fn post(client: &Client, all: &[Value], fires: bool) -> Result<()> {
     let ends = if fires { "2100-01-01T00:00:00Z" } else { "2000-01-01T00:00:00Z" };
     let body: Value = all
@@ -88,7 +88,7 @@ pub(crate) async fn post(client: &Client, all: &[Value], fires: bool) -> Result<
 
 pub(crate) const SUMMARY: &str = "Tür <!channel> & <b>";
 
-/// Waits until so many requests have come.
+/// Waits until `count` requests for `path` have arrived, and returns them.
 pub(crate) async fn calls(to: &Receiver, path: &str, count: usize) -> Result<Vec<Call>> {
     eventually(&format!("{path} is called {count} times"), PATIENCE, async || {
         let found = to.calls(path);
@@ -98,7 +98,7 @@ pub(crate) async fn calls(to: &Receiver, path: &str, count: usize) -> Result<Vec
     .await
 }
 
-/// How each channel's attempts have ended so far, such as `a/slack[0] sent`.
+/// Returns the delivery outcomes of each channel so far, such as `a/slack[0] sent`.
 pub(crate) async fn outcomes(node: &Node) -> Result<Vec<String>> {
     let metrics = node.client().get("/metrics").await?.text;
     let lines = metrics
@@ -113,9 +113,9 @@ pub(crate) fn printed(output: Output) -> Result<String> {
     Ok(text)
 }
 
-/// Waits until a command prints this.
+/// Waits until a CLI command prints `words`, and returns its output.
 pub(crate) async fn says(node: &Node, arguments: &[&str], words: &str) -> Result<String> {
-    eventually(&format!("{arguments:?} says {words:?}"), PATIENCE, async || {
+    eventually(&format!("{arguments:?} prints {words:?}"), PATIENCE, async || {
         let text = printed(node.cli(arguments)?)?;
         ensure!(text.contains(words), "{text}");
         Ok(text)
@@ -131,7 +131,7 @@ pub(crate) fn run(program: &Path, arguments: &[&str], within: &Path) -> Result<O
         .with_context(|| program.display().to_string())
 }
 
-/// None, and a skip, if this machine cannot have it.
+/// Locates a component. Reports a skip and returns `None` if it is not available.
 pub(crate) async fn program(name: &str) -> Option<PathBuf> {
     component::find(name).await.map_err(|why| control::skip(name, &why.to_string())).ok()
 }

@@ -1,4 +1,5 @@
-//! A month, by a clock that the test moves. The node is put together here, since the binary has the machine's clock.
+//! Uptime over a scripted month, with a manual clock. The node is assembled in-process, because the binary always uses
+//! the system clock.
 
 use std::{
     path::Path,
@@ -20,7 +21,7 @@ use crate::support::{PATIENCE, says, willing};
 const KINDS: model::Kinds =
     model::Kinds::new(&[model::kind::Kind::of::<checks::push::PushCheck>()]);
 
-/// A wall clock that stands still, and how long the node was down in all.
+/// A manually set wall clock, and the node's total simulated downtime.
 struct Moved(AtomicI64, AtomicU64, SystemClock);
 
 impl Clock for Moved {
@@ -89,11 +90,11 @@ impl Monitor {
     }
 }
 
-/// March 2027 in Berlin has 743 hours, since summer time begins. All times are UTC.
+/// March 2027 in Berlin has 743 hours, because daylight saving time begins. All times are UTC.
 const SCRIPT: [(&str, &str, &str); 17] = [
     ("02-20T00:00", "host:a", "declare"),
     ("02-28T22:00", "host:a", "critical"),
-    // Half an hour of this lies in March.
+    // Half an hour of this outage falls in March.
     ("02-28T23:30", "host:a", "ok"),
     ("03-05T10:00", "host:a", "warning"),
     ("03-05T14:00", "host:a", "ok"),
@@ -101,7 +102,7 @@ const SCRIPT: [(&str, &str, &str); 17] = [
     ("03-10T01:10", "host:a", "critical"),
     ("03-10T03:00", "host:a", "ok"),
     ("03-10T04:00", "host:a", "end work"),
-    // 16 days less two hours are left of March.
+    // 16 days minus two hours of March remain.
     ("03-16T00:00", "host:b", "declare"),
     ("03-20T08:00", "host:b", "critical"),
     ("03-20T09:00", "", "down for two hours"),
@@ -114,7 +115,7 @@ const SCRIPT: [(&str, &str, &str); 17] = [
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_uptime_of_a_scripted_month_equals_the_sum_by_hand() -> Result<()> {
-    let at = |time: &str| WallTime::parse_rfc3339(&format!("2027-{time}:00Z")).context("no time");
+    let at = |time: &str| WallTime::parse_rfc3339(&format!("2027-{time}:00Z")).context("invalid timestamp");
     let (directory, clock) = (
         tempfile::tempdir()?,
         Arc::new(Moved(at(SCRIPT[0].0)?.0.into(), 0.into(), SystemClock::default())),
@@ -148,7 +149,7 @@ async fn the_uptime_of_a_scripted_month_equals_the_sum_by_hand() -> Result<()> {
         };
     }
     let (client, march) = (&monitor.client, "month=2027-03&time_zone=Europe/Berlin");
-    // The time of the restart itself is by the real clock.
+    // The restart itself takes real time, so allow some tolerance.
     let near = |found: &Value, hours: f64| {
         found.as_f64().is_some_and(|seconds| (seconds - hours * 3_600.0).abs() < 30.0)
     };
@@ -172,7 +173,7 @@ async fn the_uptime_of_a_scripted_month_equals_the_sum_by_hand() -> Result<()> {
         .await?
         .success()?
         .json();
-    // Of 1,125 hours 3 were maintenance and 4 unknown; 2.75 were down, and half of 4 counts.
+    // Of 1,125 hours, 3 were maintenance and 4 unknown; 2.75 were down, and the 4 in WARNING count half.
     for (name, percent) in [
         ("uptime_percent", 100.0 * (1.0 - 4.75 / 1_118.0)),
         ("coverage_percent", 100.0 * (1.0 - 4.0 / 1_122.0)),
@@ -200,9 +201,9 @@ async fn the_uptime_of_a_scripted_month_equals_the_sum_by_hand() -> Result<()> {
             && sheet.contains("\r\nhost:a,HOST,99.898"),
         "{page}\n{sheet}"
     );
-    // Ten minutes of an outage burn the budget. Other settings have it looked at now.
+    // A ten-minute outage burns the error budget. Reapplying the settings triggers an immediate evaluation.
     monitor.parts.1.configure((*monitor.parts.1.settings()).clone());
-    eventually("the budget burns", PATIENCE, async || {
+    eventually("the error budget alert fires", PATIENCE, async || {
         ensure!(
             client
                 .get("/api/v2/alerts?filter=objective=shop&filter=severity=critical")
@@ -224,10 +225,10 @@ async fn checks_that_were_missed_are_unknown_although_the_health_never_changed()
     let mut node = Node::start(&Config::new().shards(1).resource(resource)).await?;
     says(&node, &["uptime", "endpoint:a"], "HEALTHY").await?;
     node.kill()?;
-    // The outage of the monitor.
+    // Bellwether itself is down for this time.
     tokio::time::sleep(std::time::Duration::from_secs(3)).await;
     node.launch().await?;
-    eventually("the ledger has the outage", PATIENCE, async || {
+    eventually("the timeline shows the outage", PATIENCE, async || {
         let found = node
             .client()
             .get("/api/v1/uptime/endpoint:a/timeline?since=1h")

@@ -1,5 +1,5 @@
-//! Nodes of three are killed at random moments, one at a time and at times two, while 200 targets
-//! flip; the same must hold as for one node, over the files of all of them.
+//! Kills nodes of a three-node cluster at random times, usually one and sometimes two, while 200 targets flap. The
+//! single-node guarantees must hold across the event files of all nodes.
 
 use std::time::Duration;
 
@@ -10,7 +10,7 @@ use bellwether_tests::{
 };
 use rand::RngExt;
 
-/// How long the survivors may be left to themselves.
+/// How long a killed node stays down, in milliseconds.
 const AWAY: std::ops::Range<u64> = 0..4_000;
 
 #[tokio::test(flavor = "multi_thread")]

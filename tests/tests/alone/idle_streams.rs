@@ -1,5 +1,5 @@
-//! A thousand watches and a thousand streams of observations that say nothing: they cost little, take
-//! nothing from others, and leave nothing behind.
+//! A thousand idle watches and a thousand idle observation streams use little memory, do not block other requests, and
+//! do not leak.
 
 use std::time::Duration;
 
@@ -13,9 +13,9 @@ use tonic::transport::Channel;
 type Resources = ResourceServiceClient<Channel>;
 
 const CONNECTIONS: usize = 10;
-/// On each connection, of each kind.
+/// Streams of each kind per connection.
 const STREAMS: usize = 100;
-/// What one may cost the node.
+/// Maximum node memory per stream.
 const MOST_BYTES: u64 = 48 << 10;
 const SOON: Duration = Duration::from_secs(60);
 
@@ -23,7 +23,7 @@ async fn connect(port: u16) -> Result<Resources> {
     Ok(ResourceServiceClient::connect(format!("http://127.0.0.1:{port}")).await?)
 }
 
-/// Opens streams on one connection. They end as they are dropped.
+/// Opens streams on one connection. They close on drop.
 async fn open(mut resources: Resources, streams: &mut JoinSet<()>) -> Result<()> {
     for n in 0..STREAMS {
         let watch = resources.watch_resources(v1::WatchResourcesRequest::default()).await?;
@@ -36,7 +36,7 @@ async fn open(mut resources: Resources, streams: &mut JoinSet<()>) -> Result<()>
         };
         let observations = stream::iter([first]).chain(stream::pending());
         streams.spawn(async move {
-            // It is never answered: it never ends.
+            // The stream never ends, so there is never a response.
             let _ = pushing.push_observations(observations).await;
         });
     }
@@ -49,12 +49,12 @@ async fn streams_that_say_nothing_cost_little_and_leave_nothing() -> Result<()> 
     let port = free_port()?;
     let mut node = Node::prepare(&Config::new().grpc(port))?;
     node.launch().await?;
-    let pid = node.pid().context("it does not run")?;
+    let pid = node.pid().context("the node is not running")?;
     let resident = || anyhow::Ok(process::cost(pid)?.resident_bytes);
     let open_watches = async || {
         let text = node.client().get("/metrics").await?.success()?.text;
         let line = text.lines().find_map(|line| line.strip_prefix("bellwether_watches "));
-        line.and_then(|count| count.parse::<usize>().ok()).context("it does not say how many")
+        line.and_then(|count| count.parse::<usize>().ok()).context("the metric bellwether_watches is missing")
     };
     let before = resident()?;
     let mut streams = JoinSet::new();
@@ -69,11 +69,11 @@ async fn streams_that_say_nothing_cost_little_and_leave_nothing() -> Result<()> 
     .await?;
     let cost = resident()?.saturating_sub(before) / (2 * CONNECTIONS * STREAMS) as u64;
     note(&format!("idle streams: {cost} bytes each"));
-    ensure!(cost < MOST_BYTES, "each costs {cost} bytes");
+    ensure!(cost < MOST_BYTES, "each stream uses {cost} bytes");
 
     let get = v1::GetResourceRequest { resource_id: "svc:none".to_owned(), ..Default::default() };
     let none = tokio::time::timeout(SOON, connect(port).await?.get_resource(get)).await?;
-    ensure!(none.is_err_and(|status| status.code() == tonic::Code::NotFound), "another answer");
+    ensure!(none.is_err_and(|status| status.code() == tonic::Code::NotFound), "expected NotFound");
 
     streams.shutdown().await;
     eventually("no watch is left", SOON, async || {

@@ -1,5 +1,5 @@
-//! Show 3: the node is killed at random moments while 200 targets flip, and afterwards nothing
-//! that was acknowledged is missing, no event is lost, and the ledger agrees with the targets.
+//! Kills a node at random times while 200 targets flap. Afterwards, no acknowledged write or event may be missing, and
+//! the ledger must agree with the targets' logs.
 
 use std::time::Duration;
 
@@ -22,7 +22,7 @@ async fn semantics_7_to_11_and_17_hold_when_the_node_is_killed_at_random_moments
         storm.launch(0).await?;
     }
     let (acknowledged, repeats) = storm.judge().await?;
-    ensure!(repeats == 0, "one node has {repeats} events twice");
+    ensure!(repeats == 0, "a single node has {repeats} duplicate events");
     let slowest = storm.slowest_restart();
     note(&format!(
         "kill: {rounds} kills, {acknowledged} acknowledged writes, slowest restart {slowest:?}"

@@ -1,4 +1,5 @@
-//! End-to-end tests that measure, or that hurt nodes: others beside them would make a node late.
+//! End-to-end tests that measure performance or kill nodes. They run serially, because concurrent tests would delay the
+//! nodes.
 
 mod cluster_kill;
 mod idle_streams;
@@ -9,7 +10,7 @@ mod watch_failover;
 
 use tokio::sync::{Mutex, MutexGuard};
 
-/// The turn to have the machine.
+/// Takes the lock that serialises these tests.
 async fn machine() -> MutexGuard<'static, ()> {
     static ONE_AT_A_TIME: Mutex<()> = Mutex::const_new(());
     ONE_AT_A_TIME.lock().await

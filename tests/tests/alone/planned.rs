@@ -1,4 +1,4 @@
-//! A node that stops in order.
+//! Graceful shutdown of a cluster node.
 
 use std::time::Duration;
 
@@ -29,13 +29,13 @@ async fn semantics_23_a_node_that_stops_in_order_misses_no_slot_and_repeats_no_e
         Ok(())
     };
     eventually("all are healthy", SOON, async || healthy(&client).await).await?;
-    // A machine that is short of time may have elected others before; that is not the matter here.
+    // An overloaded machine may have caused earlier elections; their duplicates are not under test.
     let (_, before) = cluster.events()?;
     let most = cluster.leading_most().await?;
     let status = cluster.nodes[most].terminate(Duration::from_secs(20)).await?;
     ensure!(status.success(), "{status}");
     let rest = cluster.nodes[(most + 1) % 3].client();
-    let ledger = eventually("others watch on", SOON, async || {
+    let ledger = eventually("the other nodes continue checking", SOON, async || {
         let ledger = oracle::adds_up(&rest.coverage(None).await?)?;
         ensure!(ledger.expected > 20 * 60, "{ledger:?}");
         Ok(ledger)
@@ -44,6 +44,6 @@ async fn semantics_23_a_node_that_stops_in_order_misses_no_slot_and_repeats_no_e
     ensure!(ledger.missed_total() == 0, "slots were missed: {:?}", ledger.missed);
     let (events, repeats) = cluster.events()?;
     oracle::none("the event files", &events.violations())?;
-    ensure!(repeats == before, "the stop has put {} events into two files", repeats - before);
+    ensure!(repeats == before, "the shutdown duplicated {} events across files", repeats - before);
     Ok(())
 }

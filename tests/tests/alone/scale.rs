@@ -1,5 +1,5 @@
-//! Show 4: many resources on loopback targets; no slot is missed and memory stays flat.
-//! `BELLWETHER_SCALE=full` runs the whole of it: 10,000 resources for two minutes.
+//! Load test with many resources on loopback targets: no slot is missed and memory stays flat. `BELLWETHER_SCALE=full`
+//! runs the full load, 10,000 resources for two minutes.
 
 use std::time::{Duration, Instant};
 
@@ -13,12 +13,12 @@ use bellwether_tests::{
 };
 use serde_json::json;
 
-/// TCP targets are ports: these many are shared by all tcp resources.
+/// Each TCP target needs a port, so all TCP resources share this many.
 const PORTS: usize = 64;
 const MIB: u64 = 1 << 20;
-/// After the first half, memory may grow by this share, and by [`ROOM`].
+/// Allowed memory growth factor in the second half of the run, in addition to [`ROOM`].
 const GROWTH: f64 = 1.10;
-/// What caches and logs may still take while they fill.
+/// Allowance for caches and logs that are still filling.
 const ROOM: u64 = 32 * MIB;
 
 struct Load {

@@ -1,5 +1,5 @@
-//! A watch survives the death of the node that it was on: resumed with its cursor on another, it
-//! misses and repeats no transition, over server-sent events and over gRPC.
+//! A watch survives the loss of its node: resumed on another node with its cursor, it neither misses nor repeats a
+//! transition, over both server-sent events and gRPC.
 
 mod follower;
 
@@ -22,14 +22,14 @@ use serde_json::json;
 use tokio::time::sleep;
 
 const RESOURCES: usize = 20;
-/// How long a change may take to be taken in, with a leader to be elected first.
+/// Time limit for a write to be accepted, including a leader election.
 const PATIENCE: Duration = Duration::from_secs(60);
 
 fn id(n: usize) -> String {
     format!("service:{n}")
 }
 
-/// Reports for resources, so that their health flips each time.
+/// Pushes observations that flip a resource's health each time.
 struct Flips {
     clients: Vec<Client>,
     is_well: [bool; RESOURCES],
@@ -37,7 +37,7 @@ struct Flips {
 }
 
 impl Flips {
-    /// Flips a resource. A report that may have arrived is sent again as it was: it counts once.
+    /// Flips a resource. A retry resends the identical observation, so it counts only once.
     async fn flip(&mut self, n: usize) -> Result<()> {
         self.is_well[n] = !self.is_well[n];
         let now = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH)?.as_millis();
@@ -46,7 +46,7 @@ impl Flips {
         let outcome = if self.is_well[n] { "ok" } else { "critical" };
         let report = json!({"outcome": outcome, "observed_at": WallTime(now).to_string()});
         let turn = AtomicUsize::new(n);
-        eventually("a report is taken in", PATIENCE, async || {
+        eventually("the observation is accepted", PATIENCE, async || {
             let client = &self.clients[turn.fetch_add(1, Ordering::Relaxed) % self.clients.len()];
             let answer = client.observe(&id(n), &report).await?;
             let taken = answer.status.is_success() || answer.status.as_u16() == 409;
@@ -64,7 +64,7 @@ impl Flips {
     }
 }
 
-/// How many events each resource has had, as a node shows it.
+/// Returns each resource's event count, according to a node.
 async fn sequences(client: &Client) -> Result<BTreeMap<String, u64>> {
     let rows = client.list("").await?;
     let of = |row: &serde_json::Value| {
@@ -98,7 +98,7 @@ async fn semantics_13_a_watch_goes_on_at_another_node_over_both_wires() -> Resul
     let rounds = rounds(5);
     for round in 0..rounds {
         flips.some(&mut random, 20).await?;
-        // The node that the one or the other watch is on.
+        // Kill the node that one of the two watches is connected to.
         let victim = if round % 2 == 0 { sse.node() } else { messages.node() };
         cluster.nodes[victim].kill()?;
         flips.some(&mut random, 20).await?;
@@ -110,7 +110,7 @@ async fn semantics_13_a_watch_goes_on_at_another_node_over_both_wires() -> Resul
     ensure!(wanted.len() == RESOURCES, "{wanted:?}");
     for (name, follower) in [("sse", sse), ("gRPC", messages)] {
         let seen = follower.until(&wanted, PATIENCE).await.with_context(|| name.to_owned())?;
-        ensure!(seen.told > u64::from(rounds) * 20, "{name} was told {} transitions", seen.told);
+        ensure!(seen.told > u64::from(rounds) * 20, "{name} received {} transitions", seen.told);
         ensure!(seen.resumed >= u64::from(rounds) / 2, "{name} resumed {} times", seen.resumed);
         note(&format!(
             "watch_failover: {name}: {} transitions, resumed {} times",

@@ -1,4 +1,4 @@
-//! Clouds that misbehave. `make chaos ROWS=clouds` does the same to three nodes while it kills them.
+//! Misbehaving clouds. `make chaos ROWS=clouds` injects the same faults into three nodes while killing them.
 
 use std::fs;
 
@@ -7,7 +7,7 @@ use bellwether_tests::clouds::{ACCOUNTS, Cloud, Fault, Rule, SECRETS, World};
 
 use crate::scene::Scene;
 
-/// Nothing in the clouds was ever CRITICAL or gone, and nobody was told a secret.
+/// Checks that no cloud resource was ever reported CRITICAL or removed, and that no secret leaked into events or logs.
 fn nothing_false(scene: &Scene) -> Result<()> {
     let (events, log) = (fs::read_to_string(scene.node.events_file())?, scene.node.log(usize::MAX));
     let is_false = |line: &&str| {
@@ -39,7 +39,7 @@ async fn a_region_a_zone_or_an_account_that_fails_harms_no_other() -> Result<()>
         .await?;
     scene.until("source:azure", "CRITICAL", "throttled").await?;
     scene.until("source:aws", "WARNING", "listings fail").await?;
-    // Two instances with their volumes, one instance, and all of Azure.
+    // Two AWS instances with their volumes, one Google instance, and all Azure resources.
     scene.until_listed("health_status=UNKNOWN", 4 + 1 + World::SIZES[2]).await?;
     scene.clouds.proxy.set([]);
     scene.until_all_is_well().await?;
@@ -60,7 +60,7 @@ async fn what_can_be_mended_by_the_source_is_and_the_rest_is_unknown() -> Result
         "instance:5ab5c0de:shop:erp-1",
     ];
 
-    // It is seen only with new credentials, and at AWS only by the cloud's clock.
+    // The unknown states are only visible after credentials are renewed and, on AWS, after correcting for clock skew.
     everywhere(&[Fault::Expired, Fault::ClockOff, Fault::Strange]);
     for (id, cloud) in instances.into_iter().zip(Cloud::ALL) {
         scene.until(id, "UNKNOWN", "which this version does not know").await?;

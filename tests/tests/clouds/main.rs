@@ -1,4 +1,4 @@
-//! Clouds as sources of resources: the real binary before moto, gcplocal and an Azure of our own.
+//! End-to-end tests of cloud discovery, against moto, gcplocal and our own Azure mock.
 
 mod bad_input;
 mod manual;

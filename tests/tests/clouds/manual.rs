@@ -1,4 +1,4 @@
-//! What the manual tells people to write.
+//! Checks the configuration examples and the AWS policy that the manual gives to users.
 
 use std::{collections::BTreeSet, fs};
 
@@ -21,7 +21,7 @@ fn the_configuration_on_each_page_is_valid() -> Result<()> {
     Ok(())
 }
 
-/// Calls name their action in quotes, for errors.
+/// The calls are found in the source code, where each names its action in a string for error messages.
 #[test]
 fn the_policy_for_aws_allows_each_call_that_the_source_can_make_and_no_other() -> Result<()> {
     let policy: Value =
@@ -43,7 +43,7 @@ fn the_policy_for_aws_allows_each_call_that_the_source_can_make_and_no_other() -
         let named = text.split("(caller, (").skip(1).filter_map(|rest| rest.split('"').nth(1));
         called.extend(named.map(str::to_owned));
     }
-    // Everybody may ask who they are.
+    // `GetCallerIdentity` needs no permission.
     called.remove("GetCallerIdentity");
     ensure!(called == allowed, "{:?}", called.symmetric_difference(&allowed));
     Ok(())

@@ -1,4 +1,4 @@
-//! Bills, budgets and waste, asked of any node of a cluster.
+//! Bills, budgets and waste, queried on any node of a cluster.
 
 use anyhow::{Context, Result, ensure};
 use bellwether_tests::{
@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 
 use crate::scene::{PATIENCE, clouds, source};
 
-/// Waits until the last ten days are so: key, currency and amount of each row.
+/// Waits until the cost of the last ten days matches `expected`: the key, currency and amount of each row.
 async fn until_spent(client: &Client, query: &str, expected: &Value) -> Result<()> {
     eventually(query, PATIENCE, async || {
         let today: Day = serde_json::from_value(
@@ -134,7 +134,7 @@ async fn every_node_says_what_was_spent_also_after_a_new_delivery_and_a_takeover
         .find(|node| node["node_id"] == shown["shards"][shard as usize]["leader"]);
     let leader = (0..3)
         .find(|n| leader.is_some_and(|node| node["name"] == bellwether_tests::cluster::name(*n)))
-        .context("nobody leads")?;
+        .context("the shard has no leader")?;
     cluster.nodes[leader].kill()?;
     until_spent(&clients[(leader + 1) % 3], &of_batch, &doubled).await
 }

@@ -1,4 +1,4 @@
-//! A small company in three clouds, and Bellwether on it.
+//! A fixture with a node that monitors a small company in three mock clouds.
 
 use std::time::Duration;
 
@@ -11,17 +11,17 @@ use bellwether_tests::{
 };
 use serde_json::{Value, json};
 
-/// Long enough for a busy machine.
+/// Wait timeout, with headroom for a busy machine.
 pub(crate) const PATIENCE: Duration = Duration::from_secs(120);
 
-/// See the module.
+/// The mock clouds, their resources and the node.
 pub(crate) struct Scene {
     pub(crate) clouds: Clouds,
     pub(crate) world: World,
     pub(crate) node: Node,
 }
 
-/// The clouds alone; none if this machine cannot have them.
+/// Starts and populates the clouds, without a node. Returns `None` if they are not available.
 pub(crate) async fn clouds() -> Result<Option<(Clouds, World)>> {
     let programs = Clouds::available().await.inspect_err(|why| skip("clouds", &why.to_string()));
     let Ok(programs) = programs else { return Ok(None) };
@@ -30,7 +30,7 @@ pub(crate) async fn clouds() -> Result<Option<(Clouds, World)>> {
     Ok(Some((clouds, world)))
 }
 
-/// A source that lists often, with more keys.
+/// Returns the configuration of a source with a short refresh interval, extended with the keys in `more`.
 pub(crate) fn source(cloud: Cloud, more: &Value) -> Value {
     let mut keys = json!({"refresh": "2s", "ttl": "12s"});
     more.as_object().into_iter().flatten().for_each(|(key, value)| keys[key] = value.clone());
@@ -42,7 +42,7 @@ pub(crate) fn config(sources: &[Value]) -> Config {
 }
 
 impl Scene {
-    /// With these sources; the node is not started.
+    /// Prepares a node with these sources, without starting it.
     pub(crate) async fn prepare(sources: &[Value]) -> Result<Option<Self>> {
         let Some((clouds, world)) = clouds().await? else { return Ok(None) };
         let mut node = Node::prepare(&config(sources))?;
@@ -50,7 +50,7 @@ impl Scene {
         Ok(Some(Self { clouds, world, node }))
     }
 
-    /// With all three clouds, once everything is found.
+    /// Starts a node with all three clouds, and waits until all resources are discovered.
     pub(crate) async fn open() -> Result<Option<Self>> {
         let Some(mut scene) =
             Self::prepare(&Cloud::ALL.map(|cloud| source(cloud, &json!({})))).await?
@@ -62,7 +62,7 @@ impl Scene {
         Ok(Some(scene))
     }
 
-    /// Waits until all that the clouds have is HEALTHY, and so are the sources.
+    /// Waits until all cloud resources and the sources are HEALTHY.
     pub(crate) async fn until_all_is_well(&self) -> Result<()> {
         self.until_listed(
             "health_status=HEALTHY",
@@ -71,17 +71,17 @@ impl Scene {
         .await
     }
 
-    /// Waits until a filter selects so many.
+    /// Waits until a filter matches exactly `count` resources.
     pub(crate) async fn until_listed(&self, filter: &str, count: usize) -> Result<()> {
-        eventually(&format!("{count} are {filter}"), PATIENCE, async || {
+        eventually(&format!("{count} resources match {filter}"), PATIENCE, async || {
             let listed = self.node.client().list(filter).await?.len();
-            ensure!(listed == count, "{listed} are:\n{}", self.says(&["get"])?);
+            ensure!(listed == count, "{listed} match:\n{}", self.says(&["get"])?);
             Ok::<_, anyhow::Error>(())
         })
         .await
     }
 
-    /// Waits until a resource has a health, and these words in its reason.
+    /// Waits until a resource has this status, and `words` in its reason.
     pub(crate) async fn until(&self, id: &str, status: &str, words: &str) -> Result<Value> {
         self.row(id, |row| {
             row["health_status"] == status
@@ -90,7 +90,7 @@ impl Scene {
         .await
     }
 
-    /// Waits until a resource is so.
+    /// Waits until a resource satisfies the predicate.
     pub(crate) async fn row(&self, id: &str, is_so: impl Fn(&Value) -> bool) -> Result<Value> {
         eventually(&format!("{id} is as expected"), PATIENCE, async || {
             let row = self.node.client().resource(id).await?;
@@ -100,7 +100,7 @@ impl Scene {
         .await
     }
 
-    /// What a command prints.
+    /// Runs a CLI command and returns its stdout and stderr.
     pub(crate) fn says(&self, arguments: &[&str]) -> Result<String> {
         let mut command = self.node.command();
         let done = command

@@ -1,4 +1,4 @@
-//! What is found, and how it is.
+//! Discovery of cloud resources, and their health.
 
 use anyhow::{Result, ensure};
 use bellwether_tests::clouds::{ACCOUNTS, Cloud, Fault, Rule, World};
@@ -86,7 +86,7 @@ async fn a_dry_run_says_what_would_be_spent_and_spends_nothing() -> Result<()> {
         told[0]["resources"]["HEALTHY"] == World::SIZES[0] && told[2]["health_status"] == "HEALTHY",
         "{told}"
     );
-    // Five instances with four series, their volumes with two, and a database with three; and five peaks.
+    // Five instances with four series each, their volumes with two each, a database with three, and five peak queries.
     let dollars = (f64::from(5 * 4 + 5 * 2 + 3) * 288.0 + 5.0) * 0.01 / 1_000.0;
     ensure!(
         told[0]["metrics"]["extra"]["usd_per_day"]
@@ -101,6 +101,6 @@ async fn a_dry_run_says_what_would_be_spent_and_spends_nothing() -> Result<()> {
             .all(|paid| !calls.contains_key(*paid)),
         "{calls:?}"
     );
-    ensure!(calls["DescribeDBInstances"] > 20, "each region is asked: {calls:?}");
+    ensure!(calls["DescribeDBInstances"] > 20, "every region is queried: {calls:?}");
     Ok(())
 }

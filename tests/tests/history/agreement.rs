@@ -1,4 +1,4 @@
-//! A node and a real Prometheus are given the same samples and asked the same.
+//! Differential test: a node and a real Prometheus get the same samples and the same queries.
 
 use std::{path::Path, process::Command};
 
@@ -14,7 +14,7 @@ use wire::remote_write::Message;
 
 use crate::support::{HOUR, start};
 
-/// Each line is a query. `a ¦ b` in `«…»` gives one for each.
+/// One query per line. `«a ¦ b»` expands to one query for each alternative.
 const QUERIES: &str = include_str!("queries.promql");
 
 fn expanded(line: &str) -> Vec<String> {
@@ -29,7 +29,7 @@ fn expanded(line: &str) -> Vec<String> {
         .collect()
 }
 
-/// What hosts seldom have: gaps, stale markers, NaN, infinities, and native histograms with a reset.
+/// Generates edge cases: gaps, stale markers, NaN, infinities, and native histograms with a reset.
 fn oddities(from: i64, rounds: std::ops::Range<i64>) -> Vec<u8> {
     let mut message = Message::default();
     for round in rounds {
@@ -74,7 +74,7 @@ fn oddities(from: i64, rounds: std::ops::Range<i64>) -> Vec<u8> {
 
 async fn agree(both: [&Api; 2], path: &str, form: &[(&str, &str)]) -> Result<bool> {
     let (ours, theirs) = (both[0].ask(path, form).await?, both[1].ask(path, form).await?);
-    ensure!(ours.status == theirs.status, "{:.300} against {:.300}", ours.text, theirs.text);
+    ensure!(ours.status == theirs.status, "{:.300} versus {:.300}", ours.text, theirs.text);
     let (ours, theirs) = (ours.json(), theirs.json());
     ensure!(
         ours["errorType"] == theirs["errorType"]
@@ -118,7 +118,7 @@ async fn queries_agree(both: [&Api; 2], from: i64) -> Result<()> {
     Ok(())
 }
 
-/// In the order in which Grafana's data source makes them.
+/// Replays the requests of Grafana's data source, in its order.
 async fn grafana_is_served(both: [&Api; 2], from: i64) -> Result<()> {
     let (start, end) = (seconds(from), seconds(from + HOUR));
     let span = [("start", &*start), ("end", &*end)];
@@ -204,7 +204,7 @@ async fn integration_prometheus_queries_promtool_and_grafanas_calls_get_what_pro
         {
             tokio::try_join!(both[0].write(&body), both[1].write(&body))?;
         }
-        // Two thirds are read from a file, and one from the head.
+        // Two thirds of the samples are read from disk, and one third from the head.
         if third < 2 {
             ours.ask("admin/tsdb/compact", &[]).await?.success()?;
         }

@@ -1,4 +1,4 @@
-//! What comes in by remote write and OTLP, good and bad.
+//! Ingestion of valid and invalid data through remote write and OTLP.
 
 use anyhow::{Result, ensure};
 use bellwether_tests::{
@@ -29,7 +29,7 @@ async fn bad_samples_are_refused_with_their_reason_and_the_good_beside_them_are_
     let (node, api) = start(&json!({"limits": {"labels": {"id": 3}}})).await?;
     let (at, huge) = (now() - 1_000, "x".repeat(10 << 20));
     api.write(&body("m", &[("nan", at, f64::NAN), ("good", at, 1.0)])).await?;
-    // A repeat is a success.
+    // Resending an identical sample succeeds.
     api.write(&body("m", &[("good", at, 1.0)])).await?;
     for (place, (bad, why)) in (1..).zip([
         (("good", at + HOUR, 1.0), "future"),
@@ -78,7 +78,7 @@ async fn a_query_beyond_a_limit_is_refused_in_the_shape_of_prometheus() -> Resul
         ("m{id=~'((a{99}){99}){99}'}", "60", 400, "size limit"),
         ("count_over_time(m[100y:1ms])", "60", 422, "too many samples"),
         ("m offset 100y", "60", 200, "\"result\":[]"),
-        // Each series is added and forgotten.
+        // Each series is released as soon as it has been added to the sum.
         ("sum(m)", "0.1", 200, "\"2000\""),
     ] {
         let answer = api

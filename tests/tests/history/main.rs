@@ -1,4 +1,4 @@
-//! The history: the real binary, beside a real Prometheus.
+//! End-to-end tests of the metrics history, compared with a real Prometheus.
 
 mod agreement;
 mod door;

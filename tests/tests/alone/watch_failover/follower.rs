@@ -1,5 +1,4 @@
-//! Follows a watch from node to node, and holds what it is told against the one rule: the events of a
-//! resource have the numbers 1, 2, 3 and so on.
+//! Follows a watch across nodes, and checks that each resource's events are numbered 1, 2, 3 and so on.
 
 use std::{
     collections::BTreeMap,
@@ -19,38 +18,38 @@ use prost::Message;
 use tokio::{task::JoinHandle, time::sleep};
 use tonic::{Streaming, transport::Channel};
 
-/// A watch that says nothing for so long is given up: idle ones are told of their place far more often.
+/// A watch that is silent for this long is abandoned. Idle watches get bookmarks far more often.
 const SILENCE: Duration = Duration::from_secs(60);
-/// Before another node is tried.
+/// Delay before trying the next node.
 const PAUSE: Duration = Duration::from_millis(100);
 
-/// One thing that a watch tells.
+/// One message received from a watch.
 pub(crate) struct Told {
     cursor: String,
-    /// Whether it is a transition; others only say how many events there were.
+    /// True for a transition. Other messages only report the current sequence number.
     is_transition: bool,
     row: Option<(String, u64)>,
 }
 
-/// A way to watch nodes.
+/// A transport for watching nodes.
 pub(crate) trait Wire: Send + 'static {
     fn nodes(&self) -> usize;
     fn open<'a>(&'a mut self, node: usize, cursor: &'a str) -> BoxFuture<'a, Result<()>>;
     fn next(&mut self) -> BoxFuture<'_, Result<Told>>;
 }
 
-/// What was told.
+/// A summary of the messages received.
 #[derive(Debug, Default, Clone)]
 pub(crate) struct Seen {
-    /// The number of the last event of each resource.
+    /// The last sequence number of each resource.
     sequences: BTreeMap<String, u64>,
-    /// Transitions.
+    /// The number of transitions.
     pub(crate) told: u64,
-    /// How often the watch went on after it had ended.
+    /// The number of times the watch was resumed.
     pub(crate) resumed: u64,
-    /// Whether it has a place to come back to.
+    /// True once the watch has a cursor to resume from.
     is_placed: bool,
-    /// What should not have been told.
+    /// The first sequence violation.
     wrong: Option<String>,
 }
 
@@ -68,7 +67,7 @@ impl Seen {
     }
 }
 
-/// See the module.
+/// A background task that follows a watch and fails over between nodes.
 pub(crate) struct Follower {
     seen: Arc<Mutex<Seen>>,
     node: Arc<AtomicUsize>,
@@ -82,32 +81,32 @@ impl Follower {
         Self { seen, node, task }
     }
 
-    /// The node that it is on.
+    /// The index of the node that the watch is connected to.
     pub(crate) fn node(&self) -> usize {
         self.node.load(Ordering::Relaxed)
     }
 
-    /// Waits until all rows were told: what changes before may be told twice.
+    /// Waits until the snapshot is complete. Earlier changes may be delivered twice.
     pub(crate) async fn placed(&self, patience: Duration) -> Result<()> {
-        eventually("the watch has told all rows", patience, async || {
+        eventually("the watch has delivered its snapshot", patience, async || {
             ensure!(self.seen.lock().is_placed, "not yet");
             Ok(())
         })
         .await
     }
 
-    /// Waits until every resource has had so many events, and says what was seen.
+    /// Waits until every resource has reached its sequence number in `wanted`, and returns the summary.
     pub(crate) async fn until(
         &self,
         wanted: &BTreeMap<String, u64>,
         patience: Duration,
     ) -> Result<Seen> {
-        eventually("the watch has told everything", patience, async || {
+        eventually("the watch has delivered all events", patience, async || {
             let seen = self.seen.lock().clone();
             if let Some(wrong) = &seen.wrong {
                 bail!("{wrong}");
             }
-            ensure!(seen.sequences == *wanted, "{:?}, not {wanted:?}", seen.sequences);
+            ensure!(seen.sequences == *wanted, "{:?}, expected {wanted:?}", seen.sequences);
             Ok(())
         })
         .await?;
@@ -144,7 +143,7 @@ async fn follow(mut wire: impl Wire, seen: Arc<Mutex<Seen>>, node: Arc<AtomicUsi
     }
 }
 
-/// Server-sent events.
+/// The server-sent events transport.
 pub(crate) struct Sse {
     clients: Vec<Client>,
     watch: Option<Watch>,
@@ -181,7 +180,7 @@ impl Wire for Sse {
     }
 }
 
-/// Messages of gRPC.
+/// The gRPC transport.
 pub(crate) struct Grpc {
     urls: Vec<String>,
     watch: Option<Streaming<api::WatchMessage>>,
