@@ -1,4 +1,5 @@
-//! The time by the cloud's clock. Signatures, maintenance and metrics need it, and this node's may be off.
+//! The cloud provider's time. Request signatures, maintenance windows and metrics need it, and the local clock may be
+//! skewed.
 
 use std::{
     sync::{
@@ -11,23 +12,23 @@ use std::{
 use jiff::fmt::rfc2822::DateTimeParser;
 use model::{Millis, WallTime};
 
-/// `Date` counts seconds, and an answer has its way: a smaller difference is none. In milliseconds.
+/// Skew below this many milliseconds is ignored: `Date` has one-second resolution and responses have latency.
 const NOTICED: i64 = 60_000;
 
-/// This node's clock, corrected by the `Date` of the last answer. A cheap clone.
+/// The local clock, corrected by the `Date` header of the last response. Cheap to clone.
 #[derive(Debug, Clone, Default)]
 pub struct Clock {
     behind: Arc<AtomicI64>,
 }
 
 impl Clock {
-    /// The time.
+    /// Returns the corrected time.
     #[must_use]
     pub fn now(&self) -> WallTime {
         WallTime(own().saturating_add(self.behind.load(Ordering::Relaxed)))
     }
 
-    /// Takes in a `Date` header.
+    /// Updates the skew from a `Date` header.
     pub(crate) fn hear(&self, date: &str) {
         if let Ok(told) = DateTimeParser::new().parse_timestamp(date) {
             let behind = told.as_millisecond().saturating_sub(own());
@@ -35,13 +36,13 @@ impl Clock {
         }
     }
 
-    /// What to tell people if this node's clock is off.
+    /// Returns a warning if the local clock is skewed.
     pub(crate) fn complaint(&self) -> Option<String> {
         let behind = self.behind.load(Ordering::Relaxed);
         let minutes = Millis((behind.unsigned_abs() + 30_000) / 60_000 * 60_000);
         let how = if behind > 0 { "behind" } else { "ahead of" };
         (behind != 0)
-            .then(|| format!("this node's clock is {minutes} {how} the cloud's; synchronise it"))
+            .then(|| format!("this node's clock is {minutes} {how} the cloud provider's; synchronise it"))
     }
 }
 

@@ -1,4 +1,4 @@
-//! What the declarations of all clouds have.
+//! Configuration keys common to all cloud sources.
 
 use std::{collections::BTreeMap, path::PathBuf, time::Duration};
 
@@ -15,7 +15,7 @@ use serde_json::{Map, Value, json};
 
 use crate::{Kind, Thing, names};
 
-/// The most accounts, projects or subscriptions of a source.
+/// Maximum number of accounts, projects or subscriptions per source.
 pub const MOST_ACCOUNTS: usize = 500;
 const MOST_REGIONS: usize = 100;
 const SECOND: Millis = Millis::from_secs(1);
@@ -24,61 +24,62 @@ const KINDS: [&str; 5] = ["instances", "volumes", "balancers", "databases", "gro
 
 /// `regions`.
 pub const REGIONS: Key =
-    Key::new("regions", Takes::Own(&ALL_OR_SOME), "`all`, or a list.").or(Absent::Usual("\"all\""));
+    Key::new("regions", Takes::Own(&ALL_OR_SOME), "Regions to monitor: `all` or a list.").or(Absent::Usual("\"all\""));
 /// `kinds`.
 pub const WHAT: Key = Key::new(
     "kinds",
     Takes::List(KINDS.len(), &Takes::OneOf("kind", &KINDS)),
-    "Some of instances, volumes, balancers, databases and groups; all if absent.",
+    "Resource kinds to monitor: instances, volumes, balancers, databases, groups. Default: all.",
 );
 /// `tags`.
 pub const TAGS: Key = Key::new(
     "tags",
     Takes::Own(&SELECTOR),
-    "Only what has these tags is watched, such as \"env=prod\".",
+    "Monitor only resources with these tags, such as \"env=prod\".",
 );
 /// `refresh`.
 pub const REFRESH: Key =
-    Key::new("refresh", Takes::Span(SECOND, DAY), "How often states are listed.")
+    Key::new("refresh", Takes::Span(SECOND, DAY), "How often resources and their states are listed.")
         .or(Absent::Usual("\"30s\""));
 /// `ttl`.
 pub const TTL: Key = Key::new(
     "ttl",
     Takes::Span(SECOND, DAY),
-    "How long states hold without an answer; four times `refresh` if absent.",
+    "How long states stay valid without a response. Default: four times `refresh`.",
 );
 /// `calls_per_second`.
 pub const PACE: Key =
-    Key::new("calls_per_second", Takes::Whole(1, 10_000), "The most calls of the whole source.")
+    Key::new("calls_per_second", Takes::Whole(1, 10_000), "Rate limit for all API calls of the source.")
         .or(Absent::Usual("100"));
 /// `limits`.
 pub const LIMITS: Key = Key::new(
     "limits",
     Takes::Own(&THRESHOLDS),
-    "Thresholds by metric for what is found, written like `thresholds`.",
+    "Metric thresholds for discovered resources, in the format of `thresholds`.",
 );
 /// `metrics`.
 pub const METRICS: Key = Key::new(
     "metrics",
     Takes::Object(&[
-        Key::new("usd_per_day", Takes::Number(0.0, 1e6), "What metrics may cost at list prices; they are read less often to keep it. 0 switches them off.").or(Absent::Usual("1.0")),
-        Key::new("every", Takes::Span(SECOND, DAY), "How often they are read if the money suffices.").or(Absent::Usual("\"5m\"")),
-        Key::new("only", Takes::List(names::ALL.len(), &Takes::OneOf("metric", &names::ALL)), "The metrics to read; all if absent."),
+        Key::new("usd_per_day", Takes::Number(0.0, 1e6), "Daily budget for metric queries at list prices; metrics are read less often to stay within it. 0 \
+         disables them.").or(Absent::Usual("1.0")),
+        Key::new("every", Takes::Span(SECOND, DAY), "How often metrics are read if the budget allows.").or(Absent::Usual("\"5m\"")),
+        Key::new("only", Takes::List(names::ALL.len(), &Takes::OneOf("metric", &names::ALL)), "Metrics to read. Default: all."),
     ]),
-    "Metrics, which clouds charge for.",
+    "Metric collection, which providers charge for.",
 );
 /// `cost.folder`.
 pub const FOLDER: Key = Key::new(
     "folder",
     Takes::File(Holds::Files),
-    "A folder of the node with FOCUS files, instead of `export`.",
+    "Directory on the node with FOCUS files, instead of `export`.",
 );
 /// `cost.owner_tag`.
-pub const OWNER_TAG: Key = Key::new("owner_tag", Takes::Text(128), "The tag that names who pays.")
+pub const OWNER_TAG: Key = Key::new("owner_tag", Takes::Text(128), "Cost allocation tag that names the owner.")
     .or(Absent::Usual("\"owner\""));
 /// `cost.reread`.
 pub const REREAD: Key =
-    Key::new("reread", Takes::Span(SECOND, DAY), "How often the export is looked at.")
+    Key::new("reread", Takes::Span(SECOND, DAY), "How often the export is checked for changes.")
         .or(Absent::Usual("\"4h\""));
 /// `cost.budgets`.
 pub const BUDGETS: Key = Key::new(
@@ -86,21 +87,22 @@ pub const BUDGETS: Key = Key::new(
     Takes::List(
         200,
         &Takes::Object(&[
-            Key::new("name", Takes::Text(63), "It becomes the resource `budget:SOURCE:NAME`.")
+            Key::new("name", Takes::Text(63), "Name of the budget; its resource id is `budget:SOURCE:NAME`.")
                 .required(),
-            Key::new("amount", Takes::Number(0.01, 1e15), "What may be spent in a calendar month.")
+            Key::new("amount", Takes::Number(0.01, 1e15), "Spending limit per calendar month.")
                 .required(),
-            Key::new("currency", Takes::Own(&CURRENCY), "What is billed in others does not count.")
+            Key::new("currency", Takes::Own(&CURRENCY), "Currency of the amount; charges in other currencies are ignored.")
                 .or(Absent::Usual("\"USD\"")),
-            Key::new("owner", Takes::Text(256), "Only what this owner spends."),
-            Key::new("account", Takes::Text(256), "Only what is spent in this account."),
-            Key::new("service", Takes::Text(256), "Only what is spent on this service."),
+            Key::new("owner", Takes::Text(256), "Count only this owner's charges."),
+            Key::new("account", Takes::Text(256), "Count only this account's charges."),
+            Key::new("service", Takes::Text(256), "Count only this service's charges."),
         ]),
     ),
-    "Monthly budgets, each with `name`, `amount` and `currency` (USD), and perhaps `owner`, `account` or `service`.",
+    "Monthly budgets, each with `name`, `amount` and `currency` (USD), and optionally `owner`, `account` or \
+     `service`.",
 );
 
-/// The keys above, as they are stored.
+/// The stored form of the common keys.
 #[derive(Debug, Clone, Default, Deserialize)]
 #[serde(default)]
 pub struct Common {
@@ -127,11 +129,11 @@ pub(crate) struct Metering {
 #[derive(Debug, Clone, Deserialize)]
 #[serde(default)]
 pub struct Cost {
-    /// Where the export is, in the cloud's own words.
+    /// Location of the billing export, in the provider's notation.
     pub export: String,
-    /// The region of its bucket, if the cloud needs that.
+    /// Region of the export's bucket, if the provider needs it.
     pub region: Option<String>,
-    /// The tag that names who pays.
+    /// The cost allocation tag that names the owner.
     pub owner_tag: String,
     pub(crate) folder: Option<PathBuf>,
     pub(crate) reread: Millis,
@@ -179,12 +181,12 @@ impl Default for Cost {
     }
 }
 
-/// The same with its defaults.
+/// The common keys with defaults applied.
 #[derive(Debug, Clone)]
 pub struct Settings {
-    /// The regions; all if there are none.
+    /// Regions to monitor; empty means all.
     pub regions: Vec<String>,
-    /// Where the bill is, if anywhere.
+    /// The billing export, if configured.
     pub cost: Option<Cost>,
     pub(crate) cloud: &'static str,
     pub(crate) source: String,
@@ -198,10 +200,11 @@ pub struct Settings {
 }
 
 impl Common {
-    /// The settings of a source of this cloud and name.
+    /// Builds the settings for the named source of a cloud.
     ///
     /// # Errors
-    /// A later version has stored what this one cannot read.
+    ///
+    /// Fails if a newer version stored a value that this version cannot parse.
     pub fn settings(self, cloud: &'static str, source: &str) -> Result<Settings, String> {
         let tags = self.tags.as_deref().map_or(Ok(Selector::ALL), str::parse);
         let refresh = self.refresh.unwrap_or(Millis::from_secs(30));
@@ -222,7 +225,7 @@ impl Common {
 }
 
 impl Settings {
-    /// Whether resources of a kind are watched.
+    /// Returns true if resources of this kind are monitored.
     #[must_use]
     pub fn has_kind(&self, kind: Kind) -> bool {
         kind == Kind::Budget
@@ -230,32 +233,32 @@ impl Settings {
             || self.kinds.iter().any(|word| word == kind.word())
     }
 
-    /// Whether a region is.
+    /// Returns true if the region is monitored.
     #[must_use]
     pub fn has_region(&self, region: &str) -> bool {
         self.regions.is_empty() || self.regions.iter().any(|known| known == region)
     }
 
-    /// Whether a resource of an account is.
+    /// Returns true if this resource of the account is monitored.
     #[must_use]
     pub fn watches(&self, thing: &Thing, account: &str) -> bool {
         thing.spec(self, account, "").is_some()
     }
 
-    /// How long to wait for one answer.
+    /// Timeout for one request.
     #[must_use]
     pub fn patience(&self) -> Duration {
         (self.ttl / 4).clamp(Duration::from_secs(5), Duration::from_secs(300))
     }
 
-    /// Whether the declaration relies on a tag.
+    /// Returns true if the configuration refers to this tag.
     pub(crate) fn names_tag(&self, key: &str) -> bool {
         self.tags.equalities().any(|(named, _)| named == key)
             || self.cost.as_ref().is_some_and(|cost| cost.owner_tag == key)
     }
 }
 
-/// Refuses what of the common keys cannot be used together.
+/// Validates combinations of the common keys.
 pub fn refuse(document: &Map<String, Value>, found: &mut Findings) {
     let span = |key: &str| serde_json::from_value::<Millis>(document.get(key)?.clone()).ok();
     if span("ttl")
@@ -263,7 +266,7 @@ pub fn refuse(document: &Map<String, Value>, found: &mut Findings) {
     {
         found.add(
             "ttl",
-            "must be at least twice `refresh`, or everything turns UNKNOWN between two listings",
+            "must be at least twice `refresh`, or all resources become UNKNOWN between two listings",
         );
     }
     let Some(cost) = document.get("cost").and_then(Value::as_object) else { return };
@@ -273,14 +276,15 @@ pub fn refuse(document: &Map<String, Value>, found: &mut Findings) {
     let names: Vec<&Value> =
         crate::json::items(&document["cost"]["budgets"]).iter().map(|one| &one["name"]).collect();
     if let Some((_, name)) = names.iter().enumerate().find(|(n, name)| names[..*n].contains(name)) {
-        found.add("cost/budgets", format!("two budgets are called {name}"));
+        found.add("cost/budgets", format!("two budgets are named {name}"));
     }
 }
 
-/// Reads a name that goes into URLs: letters, digits, and these characters.
+/// Parses a name that is used in URLs: letters, digits and the characters in `others`.
 ///
 /// # Errors
-/// Says what was expected.
+///
+/// Returns a message that states what was expected.
 pub fn plain(value: &Value, others: &str, expected: &str) -> Result<Value, String> {
     let name = text(200)(value).map_err(|_| format!("expected {expected}"))?;
     let is_plain = name.chars().all(|c| c.is_ascii_alphanumeric() || others.contains(c));
@@ -288,19 +292,19 @@ pub fn plain(value: &Value, others: &str, expected: &str) -> Result<Value, Strin
     (is_plain && begins_well).then(|| name.into()).ok_or_else(|| format!("expected {expected}"))
 }
 
-/// The schema of a text.
+/// JSON schema of a non-empty string.
 #[must_use]
 pub fn any_text() -> Value {
     json!({"type": "string", "minLength": 1, "maxLength": 2_000})
 }
 
-/// The name of one region.
+/// A region name.
 pub const REGION: Form = Form {
     read: |value| {
         let name = plain(
             value,
             "-",
-            "a region as its API writes it, such as eu-west-1, europe-west1 or westeurope",
+            "a region name as used in the API, such as eu-west-1, europe-west1 or westeurope",
         )?;
         Ok(crate::json::text(&name).to_lowercase().into())
     },
@@ -316,7 +320,7 @@ const ALL_OR_SOME: Form = Form {
         match &regions[..] {
             [one] if one == "all" => Ok("all".into()),
             some if some.contains(&"all".into()) => {
-                Err("write `all` alone, or list the regions".to_owned())
+                Err("use either `all` or a list of regions".to_owned())
             }
             some if some.is_empty() || some.len() > MOST_REGIONS => {
                 Err(format!("expected `all`, or 1 to {MOST_REGIONS} regions"))

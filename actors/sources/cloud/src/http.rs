@@ -1,7 +1,7 @@
-//! The one HTTP client of a source.
+//! The HTTP client of a source.
 //!
-//! Invariant: every answer has a deadline and a size limit, and no redirect is followed, so that credentials go where
-//! they were sent.
+//! Invariant: every request has a timeout and a response size limit. Redirects are not followed, so credentials go only
+//! to the intended host.
 
 use std::time::Duration;
 
@@ -15,65 +15,68 @@ use url::Host;
 
 use crate::{Cause, Clock, Trouble};
 
-/// The largest answer, in bytes: some times a full page of the largest resources.
+/// Maximum response size in bytes: several times a full page of the largest resources.
 const LARGEST: usize = 64 << 20;
 const CONNECT: Duration = Duration::from_secs(5);
 
-/// See the module. A cheap clone.
+/// HTTP client for cloud APIs. Cheap to clone.
 #[derive(Debug, Clone)]
 pub struct Http {
     client: Client,
-    /// For a machine's metadata service. Asked through a proxy, it would be that of the proxy's machine.
+    /// Client without a proxy, for the instance metadata service. Through a proxy, the request would reach the metadata
+    /// service of the proxy's host.
     direct: Client,
     patience: Duration,
-    /// The cloud's time, by its answers.
+    /// The provider's time, taken from its responses.
     pub clock: Clock,
 }
 
-/// A whole answer.
+/// A fully read response.
 #[derive(Debug)]
 pub struct Reply {
-    /// Its status.
+    /// The status code.
     pub status: u16,
-    /// Its headers.
+    /// The headers.
     pub headers: HeaderMap,
-    /// Its body.
+    /// The body.
     pub body: Vec<u8>,
 }
 
 impl Http {
-    /// One that waits so long for an answer.
+    /// Creates a client with the given request timeout.
     ///
     /// # Errors
-    /// The system has no certificates to trust.
+    ///
+    /// Fails if the system has no CA certificates.
     pub fn new(patience: Duration) -> Result<Self, String> {
         let build = |proxy| {
             let builder = Builder {
                 proxy,
                 connect_timeout: Some(CONNECT),
-                // Hundreds of listings begin at once, and then need few connections.
+                // Hundreds of listings start at once, but need few connections afterwards.
                 max_idle_per_host: 4,
                 ..Builder::default()
             };
             builder
                 .build()
-                .map_err(|error| Trouble::of(Cause::Refused, "no HTTP client", &error).to_string())
+                .map_err(|error| Trouble::of(Cause::Refused, "cannot create the HTTP client", &error).to_string())
         };
         let (client, direct) = (build(Proxy::Environment)?, build(Proxy::Direct)?);
         Ok(Self { client, direct, patience, clock: Clock::default() })
     }
 
-    /// Begins a request.
+    /// Starts building a request.
     pub fn request(&self, method: Method, url: Url) -> RequestBuilder {
         self.client.request(method, url)
     }
 
-    /// Sends one, and reads all of the answer.
+    /// Sends a request and reads the complete response.
     ///
     /// # Errors
-    /// No answer came, not all of it, or too much.
+    ///
+    /// Fails if there is no response, or if it is truncated or too large.
     pub async fn send(&self, request: RequestBuilder) -> Result<Reply, Trouble> {
-        let request = request.build().map_err(|e| Trouble::of(Cause::Refused, "no request", &e))?;
+        let request = request.build().map_err(|e| Trouble::of(Cause::Refused, "cannot build the request", &e))?;
         self.execute(request).await
     }
 
@@ -81,12 +84,12 @@ impl Http {
         let patience = *request.timeout_mut().get_or_insert(self.patience);
         let failed = |error: reqwest::Error| match ErrorKind::of(&error) {
             ErrorKind::Connect => {
-                Trouble::of(Cause::Passing, "no connection", &error.without_url())
+                Trouble::of(Cause::Passing, "cannot connect", &error.without_url())
             }
             ErrorKind::Timeout => {
-                Trouble::new(Cause::Passing, format!("no answer within {}", Millis::of(patience)))
+                Trouble::new(Cause::Passing, format!("no response within {}", Millis::of(patience)))
             }
-            _ => Trouble::of(Cause::Passing, "the answer broke off", &error.without_url()),
+            _ => Trouble::of(Cause::Passing, "the response was interrupted", &error.without_url()),
         };
         let client = if is_local(request.url()) { &self.direct } else { &self.client };
         let mut answer = client.execute(request).await.map_err(failed)?;
@@ -94,12 +97,12 @@ impl Http {
         let mut reply = Reply { status, headers, body: Vec::new() };
         reply.header("date").into_iter().for_each(|date| self.clock.hear(date));
         reply.body = read_body(&mut answer, LARGEST).await.map_err(failed)?.ok_or_else(|| {
-            Trouble::new(Cause::Refused, format!("an answer has more than {} MiB", LARGEST >> 20))
+            Trouble::new(Cause::Refused, format!("the response exceeds {} MiB", LARGEST >> 20))
         })?;
         Ok(reply)
     }
 
-    /// `Retry-After`, in seconds or as a date (RFC 9110, section 10.2.3).
+    /// Parses `Retry-After`, in seconds or as a date (RFC 9110, section 10.2.3).
     #[must_use]
     pub fn retry_after(&self, header: Option<&str>) -> Option<Duration> {
         parse_retry_after(header?, self.clock.now())
@@ -107,14 +110,14 @@ impl Http {
 }
 
 impl Reply {
-    /// The text of a header.
+    /// Returns a header value as text.
     #[must_use]
     pub fn header(&self, name: &str) -> Option<&str> {
         self.headers.get(name)?.to_str().ok()
     }
 }
 
-/// AWS has its metadata services in `fd00:ec2::/32`, too.
+/// Returns true for loopback and link-local addresses, and for `fd00:ec2::/32`, where AWS also has metadata services.
 fn is_local(url: &Url) -> bool {
     match url.host() {
         Some(Host::Ipv4(ip)) => ip.is_link_local() || ip.is_loopback(),

@@ -1,4 +1,4 @@
-//! Reads the answers of clouds that speak JSON. What is absent or of another type is empty.
+//! Helpers for JSON API responses. A missing value, or one of the wrong type, is treated as empty.
 
 use model::WallTime;
 use reqwest::Url;
@@ -6,45 +6,47 @@ use serde_json::Value;
 
 use crate::{Cause, Http, Reply, Trouble};
 
-/// A text.
+/// Returns a string value.
 #[must_use]
 pub fn text(value: &Value) -> &str {
     value.as_str().unwrap_or_default()
 }
 
-/// The items of a list.
+/// Returns the items of an array.
 #[must_use]
 pub fn items(value: &Value) -> &[Value] {
     value.as_array().map_or(&[], Vec::as_slice)
 }
 
-/// A number, also one that is written as a text.
+/// Returns a finite number, which may be encoded as a string.
 #[must_use]
 pub fn number(value: &Value) -> Option<f64> {
     value.as_f64().or_else(|| value.as_str()?.parse().ok()).filter(|number| number.is_finite())
 }
 
-/// An object of texts.
+/// Returns the entries of an object with string values.
 #[must_use]
 pub fn tags(value: &Value) -> Vec<(String, String)> {
     let entries = value.as_object().into_iter().flatten();
     entries.map(|(key, value)| (key.clone(), text(value).to_owned())).collect()
 }
 
-/// A text without which a resource cannot be told from others.
+/// Returns a string that is needed to identify a resource.
 ///
 /// # Errors
-/// It is absent: skipping the resource would remove it.
+///
+/// Fails if it is missing: skipping the resource would cause its removal.
 pub fn required<'a>(object: &'a Value, key: &str) -> Result<&'a str, Trouble> {
     let found = object[key].as_str().filter(|text| !text.is_empty());
     found.ok_or_else(|| Trouble::garbled(format!("a resource has no `{key}`")))
 }
 
-/// The body of an answer that is a success and no error, or what is wrong. Google and Azure write errors alike, and
-/// `cause` knows their words.
+/// Parses the body of a successful response. Google Cloud and Azure use the same error format; `cause` classifies their
+/// error codes.
 ///
 /// # Errors
-/// It is an error, whatever its status says, or no JSON.
+///
+/// Fails on an error status, on an error in the body whatever the status, and on invalid JSON.
 pub fn body(
     http: &Http,
     reply: &Reply,
@@ -72,30 +74,31 @@ pub fn body(
     Err(Trouble::said(cause(error, by_status), &code, text(&error["message"])))
 }
 
-/// A time in RFC 3339.
+/// Parses an RFC 3339 timestamp.
 #[must_use]
 pub fn time(value: &Value) -> Option<WallTime> {
     WallTime::parse_rfc3339(value.as_str()?)
 }
 
-/// What stands behind the last slash.
+/// Returns the last segment of a path.
 #[must_use]
 pub fn last(path: &str) -> &str {
     path.rsplit('/').next().unwrap_or_default()
 }
 
-/// The URL in a variable of the node's environment, to which all calls go instead of to the cloud. No declaration can
-/// say that: it would send the node's credentials there.
+/// Reads an endpoint override from an environment variable of the node; all calls then go to that URL. This cannot be
+/// set in a source's configuration, because the node's credentials would be sent there.
 ///
 /// # Errors
-/// It is no URL.
+///
+/// Fails if the value is not a URL.
 pub fn endpoint(variable: &str) -> Result<Option<Url>, String> {
     let written = std::env::var(variable).ok().filter(|written| !written.is_empty());
     let read = |written: String| Url::parse(&written).ok().filter(Url::has_host);
-    written.map(|written| read(written).ok_or_else(|| format!("{variable} is no URL"))).transpose()
+    written.map(|written| read(written).ok_or_else(|| format!("{variable} is not a valid URL"))).transpose()
 }
 
-/// The same path and query at another server, if there is one.
+/// Rewrites a URL to use `endpoint`, if given, keeping its path and query.
 #[must_use]
 pub fn redirected(url: Url, endpoint: Option<&Url>) -> Url {
     let Some(endpoint) = endpoint else { return url };

@@ -1,4 +1,4 @@
-//! Credentials between two calls.
+//! Cache for credentials and tokens.
 
 use std::time::Duration;
 
@@ -6,10 +6,10 @@ use tokio::{sync::Mutex, time::Instant};
 
 use crate::Trouble;
 
-/// Hundreds of calls notice at once that credentials are bad. They are fetched once in so long.
+/// Minimum time between two fetches, because hundreds of calls may notice bad credentials at once.
 pub(crate) const AT_LEAST: Duration = Duration::from_secs(2);
 
-/// Something that is fetched once for all who need it, until it expires or is refused.
+/// A value that is fetched once for all callers and cached until it expires or is invalidated.
 #[derive(Debug)]
 pub struct Kept<T>(Mutex<Option<Fetched<T>>>);
 
@@ -27,10 +27,11 @@ impl<T> Default for Kept<T> {
 }
 
 impl<T: Clone> Kept<T> {
-    /// What is kept, or what `fetch` brings, with for how long it is good.
+    /// Returns the cached value, or runs `fetch`, which returns a value and its lifetime.
     ///
     /// # Errors
-    /// Why it could not be fetched, now or a moment ago.
+    ///
+    /// Returns the error of this fetch or of a very recent one.
     pub async fn get(
         &self,
         fetch: impl Future<Output = Result<(T, Duration), Trouble>>,
@@ -48,9 +49,9 @@ impl<T: Clone> Kept<T> {
         value
     }
 
-    /// It was refused: it is fetched anew.
+    /// Invalidates a rejected value, so that it is fetched again.
     pub fn forget(&self) {
-        // Whoever holds the lock is fetching already.
+        // If the lock is held, a fetch is already in progress.
         if let Ok(Some(kept)) = self.0.try_lock().as_deref_mut() {
             kept.good_for = Duration::ZERO;
         }

@@ -1,7 +1,8 @@
-//! What the sources of clouds share. A [`Provider`] knows one cloud's calls and states; everything else is here: when
-//! to ask, how fast, what follows from no answer, what metrics may cost, and what the bill says.
+//! Code shared by the cloud sources. A [`Provider`] implements one cloud's API calls and states. This crate does the
+//! rest: polling, rate limiting, failure handling, the metrics budget and billing exports.
 //!
-//! Invariant: a call that fails says nothing about what it asked for. Nothing becomes CRITICAL or is removed by it.
+//! Invariant: a failed call implies nothing about the resources that it requested. It never makes one CRITICAL or
+//! removes it.
 
 pub mod cost;
 pub mod declared;

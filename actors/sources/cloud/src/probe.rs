@@ -1,4 +1,4 @@
-//! How well a source sees its cloud, and what it spends.
+//! Health check of a cloud source itself: failing listings, API calls and their cost.
 
 use std::sync::{Arc, atomic::Ordering};
 
@@ -15,20 +15,20 @@ use crate::{
     source::{Cloud, Watched},
 };
 
-/// What the probe of a cloud measures.
+/// Metrics of a cloud source's own health check.
 pub const METRICS: &[Metric] = &[
-    Metric::new("resources", "", "Resources that are known."),
-    Metric::new("listings_failing", "", "Accounts and listings that fail."),
-    Metric::new("calls_per_day", "", "Calls that it makes in a day, at the present pace."),
-    Metric::new("usd_per_day", "", "What these cost at list prices."),
-    Metric::new("metrics_period_seconds", "s", "How often metrics are read within their budget."),
-    Metric::new("calls_total", "", "Calls since this node took the source over."),
-    Metric::new("calls_throttled_total", "", "Those that the cloud has throttled."),
-    Metric::new("calls_denied_total", "", "Those whose credentials or rights it has refused."),
-    Metric::new("calls_failed_total", "", "Those that have failed otherwise."),
+    Metric::new("resources", "", "Discovered resources."),
+    Metric::new("listings_failing", "", "Failing accounts and listings."),
+    Metric::new("calls_per_day", "", "API calls per day at the current rate."),
+    Metric::new("usd_per_day", "", "Daily cost of these calls at list prices."),
+    Metric::new("metrics_period_seconds", "s", "How often metrics are read within the budget."),
+    Metric::new("calls_total", "", "API calls since this node took over the source."),
+    Metric::new("calls_throttled_total", "", "API calls that were throttled."),
+    Metric::new("calls_denied_total", "", "API calls that failed authentication or authorization."),
+    Metric::new("calls_failed_total", "", "API calls that failed for other reasons."),
 ];
 
-/// The probe of a source, which also gives the source itself.
+/// Creates the probe of a cloud source, which also provides the source itself.
 #[must_use]
 pub fn probe(provider: impl Provider, settings: Settings, clock: Clock) -> Arc<dyn Probe> {
     Arc::new(Watched { cloud: Cloud::new(Box::new(provider), settings, clock), has_threads: true })
@@ -58,7 +58,7 @@ fn find(cloud: &Cloud) -> Finding {
             (asked.clone().count(), asked.filter(|shelf| !shelf.is_opening()).count());
         return Finding::Missed {
             reason: Miss::Takeover,
-            detail: format!("{done} of {all} listings are made so far"),
+            detail: format!("{done} of {all} initial listings are complete"),
         };
     }
     let plan = metrics::plan(cloud, &inventory);
@@ -69,14 +69,14 @@ fn find(cloud: &Cloud) -> Finding {
     let unmeasured = inventory.shelves.values().find_map(|shelf| shelf.unmeasured.as_ref());
     let lesser = [
         cloud.clock.complaint(),
-        inventory.books.trouble.as_ref().map(|why| format!("the bill is not read: {why}")),
+        inventory.books.trouble.as_ref().map(|why| format!("cannot read the billing export: {why}")),
         unmeasured.map(|why| format!("metrics are not read: {why}")),
         plan.complaint(),
     ];
     let outcome = match (&failing[..], lesser.into_iter().flatten().next()) {
-        ([first, ..], _) if !sees_something => Outcome::critical(format!("sees nothing: {first}")),
+        ([first, ..], _) if !sees_something => Outcome::critical(format!("cannot list any resources: {first}")),
         ([only], _) => Outcome::warning(only),
-        ([first, ..], _) => Outcome::warning(format!("{} listings fail; {first}", failing.len())),
+        ([first, ..], _) => Outcome::warning(format!("{} listings are failing; {first}", failing.len())),
         ([], Some(complaint)) => Outcome::warning(complaint),
         ([], None) => Outcome::Passed { message: plan.told(&cloud.settings.metrics) },
     };

@@ -1,4 +1,4 @@
-//! What one cloud brings: its calls, and what their answers mean.
+//! The interface that each cloud provider implements.
 
 use std::fmt;
 
@@ -7,31 +7,32 @@ use model::WallTime;
 
 use crate::{Asked, Caller, Gauge, Points, Quote, Thing, Trouble, cost::Export};
 
-/// The calls of one cloud. Each goes through the [`Caller`], which limits, repeats and counts it.
+/// The API calls of one cloud. Each goes through the [`Caller`], which rate-limits, retries and counts it.
 pub trait Provider: Send + Sync + 'static {
-    /// The accounts, projects or subscriptions to watch.
+    /// Returns the accounts, projects or subscriptions to monitor.
     fn accounts<'a>(&'a self, caller: &'a Caller) -> BoxFuture<'a, Result<Vec<String>, Trouble>>;
 
-    /// The listings of the caller's account.
+    /// Returns the scopes to list in the caller's account.
     fn scopes<'a>(&'a self, caller: &'a Caller) -> BoxFuture<'a, Result<Vec<Scope>, Trouble>>;
 
-    /// Whether the declaration asks for a listing, if the cloud has it. What others have found is removed.
+    /// Returns true if the configuration includes this scope, provided that it exists. Resources of other scopes are
+    /// removed.
     fn declares(&self, scope: &Scope) -> bool;
 
-    /// Makes one listing, with all its pages.
+    /// Lists one scope, following all pages.
     fn list<'a>(
         &'a self,
         caller: &'a Caller,
         scope: &'a Scope,
     ) -> BoxFuture<'a, Result<Listing, Trouble>>;
 
-    /// What can be measured.
+    /// Returns the available metrics.
     fn gauges(&self) -> &'static [Gauge];
 
-    /// For how many resources so many series can be asked at once.
+    /// Returns the maximum number of resources per query with this many series each.
     fn batch(&self, series: usize) -> usize;
 
-    /// What one batch costs.
+    /// Estimates the cost of one batch.
     fn quote(&self, asked: &Asked) -> Quote;
 
     /// Reads one batch.
@@ -41,37 +42,37 @@ pub trait Provider: Send + Sync + 'static {
         asked: &'a Asked,
     ) -> BoxFuture<'a, Result<Points, Trouble>>;
 
-    /// Opens the billing export that the declaration names.
+    /// Opens the configured billing export.
     fn export<'a>(&'a self, caller: &'a Caller) -> BoxFuture<'a, Result<Export, Trouble>>;
 
-    /// A `ResourceId` of an export, as [`Thing::billed_as`] has it.
+    /// Normalises a `ResourceId` from an export to the form of [`Thing::billed_as`].
     fn billed_as(&self, exported: &str) -> String {
         exported.to_lowercase()
     }
 }
 
-/// What is listed at once, and fails alone. Its text is the name of its feed.
+/// The unit of listing, which fails independently of others. Its `Display` form is the name of its feed.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Scope {
     /// The account, project or subscription.
     pub account: String,
     /// The region, or [`Scope::EVERYWHERE`].
     pub region: String,
-    /// What is listed, such as `instances`.
+    /// The resource kind, such as `instances`.
     pub part: String,
 }
 
 impl Scope {
-    /// The region of a listing that has all regions.
+    /// The region of a listing that covers all regions.
     pub const EVERYWHERE: &str = "all";
 
-    /// This one.
+    /// Creates a scope.
     #[must_use]
     pub fn new(account: &str, region: &str, part: &str) -> Self {
         Self { account: account.to_owned(), region: region.to_owned(), part: part.to_owned() }
     }
 
-    /// Where it is, for people.
+    /// Formats the account and region for messages.
     pub(crate) fn place(&self) -> String {
         match self.region.as_str() {
             Self::EVERYWHERE => self.account.clone(),
@@ -92,37 +93,38 @@ impl fmt::Display for Scope {
     }
 }
 
-/// What a listing has found.
+/// The result of listing a scope.
 #[derive(Debug, Default)]
 pub struct Listing {
     /// The resources.
     pub things: Vec<Thing>,
-    /// Why a part is missing, such as a zone. Such a listing removes nothing.
+    /// The error if part of the listing, such as a zone, is missing. A partial listing removes no resources.
     pub gap: Option<Trouble>,
-    /// Whether it has all resources nevertheless, and lacks only the health of some.
+    /// True if all resources are present despite the error, and only some health data is missing.
     pub has_all: bool,
-    /// When something looks otherwise by time alone, by the cloud's clock.
+    /// The next time, by the provider's clock, at which a state changes through time alone.
     pub due: Option<WallTime>,
-    /// What it has cost, in US dollars.
+    /// Cost of the listing in US dollars.
     pub dollars: f64,
 }
 
 impl Listing {
-    /// A whole one.
+    /// Creates a complete listing.
     #[must_use]
     pub fn of(things: Vec<Thing>) -> Self {
         Self { things, ..Self::default() }
     }
 
-    /// All calls for resources are made. Those that follow ask how they are.
+    /// Marks the end of the calls that list resources; later calls only fetch health data.
     pub fn now_for_health(&mut self) {
         self.has_all = self.gap.is_none();
     }
 
-    /// What a call has answered; if it has failed, the listing has a gap.
+    /// Passes the result of a call through, and marks the listing as partial if the call failed.
     ///
     /// # Errors
-    /// Why it has failed.
+    ///
+    /// Returns the call's error.
     pub fn part<T>(&mut self, answer: Result<T, Trouble>) -> Result<T, Trouble> {
         answer.inspect_err(|trouble| {
             self.gap.get_or_insert_with(|| trouble.clone());

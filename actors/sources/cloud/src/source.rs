@@ -1,4 +1,4 @@
-//! A cloud that is watched, as the shards' feeder sees it.
+//! Implements [`Source`] for a cloud; the feeder uses it to update the shards.
 
 use std::{
     sync::{Arc, LazyLock, atomic::Ordering},
@@ -23,13 +23,13 @@ use crate::{
     metrics::Purse, watch,
 };
 
-/// Changes are gathered for so long: each turn of a feed wakes every shard.
+/// Changes are batched for this long, because each change of a feed's status wakes every shard.
 const TICK: Duration = Duration::from_millis(200);
-/// For how long metrics of a former start are shown if none are read: two of the longest periods.
+/// Lifetime of inherited metrics if no new ones are read: twice the longest period.
 const INHERITED: Duration = Duration::from_secs(2 * 86_400);
 
-/// Reading a page of a thousand instances takes longer than a heartbeat may wait, so clouds have threads of their own.
-/// If the system has none to spare, they share those of the node.
+/// Dedicated runtime for cloud sources: parsing a page of a thousand instances takes longer than a heartbeat can wait.
+/// If its threads cannot be created, the node's runtime is used.
 static THREADS: LazyLock<Option<Runtime>> = LazyLock::new(|| {
     let mut builder = Builder::new_multi_thread();
     builder
@@ -41,7 +41,7 @@ static THREADS: LazyLock<Option<Runtime>> = LazyLock::new(|| {
         .ok()
 });
 
-/// What all tasks of a source share.
+/// State shared by all tasks of a source.
 pub(crate) struct Cloud {
     pub(crate) provider: Box<dyn Provider>,
     pub(crate) settings: Settings,
@@ -51,11 +51,11 @@ pub(crate) struct Cloud {
     pub(crate) inventory: RwLock<Inventory>,
 }
 
-/// See the module.
+/// A running cloud source.
 #[derive(Clone)]
 pub(crate) struct Watched {
     pub(crate) cloud: Arc<Cloud>,
-    /// Tests stay on their own runtime, whose time they control.
+    /// False in tests, which stay on their own runtime to control its clock.
     pub(crate) has_threads: bool,
 }
 
@@ -105,11 +105,11 @@ impl Source for Watched {
             let runtime = own.map_or_else(Handle::current, |own| own.handle().clone());
             let tasks = AbortOnDropHandle::new(runtime.spawn(watch::run(Arc::clone(&self.cloud))));
             {
-                // Whoever asks now may not have been told what a former watch has found.
+                // The new listener may not know the resources that an earlier watch found.
                 let inventory = &mut *self.cloud.inventory.write();
                 inventory.changed.extend(inventory.items.keys().cloned());
             }
-            // They end by a crash alone; the feeder then begins anew.
+            // The tasks end only by panicking; the feeder then restarts the watch.
             while !tasks.is_finished() {
                 self.cloud.tell(listener);
                 sleep(TICK).await;
@@ -130,7 +130,7 @@ impl Source for Watched {
         let until = Instant::now() + if is_measured { INHERITED } else { Duration::ZERO };
         let mut inventory = self.cloud.inventory.write();
         for row in rows {
-            // A source of another kind may have had this name before.
+            // A source of another kind may have had the same name before.
             let feed = row.spec.check.feed().unwrap_or_default();
             match Scope::of_feed(feed).filter(|scope| self.cloud.declares(scope)) {
                 Some(scope) => inventory.inherit(row, scope, until),

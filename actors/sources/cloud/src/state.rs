@@ -1,11 +1,11 @@
-//! What a cloud's words for a resource mean.
+//! The health of a cloud resource, derived from the state that its provider reports.
 
 use model::{
     HealthStatus, Millis,
     sighting::{Fault, Sighting},
 };
 
-/// How a resource is, and why. Clouds have hold times of their own, so a fault counts at once.
+/// Health status and reason of a resource. Providers apply their own hold times, so a fault takes effect immediately.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct State {
     note: String,
@@ -43,21 +43,21 @@ impl State {
         Self::of(HealthStatus::Unknown, reason.into())
     }
 
-    /// UNKNOWN, because the cloud has said something that this version does not know.
+    /// UNKNOWN, because the provider reported no value or one that this version does not recognise.
     #[must_use]
     pub fn strange(what: &str, value: &str) -> Self {
         if value.is_empty() {
-            return Self::unknown(format!("its {what} is not reported"));
+            return Self::unknown(format!("{what} is not reported"));
         }
         let value: String = value.chars().take(60).collect();
-        Self::unknown(format!("its {what} is {value:?}, which this version does not know"))
+        Self::unknown(format!("unrecognised {what} {value:?}"))
     }
 
-    /// What the targets of one pool make of their load balancer: it is down if some fail and none serves.
+    /// State of a load balancer given one target pool: CRITICAL if some targets fail and none is healthy.
     #[must_use]
     pub fn of_pool(name: &str, serving: usize, failing: usize) -> Self {
         if serving == 0 && failing > 0 {
-            return Self::critical(format!("no target of {name} is healthy; {failing} failing"));
+            return Self::critical(format!("no healthy targets in {name}; {failing} unhealthy"));
         }
         Self::default()
     }
@@ -66,7 +66,7 @@ impl State {
         Self { note: String::new(), faults: vec![(status, reason)] }
     }
 
-    /// Both hold: the worse counts, and the first note.
+    /// Combines two states: the worse status and the first note win.
     #[must_use]
     pub fn and(mut self, other: Self) -> Self {
         if self.note.is_empty() {
@@ -76,13 +76,13 @@ impl State {
         self
     }
 
-    /// The health that follows, as the shards rank it.
+    /// Returns the resulting health status, ranked as the shards rank it.
     #[must_use]
     pub fn status(&self) -> HealthStatus {
         self.worst().map_or(HealthStatus::Healthy, |(status, _)| *status)
     }
 
-    /// Why.
+    /// Returns the reason for that status.
     #[must_use]
     pub fn reason(&self) -> &str {
         self.worst().map_or(&self.note, |(_, reason)| reason)

@@ -1,4 +1,4 @@
-//! What the tests of the clouds share: a server that answers as they say, and what judges a listing.
+//! Test helpers shared by the cloud sources: a mock API server and assertions on listings.
 
 use std::{sync::Arc, time::Duration};
 
@@ -18,26 +18,26 @@ use crate::{
     declared::{Common, Settings},
 };
 
-/// A server on loopback, which ends when it is dropped.
+/// A mock server on loopback that stops when dropped.
 pub struct Server {
-    /// Where it is.
+    /// The base URL.
     pub url: Url,
     _serving: AbortOnDropHandle<()>,
 }
 
-/// What it is asked.
+/// A request received by the mock server.
 #[derive(Debug)]
 pub struct Request {
     /// The path.
     pub path: String,
-    /// The query, decoded.
+    /// The decoded query string.
     pub query: String,
     /// The body.
     pub body: String,
     headers: HeaderMap,
 }
 
-/// What it answers.
+/// A response of the mock server.
 #[derive(Debug, Clone)]
 pub struct Answer {
     status: u16,
@@ -46,7 +46,7 @@ pub struct Answer {
 }
 
 impl Request {
-    /// A header; empty if there is none.
+    /// Returns a header value, or an empty string if it is missing.
     #[must_use]
     pub fn header(&self, name: &str) -> &str {
         self.headers.get(name).and_then(|value| value.to_str().ok()).unwrap_or_default()
@@ -54,12 +54,12 @@ impl Request {
 }
 
 impl Answer {
-    /// This one.
+    /// Creates a response.
     pub fn new(status: u16, body: impl std::fmt::Display) -> Self {
         Self { status, headers: Vec::new(), body: body.to_string() }
     }
 
-    /// The same with a header.
+    /// Adds a header.
     #[must_use]
     pub fn with(mut self, name: &'static str, value: &str) -> Self {
         self.headers.push((name, value.to_owned()));
@@ -68,10 +68,10 @@ impl Answer {
 }
 
 impl Server {
-    /// Starts one.
+    /// Starts a server with the given handler.
     pub async fn start(answer: impl Fn(&Request) -> Answer + Send + Sync + 'static) -> Self {
-        let listener = TcpListener::bind("127.0.0.1:0").await.expect("loopback has a port");
-        let url = format!("http://{}", listener.local_addr().expect("it is bound"))
+        let listener = TcpListener::bind("127.0.0.1:0").await.expect("a loopback port is free");
+        let url = format!("http://{}", listener.local_addr().expect("the listener is bound"))
             .parse()
             .expect("a URL");
         let answer = Arc::new(answer);
@@ -85,34 +85,34 @@ impl Server {
                     .headers
                     .iter()
                     .fold(response, |response, (name, value)| response.header(*name, value));
-                response.body(answer.body).expect("a test's answer is valid")
+                response.body(answer.body).expect("the mock response is valid")
             });
         let serving =
-            tokio::spawn(async { axum::serve(listener, router).await.expect("it serves") });
+            tokio::spawn(async { axum::serve(listener, router).await.expect("the mock server runs") });
         Self { url, _serving: AbortOnDropHandle::new(serving) }
     }
 }
 
-/// A client.
+/// Creates an HTTP client.
 #[must_use]
 pub fn http() -> Http {
     Http::new(Duration::from_secs(30)).expect("the system has certificates")
 }
 
-/// One with limits of its own.
+/// Creates a caller with its own rate limiters.
 #[must_use]
 pub fn caller(account: &str, region: &str) -> Caller {
     Gate::new(1_000.0).caller(account, region)
 }
 
-/// Those of the source `prod` with these keys.
+/// Builds the settings of a source named `prod` from these keys.
 #[must_use]
 pub fn settings(keys: &Value) -> Settings {
     let common: Common = serde_json::from_value(keys.clone()).expect("a test's keys are valid");
     common.settings("test", "prod").expect("a test's keys are valid")
 }
 
-/// A batch of metrics.
+/// Builds a metric query.
 #[must_use]
 pub fn asked(class: &'static str, handles: &[&str], series: &[Series]) -> Asked {
     let meter = |handle: &&str| Meter {
@@ -132,7 +132,8 @@ pub fn asked(class: &'static str, handles: &[&str], series: &[Series]) -> Asked 
     }
 }
 
-/// Each resource has this health, and these words in its reason. One whose health was not to be had is UNKNOWN.
+/// Asserts the health status and part of the reason of each resource. A resource whose health could not be fetched is
+/// UNKNOWN.
 #[track_caller]
 pub fn assert_rows<const N: usize>(things: &[Thing], rows: [(HealthStatus, &str); N]) {
     assert_eq!(things.len(), N, "{things:#?}");

@@ -1,4 +1,4 @@
-//! A source whose cloud the test moves, on a clock that the test moves.
+//! Tests of a source with a mock provider and a paused clock.
 
 use std::{
     collections::BTreeMap,
@@ -36,16 +36,16 @@ use crate::{
     testing::settings,
 };
 
-/// Somewhat more than `refresh`.
+/// Slightly longer than `refresh`.
 const ROUND: Duration = Duration::from_secs(34);
 const TTL: Duration = Duration::from_secs(121);
 
-/// What a region answers.
+/// The mock response of a region.
 #[derive(Clone)]
 enum Says {
     These(Vec<Thing>),
     Some(Vec<Thing>),
-    /// All, but not the health of some.
+    /// All resources, but with some health data missing.
     Unchecked(Vec<Thing>),
     No,
     Nothing,
@@ -95,7 +95,7 @@ impl Provider for Arc<Sky> {
             }
             Says::No => ready(Err(fog)).boxed(),
             Says::Nothing => pending().boxed(),
-            Says::Nonsense => async { panic!("a test asked for it") }.boxed(),
+            Says::Nonsense => async { panic!("panic requested by the test") }.boxed(),
         }
     }
 
@@ -198,12 +198,12 @@ impl Bench {
 
     async fn outcome(&self) -> Outcome {
         let Finding::Concluded { outcome, .. } = self.source.run(Instant::now()).await else {
-            panic!("it has no outcome")
+            panic!("the check has no outcome")
         };
         outcome
     }
 
-    /// A resource as the shards would have it.
+    /// Returns a resource as the shards would store it.
     fn row(&self, name: &str) -> Arc<Resource> {
         let Found { spec, sighting, .. } = self.found(name);
         let mut health = Health::by(model::health::RULES);
@@ -252,8 +252,8 @@ fn these(names: &[&str]) -> Says {
 async fn a_region_that_fails_keeps_its_states_for_a_while_and_harms_no_other() {
     for (says, reason) in [
         (Says::No, "a in east: fog"),
-        (Says::Nothing, "a in east: no answer for 2m"),
-        (Says::Nonsense, "has crashed"),
+        (Says::Nothing, "a in east: no response for 2m"),
+        (Says::Nonsense, "panic while processing the response"),
     ] {
         let bench = Bench::of(&[("east", these(&["e"])), ("west", these(&["w"]))]).await;
         bench.says("east", says, ROUND * 2).await;
@@ -279,7 +279,7 @@ async fn a_region_that_fails_keeps_its_states_for_a_while_and_harms_no_other() {
 #[tokio::test(start_paused = true)]
 async fn a_source_that_sees_nothing_is_critical_and_recovers() {
     let bench = Bench::of(&[("east", Says::No)]).await;
-    assert_eq!(bench.outcome().await, Outcome::critical("sees nothing: a in east: fog"));
+    assert_eq!(bench.outcome().await, Outcome::critical("cannot list any resources: a in east: fog"));
     bench.says("east", these(&["e"]), ROUND).await;
     assert!(bench.outcome().await.is_passed());
 }
@@ -318,7 +318,7 @@ async fn what_a_listing_with_a_gap_lacks_turns_unknown_and_is_never_removed() {
     sleep(TTL * 9).await;
     assert_eq!(
         bench.found("b").sighting.faults[0].reason,
-        "a in east: fog; before that HEALTHY: running"
+        "a in east: fog; last known state: HEALTHY: running"
     );
     assert_eq!(bench.found("b").sighting.metrics.cpu_usage_percent, None);
     assert!(bench.found("a").sighting.faults.is_empty());
@@ -337,7 +337,7 @@ async fn an_empty_region_is_asked_seldom_unless_somebody_has_named_it() {
             times.contains(&listed["void"]) && (110..=130).contains(&listed["east"]),
             "{listed:?}"
         );
-        assert_eq!(bench.sight("void"), None, "the shards hear nothing of it");
+        assert_eq!(bench.sight("void"), None, "an empty listing is not reported to the shards");
     }
 }
 
@@ -377,7 +377,7 @@ async fn metrics_come_in_batches_and_what_is_missing_is_absent() {
     );
     assert_eq!(bench.sky.measured.load(Relaxed), 2);
     let Finding::Concluded { metrics, .. } = bench.source.run(Instant::now()).await else {
-        panic!("it has no outcome")
+        panic!("the check has no outcome")
     };
     assert_eq!(metrics.get("usd_per_day"), Some(0.576), "two batches every five minutes");
 }
@@ -392,7 +392,7 @@ async fn resources_that_appear_when_the_money_is_spent_wait_for_the_next_day() {
     assert_eq!(bench.sky.measured.load(Relaxed), 2);
     assert_eq!(
         bench.outcome().await,
-        Outcome::warning("metrics are not read: a: today's `metrics.usd_per_day` is spent")
+        Outcome::warning("metrics are not read: a: today's budget (`metrics.usd_per_day`) is exhausted")
     );
 }
 

@@ -1,4 +1,4 @@
-//! A resource of a cloud, in the words that all clouds share.
+//! Provider-independent model of a cloud resource.
 
 use kit::source::PROVIDER_ID;
 use model::{
@@ -10,7 +10,7 @@ use model::{
 
 use crate::{Meter, State, Trouble, declared::Settings};
 
-/// What a resource is.
+/// The kind of a cloud resource.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Kind {
     /// A virtual machine.
@@ -19,24 +19,24 @@ pub enum Kind {
     Volume,
     /// A load balancer.
     Balancer,
-    /// What a load balancer sends to.
+    /// A load balancer target (backend).
     Target,
     /// A managed database.
     Database,
-    /// Instances that are scaled together.
+    /// An Auto Scaling group, managed instance group or scale set.
     Group,
-    /// What may be spent in a month.
+    /// A monthly budget.
     Budget,
 }
 
 impl Kind {
-    /// The id of one. What has no place in an id becomes a hash.
+    /// Builds a resource id. Parts that are not valid in an id are replaced by a hash.
     #[must_use]
     pub fn id(self, account: &str, name: &str) -> ResourceId {
         ResourceId::from_natural(&format!("{}:{account}:{name}", self.parts().0))
     }
 
-    /// The word of `kinds:` that asks for it.
+    /// The value in `kinds:` that enables this kind.
     #[must_use]
     pub const fn word(self) -> &'static str {
         self.parts().1
@@ -55,53 +55,53 @@ impl Kind {
     }
 }
 
-/// Whether a resource does anything for its money.
+/// Usage of a resource, for waste detection.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub enum Usage {
-    /// It may.
+    /// In use, or possibly so.
     #[default]
     Used,
-    /// It does not run, and has no metrics.
+    /// Not running; has no metrics.
     Stopped,
-    /// It does not run, and is charged as if it did.
+    /// Not running, but billed as if it were.
     Parked,
-    /// A volume that no machine has.
+    /// A volume that is not attached to an instance.
     Unattached,
     /// A load balancer without targets.
     Empty,
 }
 
-/// One resource, as a listing has it.
+/// A resource returned by a listing.
 #[derive(Debug, Clone)]
 pub struct Thing {
     /// See [`Kind::id`].
     pub id: ResourceId,
-    /// What it is.
+    /// The resource kind.
     pub kind: Kind,
-    /// Its name for people.
+    /// The display name.
     pub name: String,
-    /// How it is. An error if it is there and the call for its health has failed.
+    /// The health state, or an error if the resource exists but the call for its health failed.
     pub state: Result<State, Trouble>,
-    /// Its region, unless it is global.
+    /// The region, unless the resource is global.
     pub region: Option<String>,
-    /// What the cloud says of it, such as `zone`. These labels win over tags.
+    /// Labels from the provider's attributes, such as `zone`. They override tags.
     pub facts: Vec<(&'static str, String)>,
-    /// Its tags; absent if the cloud allows it none, and then `tags:` does not leave it out.
+    /// The tags; `None` if the resource cannot be tagged, in which case `tags:` does not exclude it.
     pub tags: Option<Vec<(String, String)>>,
-    /// What it follows from.
+    /// The resources that this one depends on.
     pub depends_on: Vec<ResourceId>,
-    /// What the listing itself has measured.
+    /// Metrics that came with the listing.
     pub metrics: Metrics,
-    /// How its metrics are asked for, if it has any now.
+    /// Identifies the resource in metric queries, if it currently has metrics.
     pub meter: Option<Meter>,
-    /// What billing exports call it, in lower case.
+    /// The resource's id in billing exports, in lower case.
     pub billed_as: Option<String>,
-    /// Whether it does anything.
+    /// Usage, for waste detection.
     pub usage: Usage,
 }
 
 impl Thing {
-    /// One of which nothing else is known yet.
+    /// Creates a resource with defaults for all other fields.
     #[must_use]
     pub fn new(kind: Kind, id: ResourceId, name: &str, state: Result<State, Trouble>) -> Self {
         Self {
@@ -127,12 +127,12 @@ impl Thing {
         }
     }
 
-    /// Says what Kubernetes calls the machine in a node's `providerID`.
+    /// Sets the value that Kubernetes uses for this instance in a Node's `providerID`.
     pub fn known_to_kubernetes_as(&mut self, id: &str) {
         self.fact(PROVIDER_ID, &id.to_lowercase());
     }
 
-    /// Its declaration; none if the source is not to watch it.
+    /// Builds the resource spec; `None` if the source's filters exclude the resource.
     pub(crate) fn spec(
         &self,
         settings: &Settings,
@@ -157,14 +157,14 @@ impl Thing {
     fn labels(&self, cloud: &str, account: &str) -> Labels {
         let tags = self.tags.iter().flatten().map(|(key, value)| (key.as_str(), value.as_str()));
         let facts = self.facts.iter().map(|(key, value)| (*key, value.as_str()));
-        // A budget's listing is named after its source.
+        // The scope of budgets has the source's name in place of an account.
         let account = (self.kind != Kind::Budget).then_some(("account", account));
         let all = tags.chain(facts).chain([("cloud", cloud)]).chain(account);
         let all = all.filter(|(key, _)| !key.is_empty());
         all.map(|(key, value)| (cut(key, MAX_KEY), cut(value, MAX_VALUE))).collect()
     }
 
-    /// No more labels than a resource may have. Those that somebody relies on stay.
+    /// Truncates the labels to the per-resource limit, keeping built-in labels and those that the configuration uses.
     fn few(&self, labels: Labels, settings: &Settings) -> Labels {
         if labels.len() <= MAX_LABELS {
             return labels;

@@ -1,51 +1,51 @@
-//! Why a call has brought no answer.
+//! Errors of cloud API calls.
 
 use std::{error::Error, fmt, time::Duration};
 
 use model::outcome::clean;
 
-/// How much of a cloud's own words is kept, in characters. What follows can repeat the request with its credentials.
+/// Maximum characters quoted from a provider's message. The rest can echo the request, including its credentials.
 const QUOTED: usize = 150;
 
-/// A call that has failed.
+/// A failed API call.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Trouble {
-    /// What to do about it.
+    /// Determines how the call is retried.
     pub cause: Cause,
     text: String,
 }
 
-/// What the caller does next.
+/// Error class, which determines what the caller does next.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Cause {
-    /// Slow down, and wait for so long if the cloud says so.
+    /// Rate-limited: slow down, and wait for the given time if the provider specified one.
     Throttled(Option<Duration>),
-    /// Try again: no answer, a fault of the server, or an answer that makes no sense.
+    /// Retry: no response, a server error or an invalid response.
     Passing,
-    /// Get the credentials anew, and try once more.
+    /// Refresh the credentials and retry once.
     Credentials,
-    /// Leave it until somebody grants the right.
+    /// A permission is missing: do not retry.
     Denied,
-    /// Leave it: the region or service is switched off, or the request is wrong.
+    /// Do not retry: the region or service is disabled, or the request is invalid.
     Refused,
 }
 
 impl Trouble {
-    /// One in our own words.
+    /// Creates an error with the given message.
     #[must_use]
     pub fn new(cause: Cause, text: impl AsRef<str>) -> Self {
         Self { cause, text: clean(text.as_ref()) }
     }
 
-    /// One with the cloud's code and message.
+    /// Creates an error from the provider's error code and message.
     #[must_use]
     pub fn said(cause: Cause, code: &str, message: &str) -> Self {
         let what = match cause {
             Cause::Throttled(_) => "throttled",
             Cause::Passing => "failed",
-            Cause::Credentials => "the credentials are refused",
-            Cause::Denied => "a right is missing",
-            Cause::Refused => "refused",
+            Cause::Credentials => "authentication failed",
+            Cause::Denied => "permission denied",
+            Cause::Refused => "rejected",
         };
         let message: String =
             message.lines().next().unwrap_or_default().chars().take(QUOTED).collect();
@@ -53,7 +53,7 @@ impl Trouble {
         Self::new(cause, format!("{what} ({code:.60}{colon}{message})"))
     }
 
-    /// One with what a library says, and what that follows from.
+    /// Creates an error from the root cause of a library error.
     #[must_use]
     pub fn of(cause: Cause, what: &str, error: &(dyn Error + 'static)) -> Self {
         let words =
@@ -61,13 +61,13 @@ impl Trouble {
         Self::new(cause, format!("{what}: {words:.QUOTED$}"))
     }
 
-    /// An answer that is not what was asked for.
+    /// Creates an error for an invalid response.
     #[must_use]
     pub fn garbled(what: impl fmt::Display) -> Self {
-        Self::new(Cause::Passing, format!("the answer makes no sense: {what}"))
+        Self::new(Cause::Passing, format!("invalid response: {what}"))
     }
 
-    /// The same, with where it has happened.
+    /// Prefixes the message with context.
     #[must_use]
     pub fn at(self, place: impl fmt::Display) -> Self {
         Self::new(self.cause, format!("{place}: {}", self.text))
@@ -75,7 +75,7 @@ impl Trouble {
 }
 
 impl Cause {
-    /// What a status of HTTP means, if the body says no more.
+    /// Classifies an HTTP status, for responses whose body is not more specific.
     #[must_use]
     pub fn of_status(status: u16, retry_after: Option<Duration>) -> Self {
         match status {

@@ -1,5 +1,5 @@
-//! The tasks of a source: one finds the accounts, one for each account finds its listings, and each listing has its
-//! own. None waits for another, so what fails or hangs harms nothing beside it.
+//! The tasks of a source: one discovers accounts, one per account discovers scopes, and one per scope polls its
+//! listing. No task waits for another, so failures and hangs are isolated.
 
 use std::{collections::BTreeMap, panic::AssertUnwindSafe, sync::Arc, time::Duration};
 
@@ -13,12 +13,12 @@ use crate::{
     source::Cloud,
 };
 
-/// What seldom changes is asked once in so many rounds: accounts, regions, and regions that are empty.
+/// Accounts, regions and empty regions rarely change, so they are polled once in this many rounds.
 const SELDOM: u32 = 30;
 
 type Tasks<K> = BTreeMap<K, AbortOnDropHandle<()>>;
 
-/// Watches for as long as it is polled.
+/// Runs all tasks of a source until dropped.
 pub(crate) async fn run(cloud: Arc<Cloud>) {
     tokio::join!(accounts(&cloud), metrics::run(&cloud), cost::run(&cloud));
 }
@@ -55,10 +55,10 @@ async fn accounts(cloud: &Arc<Cloud>) {
 fn few(accounts: Vec<String>) -> Result<Vec<String>, Trouble> {
     let refused = |text| Err(Trouble::new(Cause::Refused, text));
     match accounts.len() {
-        0 => refused("the credentials see no account; grant them a role".to_owned()),
+        0 => refused("the credentials have access to no account; grant them a role".to_owned()),
         1..=MOST_ACCOUNTS => Ok(accounts),
         many => refused(format!(
-            "{many} accounts are too many; list at most {MOST_ACCOUNTS} for each source"
+            "too many accounts ({many}); list at most {MOST_ACCOUNTS} per source"
         )),
     }
 }
@@ -90,7 +90,7 @@ async fn account(cloud: Arc<Cloud>, name: String) {
     }
 }
 
-/// Has one task for each key, and no other.
+/// Ensures that exactly one task runs for each key.
 fn keep_up<K: Ord + Clone, F>(tasks: &mut Tasks<K>, keys: Vec<K>, task: impl Fn(K) -> F)
 where
     F: Future<Output = ()> + Send + 'static,
@@ -103,7 +103,7 @@ where
 
 async fn listings(cloud: Arc<Cloud>, scope: Scope) {
     let (refresh, mut failures) = (cloud.settings.refresh, 0_u32);
-    // After a takeover, what is known to have resources is asked first.
+    // After a takeover, scopes known to have resources are listed first.
     if !cloud.inventory.read().is_populated(&scope) {
         sleep((refresh / 30).min(Duration::from_secs(1))).await;
     }
@@ -114,7 +114,7 @@ async fn listings(cloud: Arc<Cloud>, scope: Scope) {
             listed.as_ref().map_or((None, 0.0), |listing| (listing.due, listing.dollars));
         failures = tell(&scope, listed.as_ref().err(), failures);
         take_in(&cloud, &scope, listed);
-        // Asked again each round, since the listing beside it may be the one that finds something.
+        // Recomputed every round, since another listing may find resources in this region.
         for round in 1.. {
             let rounds = rounds(&cloud, &scope, failures);
             if let Some(shelf) = cloud.inventory.write().shelves.get_mut(&scope) {
@@ -123,7 +123,7 @@ async fn listings(cloud: Arc<Cloud>, scope: Scope) {
             let next =
                 began + refresh * (round - 1) + refresh.mul_f64(rand::random_range(0.9..1.1));
             let due = due.map(|due| Instant::now() + due.since(cloud.clock.now()).as_duration());
-            // A listing that takes longer than a round leaves the cloud some rest.
+            // Leave a pause even if a listing takes longer than a round.
             sleep_until(due.map_or(next, |due| due.min(next)).max(Instant::now() + refresh / 10))
                 .await;
             if round >= self::rounds(&cloud, &scope, failures) {
@@ -133,7 +133,7 @@ async fn listings(cloud: Arc<Cloud>, scope: Scope) {
     }
 }
 
-/// After how many rounds a listing is made again. People who name a region expect something there.
+/// Returns the number of rounds between two listings. An explicitly configured region is listed every round.
 fn rounds(cloud: &Cloud, scope: &Scope, failures: u32) -> u32 {
     let is_named = !cloud.settings.regions.is_empty() || scope.region == Scope::EVERYWHERE;
     match failures {
@@ -143,18 +143,18 @@ fn rounds(cloud: &Cloud, scope: &Scope, failures: u32) -> u32 {
     }
 }
 
-/// Logs when a listing begins and ends to fail. Returns how often it has failed in a row.
+/// Logs when a listing starts or stops failing. Returns the number of consecutive failures.
 fn tell(scope: &Scope, trouble: Option<&Trouble>, failures: u32) -> u32 {
     match (trouble, failures) {
-        (Some(why), 0) => warn!(listing = %scope, %why, "a cloud's listing fails"),
-        (Some(why), _) => debug!(listing = %scope, %why, "a cloud's listing fails again"),
-        (None, 1..) => info!(listing = %scope, "a cloud's listing works again"),
+        (Some(why), 0) => warn!(listing = %scope, %why, "cloud listing failed"),
+        (Some(why), _) => debug!(listing = %scope, %why, "cloud listing is still failing"),
+        (None, 1..) => info!(listing = %scope, "cloud listing recovered"),
         (None, 0) => {}
     }
     trouble.map_or(0, |_| failures.saturating_add(1))
 }
 
-/// Takes in a listing, or why there is none.
+/// Applies a listing, or its error, to the inventory.
 pub(crate) fn take_in(cloud: &Cloud, scope: &Scope, listed: Result<Listing, Trouble>) {
     let place = |trouble: Trouble| trouble.at(scope.place());
     let listing = match listed {
@@ -174,11 +174,11 @@ pub(crate) fn take_in(cloud: &Cloud, scope: &Scope, listed: Result<Listing, Trou
     inventory.shelves.entry(scope.clone()).or_default().meters = meters;
 }
 
-/// A crash over an answer is the monitor's own fault, and fails this call alone.
+/// Catches panics: a panic while processing a response is a bug in the monitor and fails only this call.
 pub(crate) async fn guarded<T>(
     call: impl Future<Output = Result<T, Trouble>>,
 ) -> Result<T, Trouble> {
     let crashed =
-        |_| Err(Trouble::new(Cause::Passing, "reading the answer has crashed; see the node's log"));
+        |_| Err(Trouble::new(Cause::Passing, "panic while processing the response; see the node's log"));
     AssertUnwindSafe(call).catch_unwind().await.unwrap_or_else(crashed)
 }

@@ -1,25 +1,25 @@
-//! How fast one service is called: half as fast after it has throttled, and slowly faster again.
+//! Adaptive rate limiter for one API: halves the rate when throttled, then recovers gradually.
 
 use std::time::Duration;
 
 use parking_lot::Mutex;
 use tokio::time::{Instant, sleep_until};
 
-/// It slows down to this share of the full rate.
+/// Lowest rate, as a fraction of the full rate.
 const SLOWEST: f64 = 1.0 / 32.0;
-/// Each call that passes gives back this share.
+/// Fraction of the full rate that each successful call restores.
 const RECOVERY: f64 = 1.0 / 20.0;
-/// Whoever waits looks so often whether the rate has changed.
+/// How often a waiting call checks if the rate has changed.
 const LOOK: Duration = Duration::from_secs(1);
-/// A cloud that asks for more is asked again all the same.
+/// Upper bound on a pause requested by the provider (`Retry-After`).
 const LONGEST_PAUSE: Duration = Duration::from_secs(15 * 60);
 
-/// Gives calls their turns, in the order in which they ask.
+/// Admits calls in FIFO order.
 #[derive(Debug)]
 pub(super) struct Limiter {
     full: f64,
     pace: Mutex<Pace>,
-    /// When the last call was made. Its lock is the queue.
+    /// Time of the last call. Callers queue on this lock.
     last: tokio::sync::Mutex<Option<Instant>>,
 }
 
@@ -30,14 +30,14 @@ struct Pace {
 }
 
 impl Limiter {
-    /// One for so many calls a second.
+    /// Creates a limiter for `per_second` calls per second.
     pub(super) fn new(per_second: f64) -> Self {
         let pace = Mutex::new(Pace { share: 1.0, not_before: Instant::now() });
         Self { full: per_second, pace, last: None.into() }
     }
 
-    /// Returns when a call may be made. Only the first in the queue waits for a time, so that those behind it gain by
-    /// a rate that has recovered.
+    /// Waits until a call may be made. Only the head of the queue sleeps, so the calls behind it benefit when the rate
+    /// recovers.
     pub(super) async fn turn(&self) {
         let mut last = self.last.lock().await;
         loop {

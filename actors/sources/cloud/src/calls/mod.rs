@@ -1,6 +1,6 @@
-//! Every call to a cloud: limited, repeated and counted.
+//! Rate limiting, retries and counters for all cloud API calls.
 //!
-//! Invariant: no call holds anything while it waits for its answer, so a region that hangs delays no other.
+//! Invariant: a call holds no lock or permit while it waits for its response, so a hanging region delays no other.
 
 mod limiter;
 
@@ -21,31 +21,31 @@ use crate::{Cause, Trouble, kept};
 
 const ATTEMPTS: u32 = 3;
 const FIRST_PAUSE: Duration = Duration::from_millis(400);
-/// An attempt that has taken so long is not repeated: the rest of its listing would come too late.
+/// An attempt that took this long is not retried: the rest of its listing would be too late.
 const SLOW: Duration = Duration::from_secs(5);
-/// A call that is to wait longer fails, so that people are told why nothing comes.
+/// A call fails instead of waiting longer than this, so that users see why there is no data.
 const LONGEST_WAIT: Duration = Duration::from_secs(10);
-/// The most items and pages of one list.
+/// Maximum number of items and pages in one paginated list.
 const MOST_ITEMS: usize = 100_000;
 const MOST_PAGES: usize = 2_000;
 
-/// An API with a limit of its own.
+/// A cloud API with its own rate limit.
 #[derive(Debug, Clone, Copy)]
 pub struct Service {
-    /// Its name, for people.
+    /// Name used in messages.
     pub name: &'static str,
-    /// How often it is called at most. Others use the same quota, so this is well below it.
+    /// Maximum calls per second. Well below the provider's quota, which other clients share.
     pub per_second: f64,
-    /// Whether all accounts share the quota. Otherwise each has its own in each region.
+    /// True if all accounts share the quota; otherwise it applies per account and region.
     pub is_shared: bool,
 }
 
-/// What all calls of a source pass.
+/// Rate limiters and counters shared by all calls of a source.
 #[derive(Debug)]
 pub(crate) struct Gate {
     all: Limiter,
     services: Mutex<HashMap<String, Arc<Limiter>>>,
-    /// Whether no call is to cost money.
+    /// True in a dry run, which makes no billable calls.
     pub(crate) is_rehearsal: AtomicBool,
     pub(crate) made: AtomicU64,
     pub(crate) throttled: AtomicU64,
@@ -53,12 +53,12 @@ pub(crate) struct Gate {
     pub(crate) failed: AtomicU64,
 }
 
-/// Makes the calls of one account in one region.
+/// Makes API calls for one account and region.
 #[derive(Debug, Clone)]
 pub struct Caller {
     gate: Arc<Gate>,
     made: Arc<AtomicU64>,
-    /// The account; empty while the accounts are looked for.
+    /// The account; empty during account discovery.
     pub account: String,
     /// The region.
     pub region: String,
@@ -95,22 +95,23 @@ impl Gate {
 }
 
 impl Caller {
-    /// One for a region, whose calls are no part of this round: they are made seldom.
+    /// Returns a caller for `region` whose calls are infrequent and so do not count toward this round.
     #[must_use]
     pub fn within(&self, region: &str) -> Self {
         self.gate.caller(&self.account, region)
     }
 
-    /// Whether calls that cost money are left out, and only quoted.
+    /// Returns true in a dry run: billable calls are skipped and only estimated.
     #[must_use]
     pub fn is_rehearsal(&self) -> bool {
         self.gate.is_rehearsal.load(Relaxed)
     }
 
-    /// Makes a call when it is its turn, and again if that may help.
+    /// Makes a rate-limited call and retries it if the error is retryable.
     ///
     /// # Errors
-    /// Why the last attempt has failed.
+    ///
+    /// Returns the error of the last attempt.
     pub async fn call<T, F>(&self, service: Service, attempt: impl Fn() -> F) -> Result<T, Trouble>
     where
         F: Future<Output = Result<T, Trouble>>,
@@ -138,12 +139,12 @@ impl Caller {
                 return Err(trouble.at(service.name));
             }
             let pause = (FIRST_PAUSE * number).mul_f64(rand::random_range(0.5..1.5));
-            // Any sooner, it might get the same credentials again.
+            // An earlier retry could get the same cached credentials.
             sleep(if trouble.cause == Cause::Credentials { kept::AT_LEAST } else { pause }).await;
         }
     }
 
-    /// How many calls have been answered.
+    /// Number of successful calls.
     pub(crate) fn made(&self) -> u64 {
         self.made.load(Relaxed)
     }
@@ -172,7 +173,7 @@ fn may_help(cause: Cause, attempts: u32) -> bool {
     }
 }
 
-/// Follows the pages of a list. Only a page without a token is the last: a short or empty one is not.
+/// Pagination state. Only a page without a next token is the last; a short or empty page is not.
 #[derive(Debug, Default)]
 pub struct Pages {
     token: Option<String>,
@@ -180,27 +181,28 @@ pub struct Pages {
 }
 
 impl Pages {
-    /// What asks for the next page.
+    /// Token for the next page.
     #[must_use]
     pub fn token(&self) -> Option<String> {
         self.token.clone()
     }
 
-    /// Takes in the token of a page and how many items there are by now, and says whether another page follows.
+    /// Records a page's next token and the item count so far. Returns true if another page follows.
     ///
     /// # Errors
-    /// The pages never end, or have too many items.
+    ///
+    /// Fails if pagination does not terminate or there are too many items.
     pub fn go_on(&mut self, token: Option<&str>, items: usize) -> Result<bool, Trouble> {
         if items > MOST_ITEMS {
             return Err(Trouble::new(
                 Cause::Refused,
-                format!("a list has more than {MOST_ITEMS} items"),
+                format!("the list has more than {MOST_ITEMS} items"),
             ));
         }
         let token = token.filter(|token| !token.is_empty());
         self.read += 1;
         if token.is_some() && (token == self.token.as_deref() || self.read >= MOST_PAGES) {
-            return Err(Trouble::garbled("its pages never end"));
+            return Err(Trouble::garbled("pagination does not terminate"));
         }
         self.token = token.map(str::to_owned);
         Ok(token.is_some())

@@ -1,7 +1,7 @@
-//! The bill as it stands.
+//! The current bill, merged from the deliveries of the billing exports.
 //!
-//! Invariant: each day of an export comes whole from the newest delivery that has it. Clouds restate days until they
-//! invoice them, so adding deliveries would count them again and again.
+//! Invariant: each day of an export comes entirely from the newest delivery that contains it. Providers restate days
+//! until they are invoiced, so summing deliveries would count charges repeatedly.
 
 use std::{
     collections::{BTreeMap, BTreeSet, HashMap},
@@ -13,25 +13,25 @@ use model::cost::{Day, rounded};
 
 use super::sheet::{Payer, Sheet, Unit};
 
-/// See the module.
+/// Charges by day and payer, without duplicates.
 #[derive(Debug, Default)]
 pub(super) struct Book {
     parts: Vec<Part>,
-    /// The last day with charges. More of them are still to come.
+    /// The last day with charges. Its charges are still incomplete.
     pub(super) last_day: Option<Day>,
     per_day: HashMap<String, Vec<(String, f64)>>,
 }
 
-/// A delivery, and the days that count of it.
+/// A delivery and the days that are taken from it.
 #[derive(Debug)]
 struct Part {
     sheet: Arc<Sheet>,
     units: BTreeSet<Unit>,
-    /// By their numbers, each with its resource as listings call it.
+    /// Payers by index, each with the billing id that listings use for its resource.
     payers: Vec<(Payer, String)>,
 }
 
-/// What one payer was charged on one day.
+/// The charges of one payer on one day.
 pub(super) struct Line<'a> {
     pub(super) day: Day,
     pub(super) payer: &'a Payer,
@@ -41,7 +41,7 @@ pub(super) struct Line<'a> {
 }
 
 impl Book {
-    /// Of deliveries, the newest first, each with the name of its export.
+    /// Merges deliveries, given newest first with the name of their export.
     pub(super) fn new(
         sheets: Vec<(String, Arc<Sheet>)>,
         today: Day,
@@ -68,7 +68,7 @@ impl Book {
         book
     }
 
-    /// The last day that is taken to be complete: the one before the last, unless there is no other.
+    /// The last day assumed to be complete: the day before the last one, or the last if that day has no charges.
     pub(super) fn whole_day(&self) -> Option<Day> {
         let last = self.last_day?;
         let before = last.plus(-1);
@@ -86,7 +86,7 @@ impl Book {
         })
     }
 
-    /// What a resource has cost on the last whole day, by currency.
+    /// Cost of a resource on the last complete day, by currency.
     pub(super) fn per_day(&self, billed_as: &str) -> &[(String, f64)] {
         self.per_day.get(billed_as).map_or(&[], Vec::as_slice)
     }

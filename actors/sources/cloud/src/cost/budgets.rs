@@ -1,4 +1,4 @@
-//! Budgets as resources: CRITICAL once a month's money is spent, WARNING while it is forecast to be.
+//! Budgets as resources: CRITICAL once the monthly amount is exceeded, WARNING while it is forecast to be.
 
 use std::collections::BTreeSet;
 
@@ -10,12 +10,12 @@ use model::{
 use super::book::{Book, Line};
 use crate::{Kind, State, Thing, declared::Budget};
 
-/// The forecast goes on as these last whole days were. A week has each weekday once.
+/// The forecast extrapolates from this many complete days, so that each weekday counts once.
 const WEEK: i32 = 7;
-/// An export whose last day is longer ago is no longer delivered.
+/// An export whose last day is more than this many days old is considered stale.
 const LATE: i32 = 3;
 
-/// How a month goes.
+/// Month-to-date spend and the forecast for the month.
 #[derive(Debug, Clone, Copy, PartialEq)]
 struct Month {
     spent: f64,
@@ -40,14 +40,14 @@ pub(super) fn thing(source: &str, budget: &Budget, book: &Book, today: Day) -> T
     thing
 }
 
-/// None if nothing in the whole book counts for it: its owner or currency is probably misspelt.
+/// Returns `None` if no charge matches the budget; its owner or currency is probably misspelt.
 fn month(budget: &Budget, book: &Book, today: Day) -> Option<Month> {
     let (first, last, whole) = (today.first_of_month(), today.last_of_month(), book.whole_day()?);
     let lines = |days| book.lines(days).filter(|line| counts(budget, line));
     lines(today.plus(-super::DAYS)..=last).next()?;
     let sum = |days| lines(days).map(|line| line.effective).sum::<f64>() + 0.0;
     let week = whole.plus(1 - WEEK)..=whole;
-    // A young export has fewer days.
+    // A new export has fewer days.
     let days = book.lines(week.clone()).map(|line| line.day).collect::<BTreeSet<_>>().len();
     let daily = sum(week) / f64::from(i32::try_from(days).unwrap_or(WEEK).max(1));
     let (spent, left) = (sum(first..=last), last.since(whole.max(first.plus(-1))));
@@ -68,7 +68,8 @@ fn counts(budget: &Budget, line: &Line<'_>) -> bool {
 fn state(budget: &Budget, month: Option<Month>, last_day: Option<Day>, today: Day) -> State {
     let (Some(Month { spent, forecast }), Some(last_day)) = (month, last_day) else {
         return State::unknown(format!(
-            "the export has no charge in {} that counts for it; check its currency, owner, account and service",
+            "the billing export has no charge in {} that matches this budget; check its currency, owner, account \
+             and service",
             budget.currency
         ));
     };
@@ -76,11 +77,11 @@ fn state(budget: &Budget, month: Option<Month>, last_day: Option<Day>, today: Da
     match () {
         () if spent > budget.amount => State::critical(of),
         () if today.since(last_day) > LATE => {
-            State::unknown(format!("the export ends on {last_day}; by then {of}"))
+            State::unknown(format!("the billing export is stale: it ends on {last_day}, with {of}"))
         }
         () if forecast > budget.amount => {
-            State::warning(format!("{of}; {} are forecast for the month", money(forecast)))
+            State::warning(format!("{of}; forecast for the month: {}", money(forecast)))
         }
-        () => State::well(format!("{of}; {} are forecast for the month", money(forecast))),
+        () => State::well(format!("{of}; forecast for the month: {}", money(forecast))),
     }
 }

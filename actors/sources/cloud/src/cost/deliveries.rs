@@ -1,7 +1,8 @@
-//! Which files of an export belong together, and which of them count.
+//! Groups the files of a billing export into deliveries and selects those to read.
 //!
-//! AWS and Azure write each month into a folder of its own, all of it anew each time and in numbered parts. Only the
-//! newest delivery of such a month is read. Other files are each a delivery, with the parts that their names tell.
+//! AWS and Azure write each month to its own directory and rewrite all of it, in numbered parts, with every delivery.
+//! Only the newest delivery of such a month is read. Any other file is a delivery of its own, together with the parts
+//! that share its name.
 
 use std::{
     cmp::Reverse,
@@ -17,26 +18,27 @@ use tokio::{sync::mpsc, task::spawn_blocking};
 use super::{DAYS, Sheet, focus, sheet::within, text::Chunks};
 use crate::{Cause, Trouble};
 
-/// The most files below an export's path.
+/// Maximum number of files under an export's path.
 const MOST_FILES: usize = 100_000;
-/// A delivery that has not changed for so long is whole: a copy of it may have its files in any order.
+/// A delivery unchanged for this long is complete regardless of its manifest: a copy may have been written in any
+/// order.
 const WRITING: Millis = Millis::from_secs(1_800);
 
-/// What has been read, so that only what has changed is read again.
+/// Cache of parsed deliveries, so that only changed ones are read again.
 #[derive(Debug, Default)]
 pub(super) struct Deliveries(Vec<(Vec<ObjectMeta>, Arc<Sheet>)>);
 
-/// Where a file belongs.
+/// Identifies the delivery that a file belongs to.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 struct Place {
-    /// What stands before the month's folder. Days of different exports are added.
+    /// The path before the month's directory. Charges from different exports are summed.
     export: String,
     month: Option<Day>,
     delivery: String,
 }
 
 impl Deliveries {
-    /// The deliveries that count, the newest first, each with the name of its export.
+    /// Returns the selected deliveries, newest first, each with the name of its export.
     pub(super) async fn read(
         &mut self,
         store: &dyn ObjectStore,
@@ -71,7 +73,7 @@ fn chosen(files: Vec<ObjectMeta>, now: WallTime) -> Result<Vec<(Place, Vec<Objec
     let refused = |text: &str| Err(Trouble::new(Cause::Refused, text));
     if files.len() > MOST_FILES {
         return refused(&format!(
-            "there are more than {MOST_FILES} files; name the export's own folder"
+            "the export has more than {MOST_FILES} files; use the path of the export itself, not a parent directory"
         ));
     }
     let has_parquet = files.iter().any(|file| file.location.as_ref().ends_with(".parquet"));
@@ -84,20 +86,20 @@ fn chosen(files: Vec<ObjectMeta>, now: WallTime) -> Result<Vec<(Place, Vec<Objec
     }
     if all.is_empty() {
         return refused(if has_parquet {
-            "the export is Parquet; have it written as CSV, with or without gzip"
+            "Parquet exports are not supported; configure the export as CSV, with or without gzip"
         } else {
-            "there is no .csv or .csv.gz file; a new export takes up to a day"
+            "no .csv or .csv.gz file found; a new export can take up to a day to appear"
         });
     }
     for parts in all.values_mut() {
-        // Somebody may have unpacked a file beside itself.
+        // A file may have been decompressed next to its archive.
         let unpacked =
             |part: &ObjectMeta| part.location.as_ref().trim_end_matches(".gz").to_owned();
         parts.sort_by_key(|part| (unpacked(part), Reverse(part.last_modified)));
         parts.dedup_by_key(|part| unpacked(part));
     }
     let mut all: Vec<_> = all.into_iter().collect();
-    // Of two that are as old, the name that comes later is newer.
+    // If modification times are equal, the later name counts as newer.
     all.sort_by_key(|(_, parts)| parts.iter().map(|part| part.last_modified).max());
     all.reverse();
     let mut months = BTreeSet::new();
@@ -109,12 +111,12 @@ fn chosen(files: Vec<ObjectMeta>, now: WallTime) -> Result<Vec<(Place, Vec<Objec
     };
     all.retain(|(place, _)| counts(place));
     if all.iter().any(|(place, parts)| is_under_way(place, parts, &manifests, now)) {
-        return Err(Trouble::new(Cause::Passing, "a delivery is being written"));
+        return Err(Trouble::new(Cause::Passing, "a delivery is still being written"));
     }
     Ok(all)
 }
 
-/// The month of a manifest, and when it was written.
+/// Returns the month and modification time of a manifest file.
 fn manifest(file: &ObjectMeta) -> Option<(Day, WallTime)> {
     let path = file.location.as_ref();
     let month = path
@@ -128,7 +130,8 @@ fn written(file: &ObjectMeta) -> WallTime {
     WallTime(file.last_modified.timestamp_millis())
 }
 
-/// Clouds write the manifest last. Some of the parts would pass for the whole month.
+/// Returns true if the delivery is still being written. Providers write the manifest last; without this check, some of
+/// the parts would be taken for the whole month.
 fn is_under_way(
     place: &Place,
     parts: &[ObjectMeta],
@@ -143,12 +146,12 @@ fn is_under_way(
         && !manifests.iter().any(|(of, at)| *of == month && *at >= last)
 }
 
-/// None for what is no file of a bill.
+/// Returns `None` if the path is not a billing file.
 fn place(path: &str) -> Option<Place> {
     let (folder, name) = path.rsplit_once('/').unwrap_or(("", path));
     let name = name.to_lowercase();
     let stem = name.strip_suffix(".gz").unwrap_or(&name).strip_suffix(".csv")?;
-    // What editors and file managers leave beside a file.
+    // Temporary files of editors and file managers.
     if stem.starts_with(['.', '~']) {
         return None;
     }
@@ -167,7 +170,7 @@ fn place(path: &str) -> Option<Place> {
     })
 }
 
-/// The month of a folder: `BILLING_PERIOD=2026-12` at AWS, `20261201-20261231` at Azure.
+/// Parses a month directory: `BILLING_PERIOD=2026-12` on AWS, `20261201-20261231` on Azure.
 fn month(folder: &str) -> Option<Day> {
     if let Some(month) = folder.to_lowercase().strip_prefix("billing_period=") {
         return format!("{month}-01").parse().ok();
@@ -177,8 +180,8 @@ fn month(folder: &str) -> Option<Day> {
     format!("{}-{}-01", first.get(..4)?, first.get(4..6)?).parse().ok()
 }
 
-/// A file's name without the number of its part: `bill-00001`, `part_0_0001`. Outside the folder of a month, other
-/// numbers may be days or versions.
+/// Strips the part number from a file name: `bill-00001`, `part_0_0001`. Outside a month directory, other numbers may
+/// be dates or versions.
 fn whole(stem: &str, is_of_month: bool) -> &str {
     let rest = stem.trim_end_matches(|c: char| c.is_ascii_digit());
     match &stem[rest.len()..] {

@@ -1,6 +1,6 @@
-//! Reads a CSV file with the columns of FOCUS (FinOps Open Cost and Usage Specification 1.x).
+//! Parses CSV files in the FOCUS format (FinOps Open Cost and Usage Specification 1.x).
 //!
-//! Invariant: a row that cannot be read fails the file. A bill without some of its rows would look right.
+//! Invariant: one invalid row fails the whole file, because a bill with missing rows would look correct.
 
 use std::{
     borrow::Cow,
@@ -14,9 +14,9 @@ use serde_json::Value;
 use super::{Charge, Sheet, text};
 use crate::{Cause, Trouble, json};
 
-/// The longest row, in bytes. It bounds what a quote takes that is never closed.
+/// Maximum row size in bytes. Bounds the memory used by an unclosed quote.
 const LONGEST_ROW: u64 = 1 << 20;
-/// Lines that may stand before the header.
+/// Number of lines searched for the header.
 const ABOVE: usize = 20;
 const COLUMNS: [&str; 9] = [
     "ChargePeriodStart",
@@ -30,10 +30,10 @@ const COLUMNS: [&str; 9] = [
     "Tags",
 ];
 
-/// What the header says.
+/// File layout, derived from the header.
 struct Layout {
     separator: u8,
-    /// The place of each of [`COLUMNS`].
+    /// Index of each of [`COLUMNS`].
     places: [Option<usize>; COLUMNS.len()],
     fields: usize,
     lines: u64,
@@ -45,7 +45,7 @@ pub(super) fn read(bytes: impl Read, owner_tag: &str, sheet: &mut Sheet) -> Resu
         Trouble::of(Cause::Passing, "cannot be read", error)
     };
     let mut bytes = text::plain(bytes).map_err(|error| broken(&error))?;
-    // AWS empties the parts that a later delivery does not need.
+    // AWS truncates the parts that a later delivery does not need.
     let Some(layout) = header(&mut bytes)? else { return Ok(()) };
     let mut rows = reader(layout.separator).from_reader(bytes.take(LONGEST_ROW));
     let mut row = ByteRecord::new();
@@ -53,7 +53,7 @@ pub(super) fn read(bytes: impl Read, owner_tag: &str, sheet: &mut Sheet) -> Resu
         let line = layout.lines + row.position().map_or(0, csv::Position::line);
         let here = |trouble: Trouble| trouble.at(format_args!("line {line}"));
         if rows.get_ref().limit() == 0 {
-            return Err(here(refused("the row has more than 1 MiB; is a quote not closed?")));
+            return Err(here(refused("the row exceeds 1 MiB; check for an unclosed quote")));
         }
         rows.get_mut().set_limit(LONGEST_ROW);
         if row.iter().any(|field| !field.is_empty()) {
@@ -69,7 +69,7 @@ fn reader(separator: u8) -> ReaderBuilder {
     builder
 }
 
-/// None if the file is empty.
+/// Finds and parses the header. Returns `None` if the file is empty.
 fn header(bytes: &mut Box<dyn BufRead + '_>) -> Result<Option<Layout>, Trouble> {
     let mut has_text = false;
     for lines in (1..).take(ABOVE) {
@@ -84,22 +84,22 @@ fn header(bytes: &mut Box<dyn BufRead + '_>) -> Result<Option<Layout>, Trouble> 
             .filter(|layout| layout.places[0].is_some())
         {
             return match layout.places {
-                [_, None, ..] => Err(refused("it has no column BillingCurrency")),
+                [_, None, ..] => Err(refused("missing column BillingCurrency")),
                 [_, _, None, None, ..] => {
-                    Err(refused("it has no column EffectiveCost or BilledCost"))
+                    Err(refused("missing column EffectiveCost or BilledCost"))
                 }
                 _ => Ok(Some(layout)),
             };
         }
     }
     if has_text {
-        Err(refused("it has no column ChargePeriodStart; export the bill in the FOCUS format"))
+        Err(refused("missing column ChargePeriodStart; export the bill in the FOCUS format"))
     } else {
         Ok(None)
     }
 }
 
-/// One line, however it ends.
+/// Reads one line, terminated by LF, CR or CRLF.
 fn line(bytes: &mut Box<dyn BufRead + '_>) -> std::io::Result<Vec<u8>> {
     let mut line = Vec::new();
     for byte in bytes.by_ref().take(LONGEST_ROW).bytes() {
@@ -135,10 +135,10 @@ fn add(
     owner_tag: &str,
     sheet: &mut Sheet,
 ) -> Result<(), Trouble> {
-    // Spreadsheets leave out empty fields at the end, and add some.
+    // Spreadsheets drop or add trailing empty fields.
     if row.iter().skip(layout.fields).any(|field| !field.is_empty()) {
         return Err(refused(format!(
-            "it has {} fields, and the header {}",
+            "the row has {} fields, but the header has {}",
             row.len(),
             layout.fields
         )));
@@ -159,7 +159,7 @@ fn add(
         account: json::last(&account),
         service: &service,
         currency: &currency,
-        effective: effective.or(billed).ok_or_else(|| refused("it has no cost"))?,
+        effective: effective.or(billed).ok_or_else(|| refused("the row has no cost"))?,
         billed: billed.or(effective).unwrap_or_default(),
     })
 }
@@ -168,7 +168,7 @@ fn day(written: &str) -> Result<Day, Trouble> {
     let read = written.get(..10).and_then(|day| day.replace('/', "-").parse().ok());
     read.ok_or_else(|| {
         refused(format!(
-            "{:?} is no date; expected the year first, as in 2026-12-01T00:00:00Z",
+            "{:?} is not a valid date; expected the year first, as in 2026-12-01T00:00:00Z",
             cut(written)
         ))
     })
@@ -178,7 +178,7 @@ fn amount(written: &str, layout: &Layout) -> Result<Option<f64>, Trouble> {
     if written.is_empty() {
         return Ok(None);
     }
-    // Among commas, `1,234` may be a thousand or one. Those who separate by another sign write decimal commas.
+    // In a comma-separated file, `1,234` is ambiguous. Files with other separators may use decimal commas.
     let is_grouped = written.rsplit_once(',').is_some_and(|(whole, rest)| {
         rest.len() == 3 && !whole.trim_start_matches('-').starts_with('0')
     });
@@ -190,19 +190,20 @@ fn amount(written: &str, layout: &Layout) -> Result<Option<f64>, Trouble> {
     let read = plain.parse::<f64>().ok().filter(|amount| amount.abs() < 1e15);
     read.map(Some).ok_or_else(|| {
         refused(format!(
-            "{:?} is no amount; expected a number without grouping or currency, such as 1234.5",
+            "{:?} is not a valid amount; expected a number without thousands separators or currency, such as 1234.5",
             cut(written)
         ))
     })
 }
 
-/// Tags are an object, in which AWS puts `user:` or `user_` before a name, or a list of keys and values.
+/// Extracts the owner tag. Tags are either a JSON object, in which AWS prefixes keys with `user:` or `user_`, or a list
+/// of key-value pairs.
 fn owner(tags: &str, wanted: &str) -> Result<String, Trouble> {
     if tags.is_empty() {
         return Ok(String::new());
     }
     let read: Value = serde_json::from_str(tags)
-        .map_err(|_| refused(format!("the tags {:?} are no JSON", cut(tags))))?;
+        .map_err(|_| refused(format!("the tags {:?} are not valid JSON", cut(tags))))?;
     let listed = json::items(&read).iter().map(|tag| (json::text(&tag["key"]), &tag["value"]));
     let mut all = read
         .as_object()

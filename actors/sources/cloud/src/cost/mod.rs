@@ -1,7 +1,7 @@
-//! Money: what billing exports say was spent, on what, by whom and when.
+//! Cost data from billing exports, by resource, owner, service and day.
 //!
-//! Invariant: the export is the record. What is read of it stays in the memory of the node that runs the source, and
-//! the next one reads it again. Only each resource's cost a day and the budgets go into the shards.
+//! Invariant: the export is the source of truth. Parsed data stays in the memory of the node that runs the source, and
+//! the next owner reads it again. Only each resource's daily cost and the budgets are stored in the shards.
 
 mod book;
 mod budgets;
@@ -31,47 +31,47 @@ use crate::{
     watch::{guarded, take_in},
 };
 
-/// A resource's cost a day is the metric of this name, followed by the currency.
+/// Prefix of the metric for a resource's daily cost; the currency follows it.
 pub(crate) const PER_DAY: &str = "cost_per_day:";
-/// How long one file of an export may take to arrive.
+/// Timeout for downloading one file of an export.
 pub const PATIENCE: Duration = Duration::from_secs(1_800);
-/// Budgets are UNKNOWN if the export could not be read for so long.
+/// Budgets become UNKNOWN if the export has been unreadable for this long.
 const TOO_OLD: Duration = Duration::from_secs(86_400);
 
-/// Where a bill is.
+/// A billing export.
 pub enum Export {
-    /// FOCUS files below a path.
+    /// FOCUS files under a path.
     Files(Arc<dyn ObjectStore>, Path),
-    /// It has been read, for so many US dollars.
+    /// Charges that were already queried, with the cost of the query in US dollars.
     Read(Box<Sheet>, f64),
 }
 
-/// What is known of the bill.
+/// The last bill that was read, and the last error.
 #[derive(Debug, Default)]
 pub(crate) struct Books {
     pub(crate) is_wanted: bool,
     book: Option<(Arc<Book>, Instant)>,
     pub(crate) trouble: Option<Trouble>,
-    /// What reading it costs a day.
+    /// Daily cost of reading the export.
     pub(crate) daily: Quote,
 }
 
 impl Books {
-    /// What a resource costs a day, by currency; absent while the bill is being read.
+    /// Daily cost of a resource by currency; `None` until the bill has been read.
     pub(crate) fn per_day(&self, billed_as: Option<&str>) -> Option<&[(String, f64)]> {
         let Some((book, _)) = &self.book else { return (!self.is_wanted).then_some(&[]) };
         Some(billed_as.map_or(&[], |name| book.per_day(name)))
     }
 }
 
-/// The listing that has the budgets.
+/// Scope of the listing that contains the budgets.
 pub(crate) fn scope(settings: &Settings) -> Scope {
     Scope::new(&settings.source, Scope::EVERYWHERE, Kind::Budget.word())
 }
 
-/// Reads the bill and judges the budgets, for as long as it is polled.
+/// Reads the bill and evaluates the budgets until dropped.
 pub(crate) async fn run(cloud: &Arc<Cloud>) {
-    // A query for the bill may cost money.
+    // Querying the bill may be billable.
     if let Some(cost) = cloud.settings.cost.as_ref().filter(|_| !cloud.is_rehearsal()) {
         tokio::join!(follow(cloud, cost), judge(cloud, cost));
     }
@@ -95,8 +95,8 @@ async fn follow(cloud: &Arc<Cloud>, cost: &Cost) {
                 backoff.reset();
             }
             Err(why) => {
-                warn!(source = cloud.settings.source, %why, "a billing export cannot be read");
-                // The same would be read again, and a query may be charged each time.
+                warn!(source = cloud.settings.source, %why, "cannot read the billing export");
+                // A retry would read the same data, and each query may be billed.
                 let is_final = why.cause == Cause::Refused && cost.folder.is_none();
                 cloud.inventory.write().books.trouble = Some(why);
                 let delay = backoff.next_delay();
@@ -131,9 +131,9 @@ async fn read(
         Export::Read(sheet, dollars) => (vec![(String::new(), Arc::from(sheet))], dollars),
     };
     let book = Book::new(sheets, today, |exported| cloud.provider.billed_as(exported));
-    // That is what an export leaves that has failed.
+    // A failed export leaves no charges.
     let empty = || {
-        Trouble::new(Cause::Refused, format!("the export has no charges of the last {DAYS} days"))
+        Trouble::new(Cause::Refused, format!("the billing export has no charges in the last {DAYS} days"))
     };
     book.last_day.map(|_| (book, dollars)).ok_or_else(empty)
 }
@@ -152,7 +152,7 @@ async fn judge(cloud: &Arc<Cloud>, cost: &Cost) {
         };
         match (book.filter(|(_, read)| trouble.is_none() || read.elapsed() < TOO_OLD), trouble) {
             (Some((book, read)), _) => {
-                // A month of a large bill is many lines: they are added up once.
+                // A month of a large bill has many line items, so the sums are cached.
                 let known = judged.take().filter(|(when, _)| *when == (read, today));
                 let all = || {
                     cost.budgets
@@ -166,7 +166,7 @@ async fn judge(cloud: &Arc<Cloud>, cost: &Cost) {
             }
             (None, Some(trouble)) => take_in(cloud, &scope, Err(trouble)),
             (None, None) => {
-                take_in(cloud, &scope, Err(Trouble::new(Cause::Passing, "the bill is being read")));
+                take_in(cloud, &scope, Err(Trouble::new(Cause::Passing, "the billing export is still being read")));
             }
         }
         sleep(cloud.settings.refresh.min(Duration::from_secs(2))).await;

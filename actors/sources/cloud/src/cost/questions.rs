@@ -1,4 +1,4 @@
-//! Answers what was spent, and what for nothing.
+//! Handles spend and waste queries.
 
 use std::collections::HashMap;
 
@@ -10,19 +10,19 @@ use model::{
 use super::book::{Book, Line};
 use crate::{Usage, inventory::Item, names, source::Cloud};
 
-/// A machine whose busiest hour of a week is below so many percent does nothing.
+/// An instance is idle if its peak hourly CPU usage over a week is below this percentage.
 const IDLE: f64 = 5.0;
-/// Below this, half of it would still be half idle.
+/// Below this peak CPU percentage, an instance of half the size would still be half idle.
 const OVERSIZED: f64 = 25.0;
-/// Half of it would not hold more of its memory than this share.
+/// Above this memory percentage, an instance of half the size would be short of memory.
 const MEMORY: f64 = 40.0;
 
 pub(crate) fn answer(cloud: &Cloud, question: &Question) -> Answer {
     let inventory = cloud.inventory.read();
     let (books, book) =
         (&inventory.books, inventory.books.book.as_ref().map(|(book, _)| book.clone()));
-    let reading = (books.is_wanted && book.is_none()).then(|| "the bill is being read".to_owned());
-    // Which resource a charge is for, and whether that is used, is known from listings.
+    let reading = (books.is_wanted && book.is_none()).then(|| "the billing export is still being read".to_owned());
+    // Listings are needed to map charges to resources and to know which resources are in use.
     let (needs_bill, needs_listings) = match question {
         Question::Spent(asked) => (
             books.is_wanted,
@@ -40,7 +40,7 @@ pub(crate) fn answer(cloud: &Cloud, question: &Question) -> Answer {
             .as_ref()
             .map(ToString::to_string)
             .or(reading)
-            .or_else(|| unlisted.then(|| "not all resources are listed yet".to_owned())),
+            .or_else(|| unlisted.then(|| "not all resources have been listed yet".to_owned())),
         is_missing: needs_bill && book.is_none() || unlisted && inventory.is_opening(),
         ..Answer::default()
     };
@@ -51,7 +51,7 @@ pub(crate) fn answer(cloud: &Cloud, question: &Question) -> Answer {
                 .iter()
                 .filter_map(|(id, item)| Some((item.billed_as.clone()?, id.clone())))
                 .collect();
-            // Listings go on while the lines are added up.
+            // Release the lock so that listings continue while the line items are summed.
             drop(inventory);
             let resource = asked.resource.as_deref().map(|named| cloud.provider.billed_as(named));
             spent(&book, asked, resource.as_deref(), &ids, &mut answer);
@@ -125,20 +125,20 @@ pub(super) fn finding(
     memory: Option<f64>,
 ) -> Option<(&'static str, String)> {
     let busiest =
-        |peak: f64| format!("its busiest hour of the last week used {peak:.1} % of its processors");
+        |peak: f64| format!("peak hourly CPU usage in the last week was {peak:.1} %");
     match (usage, peak, memory) {
         (Usage::Stopped, ..) => None,
-        (Usage::Unattached, ..) => Some(("unattached", "no machine has it".to_owned())),
+        (Usage::Unattached, ..) => Some(("unattached", "not attached to any instance".to_owned())),
         (Usage::Parked, ..) => {
-            Some(("idle", "it is stopped, and charged until it is deallocated".to_owned()))
+            Some(("idle", "stopped, but billed until it is deallocated".to_owned()))
         }
-        (Usage::Empty, ..) => Some(("idle", "it has no targets".to_owned())),
+        (Usage::Empty, ..) => Some(("idle", "no targets are registered".to_owned())),
         (Usage::Used, Some(peak), _) if peak < IDLE => Some(("idle", busiest(peak))),
         (Usage::Used, Some(peak), None) if peak < OVERSIZED => {
-            Some(("oversized", busiest(peak) + "; its memory is not measured"))
+            Some(("oversized", busiest(peak) + "; memory usage is not measured"))
         }
         (Usage::Used, Some(peak), Some(memory)) if peak < OVERSIZED && memory < MEMORY => {
-            Some(("oversized", format!("{}; {memory:.0} % of its memory is in use", busiest(peak))))
+            Some(("oversized", format!("{}; memory usage is {memory:.0} %", busiest(peak))))
         }
         (Usage::Used, ..) => None,
     }

@@ -1,4 +1,4 @@
-//! What one delivery of an export says, added up by day.
+//! The charges of one delivery of a billing export, summed by day.
 
 use std::collections::{BTreeMap, HashMap};
 
@@ -7,22 +7,22 @@ use model::cost::Day;
 use super::DAYS;
 use crate::{Cause, Trouble};
 
-/// The most amounts of a delivery, one for each day and payer. That many take about 200 MB.
+/// Maximum number of amounts (one per day and payer) in a delivery. This many take about 200 MB.
 const MOST_AMOUNTS: usize = 5_000_000;
 const MOST_PAYERS: usize = 1_000_000;
-/// The longest name of a resource, owner, account or service, in characters.
+/// Maximum length of a resource, owner, account or service name, in characters.
 const LONGEST: usize = 1_024;
 
-/// One row of a bill. What is empty is not known.
+/// One row of a bill. An empty string means unknown.
 #[derive(Debug, Clone, Copy)]
 pub struct Charge<'a> {
-    /// The first day of the month that it is billed in, which a correction's day is not in.
+    /// First day of the billing period. For a correction, the usage day lies outside this period.
     pub period: Option<Day>,
-    /// The day of use.
+    /// The usage day.
     pub day: Day,
     /// The resource.
     pub resource: &'a str,
-    /// The value of the owner's tag.
+    /// The value of the owner tag.
     pub owner: &'a str,
     /// The account.
     pub account: &'a str,
@@ -36,7 +36,7 @@ pub struct Charge<'a> {
     pub billed: f64,
 }
 
-/// All of a [`Charge`] but its time and amounts.
+/// The dimensions of a [`Charge`]: everything except its dates and amounts.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub(super) struct Payer {
     pub(super) resource: Box<str>,
@@ -46,21 +46,21 @@ pub(super) struct Payer {
     pub(super) currency: Box<str>,
 }
 
-/// What is replaced as a whole: a day, as one billing period has it.
+/// The unit that a newer delivery replaces: a usage day within one billing period.
 pub(super) type Unit = (Day, Option<Day>);
 
-/// See the module.
+/// Charges summed by day and payer.
 #[derive(Debug)]
 pub struct Sheet {
     earliest: Day,
     pub(super) payers: HashMap<Payer, usize>,
-    /// Effective and billed cost by the payer's number.
+    /// Effective and billed cost by payer index.
     pub(super) days: BTreeMap<Unit, HashMap<usize, (f64, f64)>>,
     amounts: usize,
 }
 
 impl Sheet {
-    /// An empty one, which keeps [`DAYS`] days before this one.
+    /// Creates an empty sheet that retains the [`DAYS`] days before `today`.
     #[must_use]
     pub fn new(today: Day) -> Self {
         Self {
@@ -74,7 +74,8 @@ impl Sheet {
     /// Adds a row.
     ///
     /// # Errors
-    /// The sheet is full, or the row has no currency.
+    ///
+    /// Fails if the sheet is full or the currency is invalid.
     pub fn add(&mut self, charge: Charge<'_>) -> Result<(), Trouble> {
         if charge.day < self.earliest {
             return Ok(());
@@ -83,7 +84,7 @@ impl Sheet {
             return Err(Trouble::new(
                 Cause::Refused,
                 format!(
-                    "{:.20?} is no currency; expected three letters, such as USD",
+                    "{:.20?} is not a valid currency; expected three letters, such as USD",
                     charge.currency
                 ),
             ));
@@ -111,19 +112,20 @@ impl Sheet {
         within(self.amounts, self.payers.len())
     }
 
-    /// How many amounts and payers it has.
+    /// Returns the number of amounts and of payers.
     pub(super) fn size(&self) -> (usize, usize) {
         (self.amounts, self.payers.len())
     }
 }
 
-/// Refuses more than a source keeps.
+/// Fails if the counts exceed the limits of a source.
 pub(super) fn within(amounts: usize, payers: usize) -> Result<(), Trouble> {
     if amounts <= MOST_AMOUNTS && payers <= MOST_PAYERS {
         return Ok(());
     }
     let text = format!(
-        "it has more than {MOST_PAYERS} resources or {MOST_AMOUNTS} days of them; split the export among several sources"
+        "the export has more than {MOST_PAYERS} resources or {MOST_AMOUNTS} resource-days; split it among \
+         several sources"
     );
     Err(Trouble::new(Cause::Refused, text))
 }

@@ -1,4 +1,4 @@
-//! Exports as clouds write them and as people save them.
+//! Tests with billing exports as written by providers and as saved by spreadsheets.
 
 use std::{
     fs,
@@ -26,7 +26,7 @@ fn today() -> Day {
     day("2026-12-11")
 }
 
-/// A row of December.
+/// A row in December.
 fn row(day: u8, resource: &str, owner: &str, cost: f64) -> String {
     let tags = if owner.is_empty() {
         String::new()
@@ -42,7 +42,7 @@ fn book_of(bytes: &[u8]) -> Result<Book, Trouble> {
     Ok(Book::new(vec![(String::new(), Arc::new(sheet))], today(), str::to_lowercase))
 }
 
-/// Day, resource, owner and cost of each line.
+/// Formats the day, resource, owner and cost of each line item.
 fn lines(book: &Book) -> Vec<String> {
     let all = book.lines(day("2026-01-01")..=today());
     let mut lines: Vec<_> = all
@@ -60,7 +60,7 @@ fn gzip(bytes: &[u8]) -> Vec<u8> {
     packed.finish().unwrap()
 }
 
-/// Of files that were written in this order.
+/// Builds a bill from files written in the given order.
 async fn book_in(files: &[(&str, String)]) -> Result<Book, Trouble> {
     let (folder, now) =
         (tempfile::tempdir().unwrap(), WallTime::parse_rfc3339("2026-12-11T10:00:00Z").unwrap());
@@ -131,21 +131,21 @@ fn a_file_that_cannot_be_read_is_refused_with_line_and_cause() {
     let good = format!("{HEADER}{}", row(1, "i-1", "", 1.0));
     let cases = [
         ("a,b\n1,2\n".to_owned(), "FOCUS format"),
-        (good.replace("BillingCurrency", "x"), "no column BillingCurrency"),
-        (good.replace("Z,2026-12-01", "Z,12/1/2026"), "line 2: \"12/1/2026T00:00:00Z\" is no date"),
-        (good.replace(",1,", ",\"1,234\","), "is no amount"),
-        (good.replace(",1,", ",NaN,"), "is no amount"),
-        (good.replace("EUR", ""), "is no currency"),
-        (good.replace(",,", ",owner=shop,"), "no JSON"),
+        (good.replace("BillingCurrency", "x"), "missing column BillingCurrency"),
+        (good.replace("Z,2026-12-01", "Z,12/1/2026"), "line 2: \"12/1/2026T00:00:00Z\" is not a valid date"),
+        (good.replace(",1,", ",\"1,234\","), "is not a valid amount"),
+        (good.replace(",1,", ",NaN,"), "is not a valid amount"),
+        (good.replace("EUR", ""), "is not a valid currency"),
+        (good.replace(",,", ",owner=shop,"), "not valid JSON"),
         (good.replace("EUR", "EUR,more"), "8 fields"),
-        (good.replace("i-1", &format!("\"{}", "x".repeat(2 << 20))), "quote not closed"),
+        (good.replace("i-1", &format!("\"{}", "x".repeat(2 << 20))), "unclosed quote"),
     ];
     for (text, expected) in cases {
         let trouble = book_of(text.as_bytes()).unwrap_err().to_string();
-        assert!(trouble.contains(expected), "{trouble} lacks {expected}");
+        assert!(trouble.contains(expected), "{trouble} does not contain {expected}");
     }
     let packed = gzip(good.as_bytes());
-    assert!(book_of(&packed[..packed.len() - 9]).is_err(), "an archive that is cut off");
+    assert!(book_of(&packed[..packed.len() - 9]).is_err(), "truncated archive");
 }
 
 #[test]
@@ -206,7 +206,7 @@ async fn of_loose_files_the_newest_has_each_day_whole() {
     ];
     let book = book_in(&files).await.unwrap();
     assert_eq!(lines(&book), ["2026-12-01 a  1", "2026-12-02 a  7", "2026-12-03 a  0.5"]);
-    assert_eq!(book.per_day("a"), [("EUR".to_owned(), 7.0)], "the last day is not whole yet");
+    assert_eq!(book.per_day("a"), [("EUR".to_owned(), 7.0)], "the last day is still incomplete");
     assert!(
         book_in(&[("bill.snappy.parquet", String::new())])
             .await
@@ -218,7 +218,7 @@ async fn of_loose_files_the_newest_has_each_day_whole() {
 
 #[test]
 fn a_budget_is_judged_by_what_is_spent_and_forecast_in_its_currency() {
-    // Ten whole days at 10, and the beginning of the eleventh.
+    // Ten complete days at 10 each, and part of the eleventh.
     let days: String = (1..=10)
         .map(|day| {
             row(day, "i-1", "shop", 10.0)
@@ -245,8 +245,8 @@ fn a_budget_is_judged_by_what_is_spent_and_forecast_in_its_currency() {
     assert_rows(
         &all,
         [
-            (Healthy, "102.00 of 400.00 EUR spent; 310.00 are forecast"),
-            (Warning, "310.00 are forecast"),
+            (Healthy, "102.00 of 400.00 EUR spent; forecast for the month: 310.00"),
+            (Warning, "forecast for the month: 310.00"),
             (Critical, "102.00 of 100.00 EUR"),
             (Unknown, "no charge in USD"),
             (Unknown, "ends on 2026-12-11"),

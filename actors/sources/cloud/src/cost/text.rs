@@ -1,4 +1,4 @@
-//! The bytes of a file as UTF-8, however it was packed and saved.
+//! Decompresses files and decodes them to UTF-8.
 
 use std::io::{self, BufRead, BufReader, Cursor, Read};
 
@@ -6,7 +6,7 @@ use encoding_rs::{Decoder, Encoding, UTF_16LE, WINDOWS_1252};
 use flate2::bufread::MultiGzDecoder;
 use tokio::sync::mpsc::Receiver;
 
-/// What arrives from a store, for a thread that may block.
+/// Blocking reader over the chunks downloaded from an object store.
 pub(super) struct Chunks {
     arriving: Receiver<Vec<u8>>,
     chunk: Cursor<Vec<u8>>,
@@ -28,7 +28,7 @@ impl Read for Chunks {
     }
 }
 
-/// Unpacks gzip, and converts UTF-16. Both are known by their first bytes, since names can be wrong.
+/// Decompresses gzip and converts UTF-16. Both are detected by their first bytes, since file names can be wrong.
 pub(super) fn plain<'a>(bytes: impl Read + 'a) -> io::Result<Box<dyn BufRead + 'a>> {
     let (first, bytes) = peek(bytes)?;
     let bytes: Box<dyn Read> = if first.starts_with(&[0x1f, 0x8b]) {
@@ -48,13 +48,13 @@ pub(super) fn plain<'a>(bytes: impl Read + 'a) -> io::Result<Box<dyn BufRead + '
     })
 }
 
-/// A field. What is not UTF-8 is what spreadsheets on Windows write.
+/// Decodes a field. Invalid UTF-8 is read as Windows-1252, which spreadsheets on Windows write.
 pub(super) fn field(bytes: &[u8]) -> std::borrow::Cow<'_, str> {
     str::from_utf8(bytes)
         .map_or_else(|_| WINDOWS_1252.decode_without_bom_handling(bytes).0, Into::into)
 }
 
-/// The first bytes, and all of them.
+/// Returns the first three bytes, and a reader over the complete input.
 fn peek(mut bytes: impl Read) -> io::Result<(Vec<u8>, impl BufRead)> {
     let mut first = Vec::new();
     bytes.by_ref().take(3).read_to_end(&mut first)?;

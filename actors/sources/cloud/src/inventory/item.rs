@@ -1,4 +1,4 @@
-//! One resource between two listings.
+//! Cached state of one resource.
 
 use std::{sync::Arc, time::Duration};
 
@@ -8,25 +8,25 @@ use tokio::time::Instant;
 
 use crate::{State, Thing, Trouble, Usage, cost::PER_DAY, names};
 
-/// A resource, and what is known of it.
+/// A resource and its last known state.
 #[derive(Debug)]
 pub(crate) struct Item {
     pub(crate) spec: Arc<ResourceSpec>,
-    /// How it was when the cloud last said so.
+    /// The state that the provider last reported.
     known: Option<State>,
-    /// The same in words, if a former start has heard it and this one not yet.
+    /// Status and reason inherited from a previous run, until this run has a state.
     inherited: Option<(HealthStatus, String)>,
-    /// When that was, or when this start has learnt of it.
+    /// When the state was last reported, or when this run first learned of the resource.
     heard: Instant,
-    /// Why it is UNKNOWN by now.
+    /// The reason why the resource has become UNKNOWN, if it has.
     unheard: Option<String>,
-    /// How many whole listings in a row have lacked it.
+    /// Number of consecutive complete listings without this resource.
     pub(super) missing: u32,
-    /// What its listing has measured.
+    /// Metrics that came with the listing.
     own: Metrics,
-    /// Metrics that were paid for, each with when it is too old.
+    /// Billable metrics, each with its expiry time.
     readings: Vec<(&'static str, f64, Instant)>,
-    /// What a former start has read of the bill, until this one has.
+    /// Daily cost inherited from a previous run, until this run has read the bill.
     former_cost: Vec<(String, f64)>,
     pub(crate) billed_as: Option<String>,
     pub(crate) usage: Usage,
@@ -49,7 +49,7 @@ impl Item {
         }
     }
 
-    /// Takes over what a former start has left: its metrics need not be paid for again. Says whether it has any.
+    /// Inherits the state of a previous run, so that its metrics are not paid for again. Returns true if there are any.
     pub(super) fn inherit(&mut self, row: &Resource, until: Instant) -> bool {
         if self.known.is_none() {
             self.inherited = Some((row.status(), row.state.health.reason()));
@@ -66,7 +66,7 @@ impl Item {
         !self.readings.is_empty()
     }
 
-    /// A listing has it. Says whether it may look otherwise.
+    /// Updates the resource from a listing. Returns true if it may have changed.
     pub(super) fn listed(&mut self, spec: ResourceSpec, thing: Thing, ttl: Duration) -> bool {
         let mut is_news =
             *self.spec != spec || self.own != thing.metrics || self.billed_as != thing.billed_as;
@@ -88,41 +88,42 @@ impl Item {
         }
     }
 
-    /// The cloud has not said how it is. What is known holds for a while. Says whether it may look otherwise.
+    /// Records that the provider did not report the state. The last state stays valid for `ttl`. Returns true if the
+    /// resource may have changed.
     pub(super) fn not_heard(&mut self, why: &Trouble, ttl: Duration) -> bool {
         let before = self.known.as_ref().map(|state| (state.status(), state.reason()));
         let before =
             before.or(self.inherited.as_ref().map(|(status, reason)| (*status, reason.as_str())));
         let before = before.filter(|(status, _)| *status != HealthStatus::Unknown);
-        // The words of an error may differ each time; the first stay.
+        // The error text may differ each time; keep the first.
         if self.unheard.is_some() || before.is_some() && self.heard.elapsed() < ttl {
             return false;
         }
         self.unheard = Some(match before {
-            Some((status, "")) => format!("{why}; before that {status}"),
-            Some((status, reason)) => format!("{why}; before that {status}: {reason}"),
+            Some((status, "")) => format!("{why}; last known state: {status}"),
+            Some((status, reason)) => format!("{why}; last known state: {status}: {reason}"),
             None => why.to_string(),
         });
         true
     }
 
-    /// For how long the cloud has not said how it is.
+    /// Time since the provider last reported the state.
     pub(super) fn silence(&self) -> Duration {
         self.heard.elapsed()
     }
 
-    /// Takes in a metric that was asked for; what was not measured is absent.
+    /// Stores a queried metric; `None` removes it.
     pub(super) fn read(&mut self, name: &'static str, value: Option<f64>, until: Instant) {
         self.readings.retain(|(known, ..)| *known != name);
         self.readings.extend(value.map(|value| (name, value, until)));
     }
 
-    /// No reading holds for longer than its metric may.
+    /// Caps the expiry time of each metric at `latest`.
     pub(crate) fn expire(&mut self, latest: impl Fn(&str) -> Instant) {
         self.readings.iter_mut().for_each(|(name, _, until)| *until = latest(name).min(*until));
     }
 
-    /// Whether only a former start has seen it.
+    /// Returns true if only a previous run has listed this resource.
     pub(crate) fn is_inherited(&self) -> bool {
         self.inherited.is_some() && self.billed_as.is_none()
     }
@@ -131,7 +132,7 @@ impl Item {
         self.readings.iter().find(|(known, ..)| *known == name).map(|(_, value, _)| *value)
     }
 
-    /// How it looks, with what it costs a day by currency, if the bill has been read.
+    /// Returns the current view of the resource, with its daily cost by currency if the bill has been read.
     pub(super) fn look(&self, cost: Option<&[(String, f64)]>) -> Look {
         let mut sighting = match (&self.unheard, &self.known) {
             (Some(why), _) => State::unknown(why).sighting(),
@@ -139,7 +140,7 @@ impl Item {
             (None, None) => return Look::Unsure,
         };
         sighting.metrics = self.own.clone();
-        // A limit that was exceeded long ago would outrank UNKNOWN.
+        // A stale value above a threshold would outrank UNKNOWN.
         for (name, value, _) in self.readings.iter().filter(|_| self.unheard.is_none()) {
             names::set(&mut sighting.metrics, name, *value);
         }

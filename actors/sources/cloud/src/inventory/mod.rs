@@ -1,7 +1,8 @@
-//! All that a source knows of its cloud.
+//! Cache of all resources and listings of a cloud source.
 //!
-//! Invariant: a resource is removed only after two whole listings in a row without it, since listings are eventually
-//! consistent. That holds across a takeover: what a former start has found is inherited.
+//! Invariant: listings are eventually consistent, so a resource is removed only after it is missing from two
+//! consecutive complete listings. This also holds across a takeover, because the resources of the previous run are
+//! inherited.
 
 mod item;
 mod shelf;
@@ -19,29 +20,30 @@ use tokio::time::Instant;
 pub(crate) use self::{item::Item, shelf::Shelf};
 use crate::{Scope, Thing, Trouble, cost::Books};
 
-/// Whole listings in a row that must lack a resource.
+/// Number of consecutive complete listings that a resource must be missing from before it is removed.
 const MISSED: u32 = 2;
-/// If more than half of a listing vanishes at once, and at least so many, it may have ended early without saying so.
+/// If more than half of a listing's resources, and at least this many, vanish at once, the listing may have been
+/// silently truncated.
 const MANY: usize = 5;
 
-/// See the module.
+/// Resources, listings, accounts and billing data of a source.
 #[derive(Debug, Default)]
 pub(crate) struct Inventory {
     pub(crate) items: HashMap<ResourceId, Item>,
     pub(crate) shelves: BTreeMap<Scope, Shelf>,
     retired: BTreeSet<String>,
-    /// The accounts, once they are known, each with how the last look for its listings went.
+    /// The accounts, once discovered, each with the result of the last discovery of its scopes.
     pub(crate) accounts: Option<BTreeMap<String, Option<Result<(), Trouble>>>>,
-    /// Why the accounts are not known, or not anew.
+    /// The error of the last account discovery, if it failed.
     pub(crate) no_accounts: Option<Trouble>,
     pub(crate) books: Books,
-    /// What the shards have not been told of.
+    /// Resources whose changes have not been reported to the shards.
     pub(crate) changed: BTreeSet<ResourceId>,
     pub(crate) has_turned: bool,
 }
 
 impl Inventory {
-    /// Takes in a listing: its resources with their declarations, what has failed, and whether it has all resources.
+    /// Applies a listing: its resources with their specs, its error if any, and whether it contains all resources.
     pub(crate) fn take_in(
         &mut self,
         scope: &Scope,
@@ -66,7 +68,7 @@ impl Inventory {
         let is_suspect = absent.len() >= MANY && absent.len() * 2 > known;
         let feed = scope.to_string();
         for id in absent {
-            // Another listing may have it by now.
+            // The resource may have moved to another listing.
             let Some(item) =
                 self.items.get_mut(&id).filter(|item| item.spec.check.feed() == Some(&feed))
             else {
@@ -90,12 +92,12 @@ impl Inventory {
         shelf.is_feed |= !shelf.members.is_empty();
     }
 
-    /// A listing has failed.
+    /// Records a failed listing.
     pub(crate) fn miss(&mut self, scope: &Scope, trouble: Trouble) {
         self.shelves.entry(scope.clone()).or_default().note(Some(trouble));
     }
 
-    /// Takes in what a former start has left.
+    /// Inherits a resource from a previous run.
     pub(crate) fn inherit(&mut self, row: &Resource, scope: Scope, until: Instant) {
         let shelf = self.shelves.entry(scope).or_default();
         (shelf.is_feed, self.has_turned) = (true, true);
@@ -105,12 +107,13 @@ impl Inventory {
         shelf.members.insert(row.id().clone());
     }
 
-    /// The declaration no longer asks for a feed of a former start. It sees, and has nothing: its resources are gone.
+    /// Retires a feed of a previous run that is no longer configured. It is reported as healthy and empty, so its
+    /// resources are removed.
     pub(crate) fn retire(&mut self, feed: &str) {
         self.has_turned |= self.retired.insert(feed.to_owned());
     }
 
-    /// Nobody makes a listing any more. What it has found stays, and turns UNKNOWN.
+    /// Records that a scope is no longer listed. Its resources stay and become UNKNOWN.
     pub(crate) fn withdraw(&mut self, scope: &Scope) {
         if let Some(shelf) = self.shelves.get_mut(scope) {
             (shelf.is_asked, shelf.trouble, shelf.unmeasured) = (false, None, None);
@@ -118,7 +121,7 @@ impl Inventory {
         }
     }
 
-    /// Takes in a metric that was asked for.
+    /// Stores a queried metric.
     pub(crate) fn read(
         &mut self,
         id: &ResourceId,
@@ -132,7 +135,7 @@ impl Inventory {
         }
     }
 
-    /// Lets time pass: a listing without an answer for too long is blind.
+    /// Updates the status of each feed: a listing without a response for too long is unavailable.
     pub(crate) fn look_at_sights(&mut self, ttl: Duration) {
         for (scope, shelf) in self.shelves.iter_mut().filter(|(_, shelf)| shelf.is_feed) {
             let unasked = || {
@@ -141,9 +144,10 @@ impl Inventory {
                     (Some(Some(Some(Err(trouble)))), _) | (None, Some(trouble)) => {
                         trouble.to_string()
                     }
-                    (None | Some(Some(None)), _) => "the cloud has not answered yet".to_owned(),
+                    (None | Some(Some(None)), _) => "the cloud provider has not responded yet".to_owned(),
                     (Some(_), _) => format!(
-                        "the cloud no longer offers {scope}; to forget it, list the accounts and regions that remain"
+                        "the cloud provider no longer offers {scope}; to remove its resources, list the \
+                         remaining accounts and regions explicitly"
                     ),
                 }
             };
@@ -153,7 +157,7 @@ impl Inventory {
         }
     }
 
-    /// Whether an account has anything in a region.
+    /// Returns true if the scope's account has any resources in its region.
     pub(crate) fn is_populated(&self, scope: &Scope) -> bool {
         let from = self.shelves.range(Scope::new(&scope.account, &scope.region, "")..);
         let mut beside = from.take_while(|(other, _)| {
@@ -162,7 +166,7 @@ impl Inventory {
         beside.any(|(_, shelf)| !shelf.members.is_empty())
     }
 
-    /// Whether not everything has been asked once yet.
+    /// Returns true until every listing has been attempted once.
     pub(crate) fn is_opening(&self) -> bool {
         let Some(accounts) = &self.accounts else { return self.no_accounts.is_none() };
         accounts.values().any(Option::is_none) || self.shelves.values().any(Shelf::is_opening)

@@ -1,4 +1,4 @@
-//! One listing between two rounds: what it has found, and how well it goes.
+//! State of one listing between rounds: its resources and its errors.
 
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
@@ -8,30 +8,32 @@ use tokio::time::Instant;
 
 use crate::{Scope, Trouble, metrics::Meters};
 
-/// The shards give up on a feed that has said nothing for a minute, and then know no reason. This is sooner.
+/// Timeout for the first response. Shorter than the minute after which the shards give up on a silent feed without
+/// knowing the reason.
 const FIRST_ANSWER: Duration = Duration::from_secs(45);
 
-/// See the module.
+/// Resources, errors and cost of one listing.
 #[derive(Debug)]
 pub(crate) struct Shelf {
     pub(super) members: BTreeSet<ResourceId>,
-    /// Whether the shards may have resources of it. Most listings are empty, and the shards hear nothing of those.
+    /// True if the shards may have resources from this listing. Most listings are empty and are never reported to the
+    /// shards.
     pub(super) is_feed: bool,
-    /// Whether a round has ever passed without trouble.
+    /// True once a round has succeeded.
     has_worked: bool,
-    /// Whether somebody makes the listing.
+    /// True while a task polls this listing.
     pub(crate) is_asked: bool,
     pub(super) began: Instant,
     pub(super) answered: Option<Instant>,
-    /// What is wrong, and in how many rounds in a row something was.
+    /// The last error and the number of consecutive failed rounds.
     pub(super) trouble: Option<(Trouble, u32)>,
     pub(crate) sight: Sight,
-    /// Calls and dollars of a round, and the time until the next.
+    /// Calls and US dollars per round, and the time until the next round.
     pub(crate) round: (u64, f64, Duration),
     pub(crate) meters: Arc<Meters>,
-    /// Whether a former start has paid for metrics.
+    /// True if a previous run has already paid for metrics.
     pub(crate) has_inherited_metrics: bool,
-    /// Why its metrics are not read.
+    /// The error of the last metrics query, if it failed.
     pub(crate) unmeasured: Option<Trouble>,
 }
 
@@ -61,17 +63,17 @@ impl Shelf {
         self.trouble = trouble.map(|trouble| (trouble, rounds.saturating_add(1)));
     }
 
-    /// Whether its first round is still under way.
+    /// Returns true while the first round is in progress.
     pub(crate) fn is_opening(&self) -> bool {
         self.is_asked && self.answered.is_none() && self.trouble.is_none()
     }
 
-    /// Whether it has resources, or was found to have none, and nothing is wrong.
+    /// Returns true if the listing has had a response and its feed is available.
     pub(crate) fn works(&self) -> bool {
         self.answered.is_some() && !matches!(self.sight, Sight::Blind(_))
     }
 
-    /// What people should know. One round that fails is nothing to them.
+    /// Returns the error to show to users. A single failed round of a listing that has worked before is not reported.
     pub(crate) fn complaint(&self) -> Option<String> {
         match (&self.sight, &self.trouble) {
             (Sight::Blind(reason), _) if !self.members.is_empty() => Some(reason.clone()),
@@ -82,7 +84,7 @@ impl Shelf {
         }
     }
 
-    /// Whether it sees by now. `unasked` says why nobody makes the listing.
+    /// Computes the current feed status. `unasked` gives the reason if no task polls the listing.
     pub(super) fn sight_now(
         &self,
         scope: &Scope,
@@ -91,7 +93,7 @@ impl Shelf {
     ) -> Sight {
         let (since, limit) =
             self.answered.map_or((self.began, ttl.min(FIRST_ANSWER)), |at| (at, ttl));
-        // An empty listing may be made seldom.
+        // An empty listing may be polled infrequently.
         let has_nothing_to_lose = self.answered.is_some() && self.members.is_empty();
         if has_nothing_to_lose {
             return Sight::Sees;
@@ -101,7 +103,7 @@ impl Shelf {
             _ if since.elapsed() < limit => Sight::Opening,
             _ if !self.is_asked => Sight::Blind(unasked()),
             Some((trouble, _)) => Sight::Blind(trouble.to_string()),
-            None => Sight::Blind(format!("{}: no answer for {}", scope.place(), Millis::of(limit))),
+            None => Sight::Blind(format!("{}: no response for {}", scope.place(), Millis::of(limit))),
         }
     }
 }

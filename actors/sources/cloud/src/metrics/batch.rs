@@ -1,4 +1,4 @@
-//! What is asked for in one call, and what becomes of the answer.
+//! Batches metric queries and converts their results.
 
 use std::collections::{BTreeMap, HashMap};
 
@@ -9,72 +9,72 @@ use crate::source::Cloud;
 
 const MINUTES_5: Millis = Millis::from_secs(300);
 const HOUR: Millis = Millis::from_secs(3_600);
-/// Points that are younger still change.
+/// Data points younger than this may still change.
 const SETTLED: Millis = Millis::from_secs(120);
-/// A peak of fewer hours says too little.
+/// Minimum number of hourly data points for a meaningful peak.
 const FEWEST_HOURS: usize = 72;
 
-/// How one of our metrics follows from a cloud's series.
+/// Defines how a Bellwether metric is derived from a provider's time series.
 #[derive(Debug, Clone, Copy)]
 pub struct Gauge {
-    /// The classes of [`Meter`] that have it.
+    /// The [`Meter`] classes that have this metric.
     pub classes: &'static [&'static str],
     /// One of [`names`].
     pub metric: &'static str,
-    /// What is added up.
+    /// The series to sum.
     pub series: &'static [Series],
-    /// Makes the metric of that sum and [`Meter::capacity`].
+    /// Computes the metric from that sum and [`Meter::capacity`].
     pub value: fn(f64, Option<f64>) -> Option<f64>,
 }
 
-/// One series of a cloud.
+/// A provider's time series.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub struct Series {
-    /// Its name there.
+    /// The provider's metric name.
     pub name: &'static str,
-    /// Whether a point is the sum over its step, of which a rate is wanted. Otherwise it is the mean.
+    /// True if a data point is a sum over its step, to be converted to a rate; otherwise it is an average.
     pub is_sum: bool,
 }
 
-/// How the metrics of one resource are asked for.
+/// Identifies a resource in metric queries.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct Meter {
-    /// Which gauges it has.
+    /// Selects the [`Gauge`] entries that apply.
     pub class: &'static str,
-    /// What the cloud's metrics call it.
+    /// The resource's id in the provider's metrics API.
     pub handle: String,
-    /// Only those of one group can be asked for together.
+    /// Only resources in the same group can be queried together.
     pub group: String,
-    /// What a share is of, such as the bytes of a database's storage.
+    /// The total that a percentage refers to, such as a database's storage in bytes.
     pub capacity: Option<f64>,
-    /// Whether it is a machine, whose peak is of interest.
+    /// True for instances, whose peak CPU usage is tracked.
     pub has_peak: bool,
 }
 
-/// One batch: each of the series, for each of the resources.
+/// One batch: each of the series for each of the resources.
 #[derive(Debug, Clone)]
 pub struct Asked {
     /// The resources, all of one class and group.
     pub meters: Vec<Meter>,
-    /// How many more of the class are there that nobody watches.
+    /// Number of further resources of this class that are not monitored.
     pub unwatched: usize,
     /// The series.
     pub series: Vec<Series>,
-    /// When the first point begins.
+    /// Start of the first data point.
     pub from: WallTime,
-    /// When the last one ends.
+    /// End of the last data point.
     pub to: WallTime,
-    /// How long a point lasts: five minutes or an hour.
+    /// Duration of a data point: five minutes or one hour.
     pub step: Millis,
 }
 
-/// The points by the places of resource and series in what was [`Asked`].
+/// Data points by the resource index and series index in an [`Asked`].
 pub type Points = HashMap<(usize, usize), Vec<f64>>;
 
-/// What a round asks for.
+/// The statistic that a round collects.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Round {
-    /// The means since the last round.
+    /// Averages since the last round.
     Means,
     /// [`names::CPU_PEAK`].
     Peaks,
@@ -85,12 +85,12 @@ pub(crate) enum Round {
 pub(crate) struct Meters {
     watched: BTreeMap<(&'static str, String), Vec<(ResourceId, Meter)>>,
     unwatched: BTreeMap<&'static str, usize>,
-    /// What a round of each kind costs.
+    /// Estimated cost of one round of each kind.
     pub(crate) means: Quote,
     pub(crate) peaks: Quote,
 }
 
-/// A batch with what is needed to understand its answer.
+/// A query and the data needed to interpret its result.
 pub(super) struct Batch {
     pub(super) asked: Asked,
     ids: Vec<ResourceId>,
@@ -99,7 +99,7 @@ pub(super) struct Batch {
 }
 
 impl Gauge {
-    /// One that is its series as they are.
+    /// Creates a metric that is the plain sum of its series.
     #[must_use]
     pub const fn new(
         classes: &'static [&'static str],
@@ -109,7 +109,7 @@ impl Gauge {
         Self { classes, metric, series, value: |sum, _| Some(sum) }
     }
 
-    /// The same, converted.
+    /// Sets the conversion that is applied to the sum.
     #[must_use]
     pub const fn by(self, value: fn(f64, Option<f64>) -> Option<f64>) -> Self {
         Self { value, ..self }
@@ -117,13 +117,13 @@ impl Gauge {
 }
 
 impl Series {
-    /// One whose mean is wanted.
+    /// A series whose average is used.
     #[must_use]
     pub const fn mean(name: &'static str) -> Self {
         Self { name, is_sum: false }
     }
 
-    /// One that counts, of which the rate a second is wanted.
+    /// A series of sums, which is converted to a rate per second.
     #[must_use]
     pub const fn sum(name: &'static str) -> Self {
         Self { name, is_sum: true }
@@ -131,7 +131,7 @@ impl Series {
 }
 
 impl Meters {
-    /// Adds the meter of a resource, with its id if it is watched.
+    /// Adds a resource, with its id if it is monitored.
     pub(crate) fn add(&mut self, meter: Option<Meter>, id: Option<&ResourceId>) {
         match (meter, id) {
             (Some(meter), Some(id)) => self
@@ -144,7 +144,7 @@ impl Meters {
         }
     }
 
-    /// The same, with what its rounds cost.
+    /// Fills in the estimated cost of each kind of round.
     pub(crate) fn quoted(self, cloud: &Cloud) -> Self {
         let quote = |round| {
             self.batches(cloud, round, Millis(0))
@@ -155,7 +155,7 @@ impl Meters {
         Self { means: quote(Round::Means), peaks: quote(Round::Peaks), ..self }
     }
 
-    /// The batches of a round that comes once in a period.
+    /// Returns the batches for a round that runs once per `period`.
     pub(super) fn batches(&self, cloud: &Cloud, round: Round, period: Millis) -> Vec<Batch> {
         let (from, to, step) = window(cloud.clock.now(), round, period);
         let mut batches = Vec::new();
@@ -190,7 +190,8 @@ fn gauges(cloud: &Cloud, class: &str, round: Round) -> Vec<&'static Gauge> {
     }
 }
 
-/// Closed steps that cover the period. Clouds charge by series, so more points cost nothing.
+/// Returns a window of completed steps that covers the period. Providers charge per series, so extra data points are
+/// free.
 fn window(now: WallTime, round: Round, period: Millis) -> (WallTime, WallTime, Millis) {
     let (span, step) = match round {
         Round::Peaks => (HOUR.times(7 * 24), HOUR),
@@ -204,7 +205,7 @@ fn window(now: WallTime, round: Round, period: Millis) -> (WallTime, WallTime, M
 }
 
 impl Batch {
-    /// Each metric of each resource; absent if a series of it has no points.
+    /// Returns each metric of each resource; `None` if one of its series has no data points.
     pub(super) fn readings(
         &self,
         points: &Points,

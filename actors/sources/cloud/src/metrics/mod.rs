@@ -1,7 +1,7 @@
-//! Metrics, which cost money: read in batches, and no more often than the budget allows.
+//! Collects billable metrics in batches, no more often than the budget allows.
 //!
-//! Invariant: rounds begin at whole periods of the clock, and a start that inherits metrics waits for the next one. So
-//! takeovers and restarts do not multiply the bill.
+//! Invariant: rounds are aligned to multiples of the period, and a run that inherits metrics waits for the next round.
+//! Takeovers and restarts therefore add no cost.
 
 mod batch;
 pub mod names;
@@ -30,40 +30,40 @@ use crate::{
     watch::guarded,
 };
 
-/// A reading is shown for so many periods.
+/// A value stays valid for this many periods.
 const HOLDS: u32 = 3;
 const LOOK: Duration = Duration::from_secs(1);
-/// The plan needs to know all resources. A listing that hangs delays the first round by so long.
+/// The plan needs all resources. A hanging listing delays the first round by at most this long.
 const FIRST_PLAN: Duration = Duration::from_secs(120);
-/// A batch that has failed is tried again if it was free or money is left, at last after so long.
+/// Maximum backoff for a failed batch, which is retried if it was free or the budget allows.
 const AGAIN: Duration = Duration::from_secs(300);
 
-/// What metrics have cost on one day. The plan keeps the budget only for as long as the resources stay the same.
+/// Tracks today's spend on metrics. The plan alone stays within the budget only while the resources do not change.
 #[derive(Debug, Default)]
 pub(crate) struct Purse(Mutex<Option<(Day, f64)>>);
 
 impl Purse {
-    /// Whether so much is left beyond all that the plan needs in a day.
+    /// Returns true if `dollars` are left in addition to the plan's full daily cost.
     fn can_spare(&self, cloud: &Cloud, dollars: f64) -> bool {
         let planned = plan(cloud, &cloud.inventory.read()).daily.dollars;
         let spent = self.0.lock().map_or(0.0, |(_, spent)| spent);
         spent + planned + dollars <= cloud.settings.metrics.usd_per_day
     }
 
-    /// Takes money out, unless today's is spent. A negative amount is given back.
+    /// Records spend, or fails if today's budget is exhausted. A negative amount is a refund.
     fn pay(&self, cloud: &Cloud, dollars: f64) -> Result<(), Trouble> {
         let (today, mut purse) = (Day::of(cloud.clock.now()), self.0.lock());
         let spent =
             purse.filter(|(day, _)| *day == today).map_or(0.0, |(_, spent)| spent) + dollars;
         if rounded(spent) > cloud.settings.metrics.usd_per_day {
-            return Err(Trouble::new(Cause::Refused, "today's `metrics.usd_per_day` is spent"));
+            return Err(Trouble::new(Cause::Refused, "today's budget (`metrics.usd_per_day`) is exhausted"));
         }
         *purse = Some((today, spent));
         Ok(())
     }
 }
 
-/// What a source does in a day, by what it has found.
+/// Computes the daily plan of a source from its current inventory.
 #[expect(clippy::cast_precision_loss, reason = "a round has few calls")]
 pub(crate) fn plan(cloud: &Cloud, inventory: &Inventory) -> Plan {
     let shelves = || inventory.shelves.values();
@@ -80,7 +80,7 @@ pub(crate) fn plan(cloud: &Cloud, inventory: &Inventory) -> Plan {
     )
 }
 
-/// Reads metrics for as long as it is polled.
+/// Collects metrics until dropped.
 pub(crate) async fn run(cloud: &Arc<Cloud>) {
     let (began, mut last) = (
         Instant::now(),
@@ -128,7 +128,7 @@ pub(crate) async fn run(cloud: &Arc<Cloud>) {
     }
 }
 
-/// One round of one listing. The next one ends it.
+/// Runs one round for one listing. The next round cancels it.
 async fn read(
     cloud: Arc<Cloud>,
     scope: Scope,
@@ -182,7 +182,8 @@ async fn read(
     }
 }
 
-/// An answer that was lost may have been charged, and so were the calls of a batch before the one that was throttled.
+/// Returns true if the failed batch was certainly not billed. A lost response may have been, as were the calls of a
+/// batch that preceded a throttled one.
 fn was_free(cause: Cause, quote: Quote) -> bool {
     match cause {
         Cause::Credentials | Cause::Denied => true,
@@ -191,7 +192,7 @@ fn was_free(cause: Cause, quote: Quote) -> bool {
     }
 }
 
-/// For how long a reading of a former start holds, once the plan is known.
+/// Lifetime of a value inherited from a previous run, once the plan is known.
 fn inherited_life(cloud: &Cloud, plan: &Plan, name: &str) -> Duration {
     let period = if name == names::CPU_PEAK { plan.has_peaks.then_some(DAY) } else { plan.period };
     period.filter(|_| cloud.settings.metrics.wants(name)).unwrap_or_default() * HOLDS

@@ -1,22 +1,22 @@
-//! The metrics that mean the same in all clouds.
+//! Names of the metrics that have the same meaning in all clouds.
 
 use model::Metrics;
 
-/// Share of the processors' time in use.
+/// CPU usage in percent.
 pub const CPU: &str = "cpu_usage_percent";
-/// The highest hourly mean of [`CPU`] in the last seven days.
+/// Highest hourly average of [`CPU`] in the last seven days.
 pub const CPU_PEAK: &str = "cpu_peak_percent";
-/// Share of the memory in use.
+/// Memory usage in percent.
 pub const MEMORY: &str = "memory_usage_percent";
-/// Bytes received and sent a second.
+/// Bytes received and sent per second.
 pub const NETWORK: &str = "network_io_bytes_per_sec";
-/// Bytes read and written a second.
+/// Bytes read and written per second.
 pub const DISK_IO: &str = "disk_io_bytes_per_sec";
-/// Share of a database's storage in use.
+/// Storage usage of a database in percent.
 pub const DISK: &str = "disk_usage_percent";
 /// Open connections of a database.
 pub const CONNECTIONS: &str = "connections";
-/// How far a replica is behind.
+/// Replication lag in seconds.
 pub const LAG: &str = "replica_lag_seconds";
 
 pub(crate) const ALL: [&str; 8] = [CPU, CPU_PEAK, MEMORY, NETWORK, DISK_IO, DISK, CONNECTIONS, LAG];

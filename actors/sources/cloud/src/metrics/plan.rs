@@ -1,4 +1,4 @@
-//! How often metrics can be read for the money.
+//! Computes how often metrics can be read within the budget.
 
 use std::{iter::Sum, ops::Add, time::Duration};
 
@@ -7,35 +7,36 @@ use model::{Millis, cost::money};
 use crate::declared::Metering;
 
 pub(super) const DAY: Duration = Duration::from_secs(86_400);
-/// Periods in minutes. A few more resources do not move it.
+/// Candidate periods in minutes. The steps are coarse so that a few more resources do not change the period.
 const LADDER: [u64; 12] = [1, 2, 5, 10, 15, 30, 60, 120, 180, 360, 720, 1_440];
 
-/// What something costs.
+/// A cost estimate.
 #[derive(Debug, Clone, Copy, Default, PartialEq)]
 pub struct Quote {
-    /// Calls.
+    /// Number of API calls.
     pub calls: f64,
     /// US dollars at list prices, without free tiers.
     pub dollars: f64,
 }
 
-/// What a source does in a day.
+/// The daily metrics schedule of a source, and its cost.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub(crate) struct Plan {
-    /// How often means are read, if at all.
+    /// How often averages are read, if at all.
     pub(crate) period: Option<Duration>,
-    /// Whether peaks are, once a day.
+    /// True if peaks are read (once a day).
     pub(crate) has_peaks: bool,
-    /// All that it spends, listings included.
+    /// Total daily cost, including listings.
     pub(crate) daily: Quote,
-    /// What it would take to read means once a day, if the money does not suffice even for that.
+    /// Cost of reading averages once a day, if even that exceeds the budget.
     least: Option<f64>,
-    /// What it would take to read them as often as is wanted.
+    /// Daily cost at the configured interval.
     most: f64,
 }
 
 impl Plan {
-    /// The shortest period that keeps the budget. `fixed` is spent a day in any case; `means` and `peaks` each round.
+    /// Chooses the shortest period that fits the budget. `fixed` is a daily cost; `means` and `peaks` are costs per
+    /// round.
     pub(crate) fn new(wanted: &Metering, fixed: Quote, means: Quote, peaks: Quote) -> Self {
         if wanted.usd_per_day == 0.0 || means.calls + peaks.calls == 0.0 {
             return Self { daily: fixed, ..Self::default() };
@@ -59,21 +60,22 @@ impl Plan {
         }
     }
 
-    /// What people should change.
+    /// Returns a warning if the budget is too small to read any metrics.
     pub(crate) fn complaint(&self) -> Option<String> {
         let least = money(self.least? + 0.005);
         Some(format!(
-            "metrics are not read: once a day needs {least} USD; raise `metrics.usd_per_day`, or set it to 0"
+            "metrics are not read: reading them once a day costs {least} USD; raise `metrics.usd_per_day`, or \
+             set it to 0"
         ))
     }
 
-    /// For people, while all is well.
+    /// Describes the plan in the status message of a healthy source.
     pub(crate) fn told(&self, wanted: &Metering) -> String {
         match self.period.map(Millis::of) {
             None => "no metrics are read".to_owned(),
             Some(period) if period == wanted.every => format!("metrics every {period}"),
             Some(period) => format!(
-                "metrics every {period} to keep `metrics.usd_per_day`; every {} would cost {} USD a day",
+                "metrics every {period} to stay within `metrics.usd_per_day`; every {} would cost {} USD a day",
                 wanted.every,
                 money(self.most)
             ),
@@ -82,7 +84,7 @@ impl Plan {
 }
 
 impl Quote {
-    /// The same, once in each period for a day.
+    /// Scales the cost of one round to a day with one round per `period`.
     pub(crate) fn daily(self, period: Duration) -> Self {
         let times = DAY.as_secs_f64() / period.as_secs_f64();
         Self { calls: self.calls * times, dollars: self.dollars * times }
@@ -107,7 +109,7 @@ impl Sum for Quote {
 mod tests {
     use super::*;
 
-    /// 10,000 instances with five series each, at a cent for a thousand.
+    /// 10,000 instances with five series each, at one cent per thousand series.
     fn plan(usd_per_day: f64) -> Plan {
         let wanted = Metering { usd_per_day, ..Metering::default() };
         let (means, peaks) =
@@ -132,7 +134,7 @@ mod tests {
     #[test]
     fn a_budget_that_buys_nothing_is_told_unless_it_is_zero() {
         assert_eq!((plan(0.1).period, plan(0.1).daily), (None, Quote::default()));
-        assert!(plan(0.1).complaint().unwrap().contains("needs 0.5"));
+        assert!(plan(0.1).complaint().unwrap().contains("costs 0.5"));
         assert_eq!((plan(0.0).period, plan(0.0).complaint()), (None, None));
     }
 }
