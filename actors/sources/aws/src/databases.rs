@@ -1,4 +1,4 @@
-//! Instances of RDS, those of Aurora included.
+//! RDS DB instances, including Aurora.
 
 use aws_sdk_rds::{
     Client,
@@ -19,19 +19,19 @@ pub(crate) async fn list(session: &Session, caller: &Caller) -> Result<Listing, 
     all.iter().map(|database| thing(caller, database)).collect::<Result<_, _>>().map(Listing::of)
 }
 
-/// The status is free text; these are those that the user guide lists.
+/// Maps a DB instance status to health. The status is free text; these are the values in the RDS user guide.
 fn row(status: &str) -> State {
     match status {
-        "storage-full" => State::critical("its storage is full"),
+        "storage-full" => State::critical("DB instance storage is full; increase the allocated storage"),
         "failed" | "restore-error" | "insufficient-capacity" => {
-            State::critical(format!("it is {status}"))
+            State::critical(format!("DB instance status is {status}"))
         }
         _ if status.starts_with("incompatible-") || status.starts_with("inaccessible-") => {
-            State::critical(format!("it is {status}"))
+            State::critical(format!("DB instance status is {status}"))
         }
-        "upgrade-failed" | "upgrade_failed" => State::warning("its upgrade has failed"),
-        "maintenance" => State::maintenance("AWS applies maintenance"),
-        "upgrading" | "rebooting" => State::maintenance(format!("it is {status}")),
+        "upgrade-failed" | "upgrade_failed" => State::warning("DB instance upgrade failed"),
+        "maintenance" => State::maintenance("RDS is applying a maintenance update"),
+        "upgrading" | "rebooting" => State::maintenance(format!("DB instance is {status}")),
         "available"
         | "stopped"
         | "stopping"
@@ -54,20 +54,20 @@ fn row(status: &str) -> State {
     }
 }
 
-/// A replica that no longer replicates is `available` all the same.
+/// Health of replication. A read replica stays `available` after its replication has stopped.
 fn replication(info: &DbInstanceStatusInfo) -> State {
     let why = info.message().map(|message| format!(": {message}")).unwrap_or_default();
     match info.status().unwrap_or_default() {
         _ if info.normal() == Some(true) => State::default(),
         "replicating" => State::default(),
         status @ ("error" | "terminated") => {
-            State::critical(format!("its replication has ended ({status}){why}"))
+            State::critical(format!("replication has failed ({status}){why}"))
         }
         status @ ("stopped"
         | "replication degraded"
         | "replication stop point set"
         | "replication stop point reached") => {
-            State::warning(format!("it is behind ({status}){why}"))
+            State::warning(format!("replica is falling behind ({status}){why}"))
         }
         other => State::strange("replication", other),
     }
@@ -93,7 +93,7 @@ fn thing(caller: &Caller, database: &DbInstance) -> Result<Thing, Trouble> {
     };
     let capacity = database.allocated_storage().map(|size| f64::from(size) * GIB);
     thing.usage = if status == "stopped" { Usage::Stopped } else { Usage::Used };
-    // These are listed here, and have their metrics elsewhere.
+    // The RDS API lists these engines, but their metrics are in other namespaces.
     let is_foreign = matches!(database.engine(), Some("docdb" | "neptune"));
     thing.meter = (status != "stopped" && !is_foreign).then(|| Meter {
         class,
@@ -143,7 +143,7 @@ mod tests {
             ("maintenance", String::new(), Maintenance, "maintenance"),
             ("upgrading", String::new(), Maintenance, "upgrading"),
             ("available", info(true, "replicating"), Healthy, "available"),
-            ("available", info(false, "error"), Critical, "replication has ended"),
+            ("available", info(false, "error"), Critical, "replication has failed"),
             ("available", info(false, "stopped"), Warning, "behind"),
             ("defragmenting", String::new(), Unknown, "\"defragmenting\""),
         ];

@@ -1,4 +1,4 @@
-//! What an `aws` source declares.
+//! Configuration of an `aws` source.
 
 use cloud::{
     declared::{self, Common, MOST_ACCOUNTS, any_text},
@@ -18,7 +18,7 @@ pub(crate) struct Declaration {
     pub(crate) common: Common,
 }
 
-/// How an account is entered.
+/// The IAM role used to access an account.
 #[derive(Debug, Clone, Deserialize)]
 pub(crate) struct Role {
     pub(crate) role_arn: String,
@@ -27,23 +27,24 @@ pub(crate) struct Role {
 
 impl Check for Declaration {
     const NAME: &'static str = "aws";
-    const ABOUT: &'static str = "Accounts of Amazon Web Services: finds their resources, and says how they are and what they cost.";
+    const ABOUT: &'static str = "Discovers resources in AWS accounts and reports their health and cost.";
     const KEYS: &'static [Key] = &[
         Key::new(
             "accounts",
             Takes::List(
                 MOST_ACCOUNTS,
                 &Takes::Object(&[
-                    Key::new("role_arn", Takes::Own(&ROLE), "The role to assume.").required(),
-                    Key::new("external_id", Takes::Text(1_224), "What its trust policy asks for."),
+                    Key::new("role_arn", Takes::Own(&ROLE), "ARN of the IAM role to assume.").required(),
+                    Key::new("external_id", Takes::Text(1_224), "External id required by the role's trust policy."),
                 ]),
             ),
-            "One role for each account, with `role_arn` and perhaps `external_id`; the credentials' own account if absent.",
+            "One IAM role per account, with `role_arn` and optionally `external_id`. Default: the account of the \
+             credentials.",
         ),
         Key::new(
             "profile",
             Takes::Text(200),
-            "The profile of the node's AWS configuration to take credentials from.",
+            "Profile in the node's AWS configuration to take credentials from.",
         ),
         declared::REGIONS,
         declared::WHAT,
@@ -59,19 +60,19 @@ impl Check for Declaration {
                 Key::new(
                     "export",
                     Takes::Own(&BUCKET),
-                    "Where Data Exports writes FOCUS files: `s3://BUCKET/PREFIX`.",
+                    "Location of the FOCUS files written by Data Exports: `s3://BUCKET/PREFIX`.",
                 ),
                 Key::new(
                     "region",
                     Takes::Own(&declared::REGION),
-                    "The bucket's region; us-east-1 if absent.",
+                    "Region of the bucket. Default: us-east-1.",
                 ),
                 declared::FOLDER,
                 declared::OWNER_TAG,
                 declared::REREAD,
                 declared::BUDGETS,
             ]),
-            "The bill.",
+            "Billing export and budgets.",
         ),
     ];
     const METRICS: Option<&'static [Metric]> = Some(cloud::METRICS);
@@ -91,7 +92,7 @@ impl Check for Declaration {
     }
 }
 
-/// The account of a role.
+/// Extracts the account id from a role ARN.
 pub(crate) fn account_of(arn: &str) -> Option<&str> {
     let ["arn", _, "iam", "", account, role] = arn.splitn(6, ':').collect::<Vec<_>>()[..] else {
         return None;
@@ -101,7 +102,7 @@ pub(crate) fn account_of(arn: &str) -> Option<&str> {
         .then_some(account)
 }
 
-/// The bucket and the prefix of an export.
+/// Splits an export URL into bucket and prefix.
 pub(crate) fn bucket_of(url: &str) -> Option<(&str, &str)> {
     let rest = url.strip_prefix("s3://")?;
     let (bucket, prefix) = rest.split_once('/').unwrap_or((rest, ""));
@@ -114,7 +115,7 @@ const ROLE: Form = Form {
     read: |value| {
         let arn = model::decode::text(2_000)(value)?;
         account_of(&arn).map(|_| value.clone()).ok_or_else(|| {
-            "expected a role such as arn:aws:iam::123456789012:role/monitor".to_owned()
+            "expected a role ARN such as arn:aws:iam::123456789012:role/monitor".to_owned()
         })
     },
     schema: any_text,

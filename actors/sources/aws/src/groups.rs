@@ -1,4 +1,4 @@
-//! Groups of EC2 Auto Scaling.
+//! EC2 Auto Scaling groups.
 
 use aws_sdk_autoscaling::{
     Client,
@@ -14,7 +14,7 @@ use crate::{
 };
 
 const SCALING: Service = Service { name: "autoscaling", per_second: 5.0, is_shared: false };
-/// A new group has so long to reach its minimum.
+/// Time that a new group has to reach its minimum size.
 const YOUTH: Millis = Millis::from_secs(600);
 
 pub(crate) async fn list(session: &Session, caller: &Caller) -> Result<Listing, Trouble> {
@@ -23,7 +23,7 @@ pub(crate) async fn list(session: &Session, caller: &Caller) -> Result<Listing, 
     listing.now_for_health();
     for group in groups {
         let (name, size) = (required(group.auto_scaling_group_name())?, size(&group, now));
-        // The last activity stays for weeks. It matters while the group is not as large as it should be.
+        // The last activity is retained for weeks. It matters only while the group is not at its desired capacity.
         let is_settled = Some(in_service(&group)) == group.desired_capacity();
         let last = if is_settled {
             Ok(None)
@@ -43,7 +43,7 @@ pub(crate) async fn list(session: &Session, caller: &Caller) -> Result<Listing, 
     Ok(listing)
 }
 
-/// In the units of its minimum: an instance may have a weight.
+/// Returns the healthy in-service capacity, in the units of the minimum size: instances may be weighted.
 fn in_service(group: &AutoScalingGroup) -> i32 {
     let serving = group.instances().iter().filter(|instance| {
         instance.lifecycle_state().is_some_and(|state| state.as_str() == "InService")
@@ -61,7 +61,7 @@ fn size(group: &AutoScalingGroup, now: WallTime) -> State {
     let is_young = group.created_time().is_some_and(|made| now.since(time(made)) < YOUTH);
     // Only a group that is being deleted has a status.
     if serving < least && !is_young && group.status().is_none() {
-        return State::critical(format!("{serving} in service, below its minimum of {least}"));
+        return State::critical(format!("{serving} in service, below the group's minimum size of {least}"));
     }
     State::well(format!("{serving} of {} in service", group.desired_capacity().unwrap_or(least)))
 }
@@ -69,8 +69,8 @@ fn size(group: &AutoScalingGroup, now: WallTime) -> State {
 fn activity(activity: &Activity) -> State {
     if activity.status_code().is_some_and(|code| code.as_str() == "Failed") {
         return State::warning(format!(
-            "it cannot scale: {}",
-            activity.status_message().unwrap_or("no reason is given")
+            "scaling activity failed: {}",
+            activity.status_message().unwrap_or("no reason given")
         ));
     }
     State::default()
@@ -125,9 +125,9 @@ mod tests {
         let rows = [
             (1, 1, serving, "Failed", Healthy, "1 of 1 in service"),
             (4, 4, &heavy, "Successful", Healthy, "4 of 4"),
-            (1, 1, &sick, "Successful", Critical, "0 in service, below its minimum of 1"),
+            (1, 1, &sick, "Successful", Critical, "0 in service, below the group's minimum size of 1"),
             (1, 3, serving, "InProgress", Healthy, "1 of 3"),
-            (1, 3, serving, "Failed", Warning, "cannot scale: no capacity"),
+            (1, 3, serving, "Failed", Warning, "scaling activity failed: no capacity"),
         ];
         for (least, wanted, instances, activity, status, reason) in rows {
             let group = format!(

@@ -1,5 +1,5 @@
-//! The source for Amazon Web Services: its calls, and what their answers mean. A file for each kind of resource has its
-//! listing and its rows of the table of states, which are pure functions.
+//! The AWS source. Each resource kind has a module with its API calls and the pure functions that map its states to
+//! health.
 
 mod balancers;
 mod databases;
@@ -23,10 +23,10 @@ use cloud::Http;
 
 use self::{declared::Declaration, provider::Aws};
 
-/// Accounts of Amazon Web Services.
+/// The `aws` source kind.
 pub const KIND: CheckKind = CheckKind::of::<Sources>();
 
-/// Makes sources that watch accounts.
+/// Factory for AWS sources.
 struct Sources;
 
 impl Prober for Sources {

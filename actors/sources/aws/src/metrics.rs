@@ -1,4 +1,4 @@
-//! Metrics of CloudWatch.
+//! CloudWatch metrics.
 
 use aws_sdk_cloudwatch::{
     Client,
@@ -13,9 +13,9 @@ use crate::{
 };
 
 const CLOUDWATCH: Service = Service { name: "cloudwatch", per_second: 10.0, is_shared: false };
-/// Of one call.
+/// Maximum number of queries in one `GetMetricData` call.
 pub(crate) const MOST_QUERIES: usize = 500;
-/// US dollars for each series that is asked for, whether it exists or not.
+/// US dollars per requested series, whether it exists or not.
 const PRICE: f64 = 0.01 / 1_000.0;
 const DATABASES: &[&str] = &["database", "replica", "aurora"];
 
@@ -39,7 +39,7 @@ pub(crate) const GAUGES: &[Gauge] = &[
     Gauge::new(&["database", "replica"], names::DISK, &[Series::mean("FreeStorageSpace")])
         .by(|free, all| Some((100.0 - free * 100.0 / all?).max(0.0))),
     Gauge::new(DATABASES, names::CONNECTIONS, &[Series::mean("DatabaseConnections")]),
-    // It is -1 while nothing is replicated.
+    // The lag is -1 while replication is not active.
     Gauge::new(&["replica"], names::LAG, &[Series::mean("ReplicaLag")])
         .by(|lag, _| (lag >= 0.0).then_some(lag)),
 ];
@@ -73,7 +73,7 @@ pub(crate) async fn measure(
         let place = result.id().and_then(|id| id.strip_prefix('m')?.split_once('_'));
         let place = place.and_then(|(meter, series)| meter.parse().ok().zip(series.parse().ok()));
         points
-            .entry(place.ok_or_else(|| Trouble::garbled("nobody has asked for a series"))?)
+            .entry(place.ok_or_else(|| Trouble::garbled("it contains a series that was not requested"))?)
             .or_default()
             .extend(result.values());
     }

@@ -1,4 +1,4 @@
-//! Accounts, regions and listings of AWS.
+//! Account and region discovery for AWS, and dispatch of listings.
 
 use std::sync::Arc;
 
@@ -21,7 +21,7 @@ use crate::{
 const PARTS: [Kind; 5] =
     [Kind::Instance, Kind::Volume, Kind::Balancer, Kind::Database, Kind::Group];
 
-/// See the module.
+/// The AWS provider.
 pub(crate) struct Aws {
     pub(crate) session: Session,
     pub(crate) settings: Settings,
@@ -36,10 +36,10 @@ impl Aws {
         let ask = |config: &_| aws_sdk_sts::Client::new(config).get_caller_identity().send();
         let answer = self.session.call_anywhere(caller, (STS, "GetCallerIdentity"), ask).await?;
         let is_account = |id: &String| !id.is_empty() && id.bytes().all(|c| c.is_ascii_digit());
-        answer.account.filter(is_account).ok_or_else(|| Trouble::garbled("it names no account"))
+        answer.account.filter(is_account).ok_or_else(|| Trouble::garbled("no account id"))
     }
 
-    /// Those that the account has enabled.
+    /// Returns the configured regions, or else those enabled in the account.
     async fn regions(&self, caller: &Caller) -> Result<Vec<String>, Trouble> {
         if !self.settings.regions.is_empty() {
             return Ok(self.settings.regions.clone());
@@ -55,15 +55,16 @@ impl Aws {
             .take(100)
             .map(str::to_owned)
             .collect();
-        if names.is_empty() { Err(Trouble::garbled("it names no region")) } else { Ok(names) }
+        if names.is_empty() { Err(Trouble::garbled("no regions")) } else { Ok(names) }
     }
 
-    /// The bucket is read with the node's own credentials: it is in the account that pays, which need not be watched.
+    /// Opens the export with the node's own credentials: the bucket is in the payer account, which need not be
+    /// monitored.
     async fn bucket(&self) -> Result<Export, Trouble> {
         let cost = self.settings.cost.as_ref();
         let (bucket, prefix) = cost
             .and_then(|cost| bucket_of(&cost.export))
-            .ok_or_else(|| Trouble::new(Cause::Refused, "no bucket is named"))?;
+            .ok_or_else(|| Trouble::new(Cause::Refused, "`cost.export` does not name a bucket"))?;
         let (config, own) = self.session.own().await?;
         let mut store = AmazonS3Builder::new()
             .with_bucket_name(bucket)
@@ -153,7 +154,7 @@ impl Provider for Aws {
         self.bucket().boxed()
     }
 
-    /// Exports name instances and volumes by their id or by their ARN, and all else by its ARN.
+    /// Exports identify instances and volumes by id or ARN, and all other resources by ARN.
     fn billed_as(&self, exported: &str) -> String {
         let last = cloud::json::last(exported);
         let is_ec2 =

@@ -1,7 +1,7 @@
-//! Credentials, and calls that are signed with them.
+//! AWS credentials and signed API calls.
 //!
-//! Invariant: each region assumes its roles at its own STS, so that a region that is down takes no other's credentials
-//! with it.
+//! Invariant: each region assumes roles through its own STS endpoint, so a regional outage does not affect the
+//! credentials of other regions.
 
 use std::{
     collections::{BTreeMap, HashMap},
@@ -30,21 +30,21 @@ use crate::{
 };
 
 pub(crate) const STS: Service = Service { name: "sts", per_second: 5.0, is_shared: false };
-/// Credentials are renewed so long before they expire.
+/// Credentials are refreshed this long before they expire.
 const MARGIN: Duration = Duration::from_secs(300);
-/// Those that never expire are read again after so long: somebody may have replaced them.
+/// Credentials without an expiry are reloaded at this interval, in case they were rotated.
 const LASTING: Duration = Duration::from_secs(3_600);
 
-/// See the module.
+/// Credentials and HTTP client of a source.
 pub(crate) struct Session {
     pub(crate) wire: Wire,
-    /// By account.
+    /// Roles by account id.
     pub(crate) roles: BTreeMap<String, Role>,
-    /// Where to ask what belongs to no region, one after the other.
+    /// Regions that are tried in order for calls that are not regional.
     pub(crate) homes: Vec<String>,
     pub(crate) loader: Box<dyn Fn() -> ConfigLoader + Send + Sync>,
     own: Kept<(SdkConfig, Credentials)>,
-    /// By account and region.
+    /// Assumed-role credentials by account and region.
     assumed: Mutex<HashMap<String, Arc<Kept<Credentials>>>>,
 }
 
@@ -89,7 +89,7 @@ impl Session {
         F: Future<Output = Result<T, SdkError<E, HttpResponse>>>,
     {
         let attempt = async || {
-            // STS has had its attempts.
+            // The STS call has already been retried.
             let last = |mut trouble: Trouble| {
                 trouble.cause = Cause::Refused;
                 trouble
@@ -101,7 +101,7 @@ impl Session {
         caller.call(service, attempt).await
     }
 
-    /// The same in the first region that answers.
+    /// Makes a call in the first home region in which it succeeds.
     pub(crate) async fn call_anywhere<T, E, F>(
         &self,
         caller: &Caller,
@@ -119,10 +119,10 @@ impl Session {
                 Err(trouble) => first = first.or(Some(trouble)),
             }
         }
-        Err(first.expect("there is at least one home"))
+        Err(first.expect("there is at least one home region"))
     }
 
-    /// The node's own configuration and credentials.
+    /// Returns the node's own SDK configuration and credentials.
     pub(crate) async fn own(&self) -> Result<(SdkConfig, Credentials), Trouble> {
         self.own.get(Box::pin(self.load())).await
     }
@@ -137,7 +137,7 @@ impl Session {
             CredentialsError::CredentialsNotLoaded(_) => Trouble::new(Cause::Denied, NONE),
             error => Trouble::of(Cause::Denied, "no credentials", &error),
         })?;
-        // The caller repeats calls, and `Kept` keeps credentials.
+        // `Caller` handles retries, and `Kept` caches credentials.
         let config = config
             .into_builder()
             .retry_config(RetryConfig::disabled())
@@ -155,7 +155,7 @@ impl Session {
         };
         let assume = async {
             let assumed = match self.assume(&caller.within(&caller.region), role).await {
-                // An administrator can switch off the STS of a region that is in use.
+                // An administrator can deactivate STS in a region that is in use.
                 Err(why) if why.to_string().contains("RegionDisabled") => {
                     self.assume(&caller.within(&self.homes[0]), role).await
                 }
@@ -185,7 +185,7 @@ impl Session {
             .call(STS, attempt)
             .await?
             .credentials
-            .ok_or_else(|| Trouble::garbled("it has no credentials"))?;
+            .ok_or_else(|| Trouble::garbled("AssumeRole returned no credentials"))?;
         let expiry =
             std::time::UNIX_EPOCH + Duration::from_millis(time(&keys.expiration).0.unsigned_abs());
         Ok(Credentials::new(
@@ -203,7 +203,7 @@ impl Session {
         )
     }
 
-    /// Credentials that were refused are not used again.
+    /// Invalidates credentials that were rejected.
     fn noted(&self, caller: &Caller, trouble: Trouble) -> Trouble {
         match trouble.cause {
             Cause::Credentials | Cause::Denied if self.roles.contains_key(&caller.account) => {
@@ -222,14 +222,15 @@ impl Session {
     }
 }
 
-const NONE: &str = "no credentials; give the node a role, or set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or `profile`";
+const NONE: &str = "no credentials; give the node an IAM role, or set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or `profile`";
 
 fn signed(config: &SdkConfig, region: &str, credentials: Credentials) -> SdkConfig {
     let config = config.to_builder().region(Region::new(region.to_owned()));
     config.credentials_provider(SharedCredentialsProvider::new(credentials)).build()
 }
 
-/// The node's own region says which partition it is in: China and GovCloud do not know the usual regions.
+/// Chooses the home regions. The node's region determines the partition: China and GovCloud do not have the default
+/// regions.
 fn homes(regions: &[String], named: Option<String>) -> Vec<String> {
     let mut homes: Vec<String> =
         named.filter(|named| regions.is_empty() || regions.contains(named)).into_iter().collect();

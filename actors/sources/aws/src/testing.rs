@@ -1,4 +1,4 @@
-//! A server that answers as AWS does, and a source that asks it.
+//! A mock AWS API and a source that uses it.
 
 use aws_config::BehaviorVersion;
 use aws_credential_types::Credentials;
@@ -12,7 +12,7 @@ use crate::{declared::Role, provider::Aws, session::Session};
 
 pub(crate) const ACCOUNT: &str = "123456789012";
 
-/// An answer of EC2, with the action that asks for it.
+/// Returns an action and its EC2 response.
 pub(crate) fn ec2(action: &str, set: &str, items: &str) -> (String, String) {
     let body = format!(
         "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n<{action}Response xmlns=\"http://ec2.amazonaws.com/doc/2016-11-15/\">\
@@ -21,7 +21,7 @@ pub(crate) fn ec2(action: &str, set: &str, items: &str) -> (String, String) {
     (action.to_owned(), body)
 }
 
-/// One of the other services.
+/// Returns an action and its response in the Query protocol of the other services.
 pub(crate) fn query(action: &str, list: &str, items: &str) -> (String, String) {
     let body = format!(
         "<{action}Response><{action}Result><{list}>{items}</{list}></{action}Result></{action}Response>"
@@ -29,7 +29,7 @@ pub(crate) fn query(action: &str, list: &str, items: &str) -> (String, String) {
     (action.to_owned(), body)
 }
 
-/// An error of EC2.
+/// An EC2 error response.
 pub(crate) fn error(status: u16, code: &str) -> Answer {
     let body = format!(
         "<Response><Errors><Error><Code>{code}</Code><Message>so it is</Message></Error></Errors><RequestID>1</RequestID></Response>"
@@ -37,14 +37,14 @@ pub(crate) fn error(status: u16, code: &str) -> Answer {
     Answer::new(status, body)
 }
 
-/// The one of these answers that is asked for.
+/// Selects the response for the request's action.
 pub(crate) fn among(answers: &[(String, String)], request: &Request) -> Answer {
     let found =
         answers.iter().find(|(action, _)| request.body.starts_with(&format!("Action={action}&")));
     found.map_or_else(|| error(400, "InvalidAction"), |(_, body)| Answer::new(200, body))
 }
 
-/// A source whose calls all go to a server.
+/// Creates a provider that sends all calls to `server`.
 pub(crate) fn aws(server: &Server, roles: Vec<Role>) -> Aws {
     let (mut session, url) =
         (Session::new(http(), None, roles, &["eu-west-1".to_owned()]), server.url.to_string());
@@ -61,7 +61,7 @@ pub(crate) async fn list(aws: &Aws, part: &str) -> Result<Listing, Trouble> {
     aws.list(&caller(ACCOUNT, "eu-west-1"), &Scope::new(ACCOUNT, "eu-west-1", part)).await
 }
 
-/// What a listing makes of these answers.
+/// Runs a listing against these responses.
 pub(crate) async fn listed(part: &str, answers: &[(String, String)]) -> Result<Listing, Trouble> {
     let answers = answers.to_vec();
     let server = Server::start(move |request| among(&answers, request)).await;

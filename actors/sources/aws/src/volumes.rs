@@ -1,4 +1,4 @@
-//! Volumes of EBS.
+//! EBS volumes.
 
 use std::collections::HashMap;
 
@@ -32,7 +32,7 @@ pub(crate) async fn list(session: &Session, caller: &Caller) -> Result<Listing, 
             listing
                 .gap
                 .clone()
-                .unwrap_or_else(|| Trouble::new(Cause::Passing, "its status is not reported"))
+                .unwrap_or_else(|| Trouble::new(Cause::Passing, "volume status is not reported"))
         };
         let state = row(volume, statuses.get(id).copied()).ok_or_else(unchecked);
         listing.things.push(thing(&caller.account, id, volume, state));
@@ -44,10 +44,11 @@ fn phase(volume: &Volume) -> &str {
     volume.state().map_or("", |state| state.as_str())
 }
 
-/// None if that depends on its status, and there is none. The status says nothing of a volume that has failed.
+/// Health of a volume; `None` if it depends on the status check, which is missing. The status check does not cover the
+/// `error` state.
 fn row(volume: &Volume, status: Option<&VolumeStatusItem>) -> Option<State> {
     Some(match phase(volume) {
-        "error" => State::critical("its hardware has failed; restore it from a snapshot"),
+        "error" => State::critical("the volume's underlying hardware has failed; restore it from a snapshot"),
         "in-use" => State::well("in use").and(check(status?)),
         "available" => State::well("not attached").and(check(status?)),
         phase @ ("creating" | "deleting") => State::well(phase),
@@ -66,13 +67,13 @@ fn check(status: &VolumeStatusItem) -> State {
     let odd = odd.map(|(name, status)| format!(": {name} is {status}")).next().unwrap_or_default();
     match info.and_then(|info| info.status()).map_or("", |status| status.as_str()) {
         "ok" => State::default(),
-        "impaired" => State::critical(format!("it is impaired{odd}")),
-        // It is slower while it loads its snapshot.
+        "impaired" => State::critical(format!("volume is impaired{odd}")),
+        // Reduced performance is expected while a volume is initialized from a snapshot.
         "warning" if details.contains(&("initialization-state", "initializing")) => {
             State::default()
         }
-        "warning" => State::warning(format!("it is slower than it should be{odd}")),
-        "insufficient-data" => State::unknown("AWS has too little data for its status check"),
+        "warning" => State::warning(format!("volume performance is below expectations{odd}")),
+        "insufficient-data" => State::unknown("insufficient data for the volume status check"),
         other => State::strange("status", other),
     }
 }
@@ -160,7 +161,7 @@ mod tests {
                 Healthy,
                 "in use",
             ),
-            ("in-use", Some(("insufficient-data", String::new())), Unknown, "too little data"),
+            ("in-use", Some(("insufficient-data", String::new())), Unknown, "insufficient data"),
             ("in-use", Some(("molten", String::new())), Unknown, "\"molten\""),
             ("in-use", None, Unknown, "not reported"),
             ("hibernating", None, Unknown, "\"hibernating\""),

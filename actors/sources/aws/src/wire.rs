@@ -1,7 +1,7 @@
-//! Between the SDK and the network: the source's own HTTP client and clock, and what errors mean.
+//! Connects the AWS SDK to the source's HTTP client and clock, and classifies SDK errors.
 //!
-//! Invariant: the SDK sees an XML answer only if it is whole and the one that was asked for. It would take a list that
-//! breaks off for a shorter one.
+//! Invariant: the SDK gets an XML response only if it is complete and matches the request. The SDK would parse a
+//! truncated list as a shorter one.
 
 use std::{
     error::Error,
@@ -22,11 +22,11 @@ use aws_smithy_types::DateTime;
 use cloud::{Cause, Http, Reply, Trouble};
 use model::WallTime;
 
-/// See the module.
+/// HTTP client and time source for the SDK.
 #[derive(Debug, Clone)]
 pub(crate) struct Wire {
     pub(crate) http: Http,
-    /// The SDK gives a machine's metadata service a second.
+    /// Timeout override; the SDK allows the instance metadata service one second.
     pub(crate) patience: Option<Duration>,
 }
 
@@ -52,7 +52,7 @@ impl HttpConnector for Wire {
     }
 }
 
-/// Signatures have the cloud's time, so that they are accepted although this node's clock is off.
+/// Signatures use AWS's time, so that they are accepted even if the local clock is skewed.
 impl TimeSource for Wire {
     fn now(&self) -> SystemTime {
         SystemTime::UNIX_EPOCH + Duration::from_millis(self.http.clock.now().0.unsigned_abs())
@@ -62,7 +62,7 @@ impl TimeSource for Wire {
 impl Wire {
     async fn send(&self, request: HttpRequest) -> Result<HttpResponse, Trouble> {
         let wrong =
-            |error: &(dyn Error + 'static)| Trouble::of(Cause::Refused, "no request", error);
+            |error: &(dyn Error + 'static)| Trouble::of(Cause::Refused, "cannot build the request", error);
         let method = request.method().parse().map_err(|error| wrong(&error))?;
         let body = request.body().bytes().unwrap_or_default();
         let mut sent =
@@ -81,12 +81,12 @@ impl Wire {
     }
 }
 
-/// What a request of the query protocol asks for.
+/// Extracts the action from a Query protocol request.
 fn action(body: &[u8]) -> Option<&str> {
     str::from_utf8(body).ok()?.strip_prefix("Action=")?.split('&').next()
 }
 
-/// The status that an answer should have had.
+/// Returns the effective status of a response: a 2xx response with an error body counts as 500.
 fn status(action: Option<&str>, reply: &Reply) -> Result<u16, Trouble> {
     let Some(action) = action.filter(|_| (200..300).contains(&reply.status)) else {
         return Ok(reply.status);
@@ -96,11 +96,11 @@ fn status(action: Option<&str>, reply: &Reply) -> Result<u16, Trouble> {
     match () {
         () if ends(&format!("{action}Response")) => Ok(reply.status),
         () if ends("Response") || ends("ErrorResponse") => Ok(500),
-        () => Err(Trouble::garbled("it is cut off, or not from AWS")),
+        () => Err(Trouble::garbled("truncated, or not from AWS")),
     }
 }
 
-/// What an error of the SDK means.
+/// Converts and classifies an SDK error.
 pub(crate) fn trouble<E: ProvideErrorMetadata + Error + 'static>(
     http: &Http,
     error: &SdkError<E, HttpResponse>,
@@ -109,7 +109,7 @@ pub(crate) fn trouble<E: ProvideErrorMetadata + Error + 'static>(
         let mut causes =
             std::iter::successors(Some(error as &(dyn Error + 'static)), |error| (*error).source());
         let ours = causes.find_map(|error| error.downcast_ref::<Trouble>());
-        return ours.cloned().unwrap_or_else(|| Trouble::of(Cause::Refused, "no request", error));
+        return ours.cloned().unwrap_or_else(|| Trouble::of(Cause::Refused, "cannot build the request", error));
     };
     let (status, pause) =
         (response.status().as_u16(), http.retry_after(response.headers().get("retry-after")));
@@ -118,7 +118,7 @@ pub(crate) fn trouble<E: ProvideErrorMetadata + Error + 'static>(
             Trouble::said(cause(code, status, pause), code, error.message().unwrap_or_default())
         }
         None if response.status().is_success() => {
-            Trouble::of(Cause::Passing, "the answer makes no sense", error)
+            Trouble::of(Cause::Passing, "invalid response", error)
         }
         None => Trouble::said(Cause::of_status(status, pause), &format!("HTTP {status}"), ""),
     }
@@ -131,7 +131,7 @@ fn cause(code: &str, status: u16, pause: Option<Duration>) -> Cause {
         | "RequestThrottled"
         | "TooManyRequests"
         | "SlowDown" => Cause::Throttled(pause),
-        // The last four also say that the clock is off, which the answer has corrected by now.
+        // The last four can also indicate clock skew, which the response's `Date` has already corrected.
         "ExpiredToken"
         | "InvalidClientTokenId"
         | "UnrecognizedClient"
@@ -145,7 +145,7 @@ fn cause(code: &str, status: u16, pause: Option<Duration>) -> Cause {
     }
 }
 
-/// A time of the SDK.
+/// Converts an SDK timestamp.
 pub(crate) fn time(time: &DateTime) -> WallTime {
     WallTime(time.secs().saturating_mul(1_000))
 }

@@ -1,4 +1,5 @@
-//! Lists of EC2. One zone that is down fails the list of its whole region, so the others are then asked one by one.
+//! Paginated EC2 lists. An outage of one Availability Zone fails the list for the whole region, so the zones are then
+//! listed individually.
 
 use aws_sdk_ec2::types::{Filter, Tag};
 use cloud::{Caller, Cause, Listing, Pages, Service, Trouble};
@@ -6,13 +7,13 @@ use futures_util::future::join_all;
 
 use crate::session::Session;
 
-/// AWS refills 20 calls a second for each action.
+/// AWS refills the token bucket of each action at 20 calls per second.
 pub(crate) const EC2: Service = Service { name: "ec2", per_second: 10.0, is_shared: false };
 
-/// What a page asks for: its token, and a zone or none.
+/// Parameters of a page request: the next token and an optional zone filter.
 pub(crate) type Page = (Option<String>, Option<Vec<Filter>>);
 
-/// All items of a list. Zones that do not answer are a gap of the listing.
+/// Lists all items. If some zones fail, the listing is marked as partial.
 pub(crate) async fn list<T, F>(
     session: &Session,
     caller: &Caller,
@@ -22,7 +23,7 @@ pub(crate) async fn list<T, F>(
 where
     F: Future<Output = Result<(Vec<T>, Option<String>), Trouble>>,
 {
-    // After a gap the list of the whole region would only fail again.
+    // Once the listing is partial, a region-wide call would only fail again.
     let whole = match &listing.gap {
         Some(gap) => Err(gap.clone()),
         None => all(&page, None).await,
@@ -45,7 +46,7 @@ where
     Ok(lists.filter_map(|list| listing.part(list).ok()).flatten().collect())
 }
 
-/// All items of a list in one zone, or in all.
+/// Lists all items in one zone, or in the whole region.
 pub(crate) async fn all<T, F>(
     page: &impl Fn(Page) -> F,
     zone: Option<&str>,
@@ -65,7 +66,7 @@ where
     }
 }
 
-/// The tags of a resource, and its name: the tag `Name`, or its id.
+/// Returns the tags of a resource and its name: the `Name` tag, or else its id.
 pub(crate) fn named(tags: &[Tag], id: &str) -> (Vec<(String, String)>, String) {
     let name = tags
         .iter()
@@ -75,7 +76,7 @@ pub(crate) fn named(tags: &[Tag], id: &str) -> (Vec<(String, String)>, String) {
     (pairs(tags.iter().map(|tag| (tag.key(), tag.value()))), name.unwrap_or(id).to_owned())
 }
 
-/// Tags, of which each SDK has a type of its own.
+/// Converts tags, for which each SDK crate has its own type.
 pub(crate) fn pairs<'a>(
     tags: impl Iterator<Item = (Option<&'a str>, Option<&'a str>)>,
 ) -> Vec<(String, String)> {
@@ -83,7 +84,7 @@ pub(crate) fn pairs<'a>(
         .collect()
 }
 
-/// What a resource cannot be told from others without.
+/// Unwraps a field that is needed to identify a resource.
 pub(crate) fn required(id: Option<&str>) -> Result<&str, Trouble> {
     id.filter(|id| !id.is_empty()).ok_or_else(|| Trouble::garbled("a resource has no id"))
 }

@@ -1,4 +1,4 @@
-//! Application, network and gateway load balancers, and their targets.
+//! Application, Network and Gateway Load Balancers, and their targets.
 
 mod rows;
 #[cfg(test)]
@@ -20,10 +20,10 @@ use crate::{
 };
 
 const ELB: Service = Service { name: "elasticloadbalancing", per_second: 8.0, is_shared: false };
-/// Each target group takes a call of its own; so many are under way at once.
+/// Maximum concurrent calls; each target group needs its own.
 const AT_ONCE: usize = 4;
 
-/// A target group, with its targets.
+/// A target group and the health of its targets.
 type Pool<'a> = (&'a TargetGroup, Result<Vec<TargetHealthDescription>, Trouble>);
 
 pub(crate) async fn list(session: &Session, caller: &Caller) -> Result<Listing, Trouble> {
@@ -54,7 +54,7 @@ pub(crate) async fn list(session: &Session, caller: &Caller) -> Result<Listing, 
     Ok(listing)
 }
 
-/// A balancer, and then its targets, which have its tags.
+/// Returns the load balancer followed by its targets, which inherit its tags.
 fn things(
     caller: &Caller,
     balancer: &LoadBalancer,
@@ -83,7 +83,7 @@ fn things(
     let state =
         State::well(format!("{serving} of {} targets are healthy", targets.len())).and(state);
     let unheard = unheard.filter(|_| state.status() != HealthStatus::Critical);
-    // One without target groups may redirect.
+    // A load balancer without target groups may only redirect, so it does not count as unused.
     let is_empty = !pools.is_empty() && targets.is_empty() && unheard.is_none();
     let mut thing = Thing::new(Kind::Balancer, id, name, unheard.map_or(Ok(state), Err));
     thing.usage = if is_empty { Usage::Empty } else { Usage::Used };
@@ -152,7 +152,7 @@ async fn pool<'a>(session: &Session, caller: &Caller, group: &'a TargetGroup) ->
     (group, answer.map(|answer| answer.target_health_descriptions.unwrap_or_default()))
 }
 
-/// By the balancers' ARNs.
+/// Returns the tags by load balancer ARN.
 async fn tags(
     session: &Session,
     caller: &Caller,

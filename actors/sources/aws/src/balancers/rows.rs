@@ -1,10 +1,10 @@
-//! What Elastic Load Balancing says, and what that means.
+//! Maps Elastic Load Balancing states to health.
 
 use aws_sdk_elasticloadbalancingv2::types::{LoadBalancer, TargetHealthDescription};
 use cloud::State;
 use model::HealthStatus;
 
-/// The balancer itself.
+/// Health of the load balancer itself.
 pub(super) fn balancer(balancer: &LoadBalancer) -> State {
     let why = balancer
         .state()
@@ -13,8 +13,8 @@ pub(super) fn balancer(balancer: &LoadBalancer) -> State {
         .unwrap_or_default();
     match balancer.state().and_then(|state| state.code()).map_or("", |code| code.as_str()) {
         "active" | "provisioning" => State::default(),
-        "active_impaired" => State::warning(format!("it routes, but cannot scale{why}")),
-        "failed" => State::critical(format!("it could not be set up{why}")),
+        "active_impaired" => State::warning(format!("load balancer is active_impaired: it routes traffic but cannot scale{why}")),
+        "failed" => State::critical(format!("load balancer provisioning failed{why}")),
         other => State::strange("state", other),
     }
 }
@@ -23,12 +23,12 @@ fn phase(target: &TargetHealthDescription) -> &str {
     target.target_health().and_then(|health| health.state()).map_or("", |state| state.as_str())
 }
 
-/// Whether a target gets requests and answers them.
+/// Returns true if the target is healthy and receives traffic.
 pub(super) fn serves(target: &TargetHealthDescription) -> bool {
     phase(target) == "healthy" || is_unchecked_function(target)
 }
 
-/// Functions of Lambda have no health checks unless somebody asks for them.
+/// Health checks are disabled by default for Lambda targets.
 fn is_unchecked_function(target: &TargetHealthDescription) -> bool {
     let is_function =
         target.target().and_then(|target| target.id()).is_some_and(|id| id.contains(":lambda:"));
@@ -39,38 +39,38 @@ fn reason(target: &TargetHealthDescription) -> &str {
     target.target_health().and_then(|health| health.reason()).map_or("", |reason| reason.as_str())
 }
 
-/// What the targets of one group make of their balancer.
+/// Health of the load balancer given the targets of one target group.
 pub(super) fn pool(name: &str, targets: &[TargetHealthDescription]) -> State {
     let serving = targets.iter().filter(|one| serves(one)).count();
     let failing =
         targets.iter().filter(|one| target(one).status() == HealthStatus::Critical).count();
-    // Somebody may have stopped them on purpose, but nobody else would say that requests fail.
+    // The instances may have been stopped on purpose, but no other resource would report that requests fail.
     if !targets.is_empty() && targets.iter().all(|one| reason(one) == "Target.InvalidState") {
-        return State::warning(format!("all instances of {name} are stopped"));
+        return State::warning(format!("all instances in target group {name} are stopped"));
     }
     State::of_pool(name, serving, failing)
 }
 
-/// One target.
+/// Health of one target.
 pub(super) fn target(target: &TargetHealthDescription) -> State {
     let health = target.target_health();
     let reason = reason(target);
     let about = health.and_then(|health| health.description()).unwrap_or(reason);
     match (phase(target), reason) {
-        _ if is_unchecked_function(target) => State::well("the balancer does not check it"),
+        _ if is_unchecked_function(target) => State::well("health checks are disabled"),
         (_, "Elb.InternalError") | ("unavailable", _) => {
-            State::unknown(format!("the balancer does not check it: {about}"))
+            State::unknown(format!("target health is unavailable: {about}"))
         }
-        // The instance's own row says whether it is to be stopped.
-        (_, "Target.InvalidState") => State::well("its instance does not run"),
+        // The instance's own resource reports whether the stop was intended.
+        (_, "Target.InvalidState") => State::well("the instance is stopped or terminated"),
         (phase @ ("healthy" | "initial" | "draining" | "unhealthy.draining" | "unused"), _) => {
             State::well(phase)
         }
         (
             "unhealthy",
             "Target.Timeout" | "Target.ResponseCodeMismatch" | "Target.FailedHealthChecks",
-        ) => State::critical(format!("it fails the balancer's checks: {about}")),
-        ("unhealthy", other) => State::strange("reason to be unhealthy", other),
+        ) => State::critical(format!("target is failing health checks: {about}")),
+        ("unhealthy", other) => State::strange("target health reason", other),
         (other, _) => State::strange("state", other),
     }
 }

@@ -1,4 +1,4 @@
-//! Answers of Elastic Load Balancing in its own form, and what becomes of them.
+//! Tests with Elastic Load Balancing API responses.
 
 use cloud::testing::assert_rows;
 use model::HealthStatus::{Critical, Healthy, Unknown, Warning};
@@ -6,7 +6,7 @@ use model::HealthStatus::{Critical, Healthy, Unknown, Warning};
 use super::*;
 use crate::testing::{listed, query};
 
-/// A balancer in a state, with targets that have these states and reasons.
+/// Responses for a load balancer in `state` whose targets have the given states and reasons.
 fn answers(state: &str, targets: &[(&str, &str)]) -> Vec<(String, String)> {
     let balancer = format!(
         "<member><LoadBalancerArn>arn:lb</LoadBalancerArn><LoadBalancerName>shop</LoadBalancerName><State><Code>{state}</Code></State></member>"
@@ -62,16 +62,16 @@ async fn each_row_of_a_balancer_has_its_health() {
     let (well, down) = (("healthy", ""), ("unhealthy", "Target.Timeout"));
     for (state, targets, status, reason) in [
         ("active", &[well, down][..], Healthy, "1 of 2"),
-        ("active", &[down, down], Critical, "no target of web is healthy"),
+        ("active", &[down, down], Critical, "no healthy targets in web"),
         (
             "active",
             &[("unused", "Target.InvalidState")],
             Warning,
-            "all instances of web are stopped",
+            "all instances in target group web are stopped",
         ),
         ("provisioning", &[], Healthy, "0 of 0"),
         ("active_impaired", &[well], Warning, "cannot scale"),
-        ("failed", &[], Critical, "could not be set up"),
+        ("failed", &[], Critical, "provisioning failed"),
         ("resting", &[well], Unknown, "\"resting\""),
     ] {
         let listing = listed("balancers", &answers(state, targets)).await.unwrap();

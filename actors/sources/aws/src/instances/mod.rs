@@ -1,4 +1,4 @@
-//! Instances of EC2.
+//! EC2 instances.
 
 mod rows;
 #[cfg(test)]
@@ -52,7 +52,7 @@ pub(crate) async fn list(session: &Session, caller: &Caller) -> Result<Listing, 
         let status = statuses.get(id).copied().ok_or_else(|| listing.gap.clone());
         let state =
             state(instance, status, request.unwrap_or(Ok(None)).map_err(|why| (*why).clone()), now);
-        // EC2 lists what somebody has terminated for another hour.
+        // EC2 lists terminated instances for another hour.
         let is_over = matches!(rows::phase(instance), "terminated")
             && state.as_ref().is_ok_and(|state| state.status() == HealthStatus::Healthy);
         listing.things.extend((!is_over).then(|| thing(&caller.account, id, instance, state)));
@@ -65,7 +65,8 @@ pub(crate) async fn list(session: &Session, caller: &Caller) -> Result<Listing, 
     Ok(listing)
 }
 
-/// All rows together. The status of an instance is absent with the reason, if one is known.
+/// Combines state, status checks, scheduled events and Spot status. If `status` is missing, it holds the error, if
+/// known.
 fn state(
     instance: &Instance,
     status: Result<&InstanceStatus, Option<Trouble>>,
@@ -83,10 +84,10 @@ fn state(
         return Ok(life.and(events));
     }
     let status = status.map_err(|why| {
-        why.unwrap_or_else(|| Trouble::new(Cause::Passing, "its status checks are not reported"))
+        why.unwrap_or_else(|| Trouble::new(Cause::Passing, "status checks are not reported"))
     })?;
     let mut under_way = status.events().iter().map(|event| rows::event(event, now));
-    // Checks fail while AWS reboots a machine, and that was announced.
+    // Status checks are expected to fail during a scheduled reboot.
     if let Some(maintenance) = under_way.find(|state| state.status() == HealthStatus::Maintenance) {
         return Ok(maintenance);
     }

@@ -1,4 +1,4 @@
-//! What EC2 says of an instance, and what that means.
+//! Maps EC2 instance states, status checks and scheduled events to health.
 
 use aws_sdk_ec2::types::{Instance, InstanceStatus, InstanceStatusEvent, SpotInstanceRequest};
 use cloud::State;
@@ -6,15 +6,15 @@ use model::{Millis, WallTime};
 
 use crate::wire::time;
 
-/// An event without an end counts as maintenance for so long. After that somebody should look.
+/// An event without an end time counts as maintenance for this long, and then raises a warning.
 const AT_MOST: Millis = Millis::from_secs(86_400);
 
-/// Such as `running`.
+/// Returns the instance state name, such as `running`.
 pub(super) fn phase(instance: &Instance) -> &str {
     instance.state().and_then(|state| state.name()).map_or("", |name| name.as_str())
 }
 
-/// Whether it runs, and who has stopped it.
+/// Health from the instance state and, for a stopped instance, the state reason.
 pub(super) fn life(instance: &Instance) -> State {
     let (phase, reason) = (phase(instance), instance.state_reason());
     let code = reason.and_then(|reason| reason.code()).unwrap_or_default();
@@ -28,20 +28,20 @@ pub(super) fn life(instance: &Instance) -> State {
             }
             _ if code.starts_with("Client.User") => State::well(format!("{phase} by a user")),
             _ if code.starts_with("Server.Spot") => {
-                State::warning(format!("{phase}: AWS has taken the spot instance back"))
+                State::warning(format!("{phase}: Spot Instance interrupted by AWS"))
             }
             _ if code.starts_with("Server.") => State::critical(format!("{phase} by AWS: {why}")),
-            // Such as a snapshot or a key that is gone.
+            // For example, a deleted snapshot or KMS key.
             _ if code.starts_with("Client.") => {
-                State::critical(format!("{phase}, since it could not start: {why}"))
+                State::critical(format!("{phase} because the instance could not start: {why}"))
             }
-            _ => State::strange("reason to stop", code),
+            _ => State::strange("state reason", code),
         },
         other => State::strange("state", other),
     }
 }
 
-/// The checks of its host, of its operating system, and of its volumes.
+/// Health from the system, instance and attached EBS status checks.
 pub(super) fn checks(status: &InstanceStatus) -> State {
     let system = status
         .system_status()
@@ -51,35 +51,35 @@ pub(super) fn checks(status: &InstanceStatus) -> State {
         .instance_status()
         .and_then(|check| check.status())
         .map_or("", |status| status.as_str());
-    // Older machines have no such check.
+    // Older instance types do not have this check.
     let volumes = status
         .attached_ebs_status()
         .and_then(|check| check.status())
         .map_or("ok", |status| status.as_str());
     let check = |(name, hint, status): (&str, &str, &str)| match status {
         "ok" | "not-applicable" => State::default(),
-        "impaired" => State::critical(format!("its {name} status check fails: {hint}")),
-        "initializing" => State::unknown("its status checks have not passed yet"),
+        "impaired" => State::critical(format!("{name} status check failed: {hint}")),
+        "initializing" => State::unknown("status checks are initializing"),
         "insufficient-data" => {
-            State::unknown(format!("AWS has too little data for its {name} status check"))
+            State::unknown(format!("insufficient data for the {name} status check"))
         }
         other => State::strange(&format!("{name} status"), other),
     };
     let all = [
-        ("system", "AWS cannot reach its host; stop and start it to move it", system),
-        ("instance", "its operating system does not answer", instance),
-        ("attached EBS", "a volume does not complete I/O", volumes),
+        ("system", "the underlying host is unreachable; stop and start the instance to move it to another host", system),
+        ("instance", "the operating system is not responding", instance),
+        ("attached EBS", "an attached volume cannot complete I/O", volumes),
     ];
     all.into_iter().map(check).fold(State::default(), State::and)
 }
 
-/// Something that AWS has scheduled.
+/// Health from a scheduled event.
 pub(super) fn event(event: &InstanceStatusEvent, now: WallTime) -> State {
     let (code, about) = (
         event.code().map_or("maintenance", |code| code.as_str()),
         event.description().unwrap_or_default(),
     );
-    // They are listed for another week.
+    // Completed and cancelled events are listed for another week.
     if about.starts_with("[Completed]") || about.starts_with("[Canceled]") {
         return State::default();
     }
@@ -90,20 +90,20 @@ pub(super) fn event(event: &InstanceStatusEvent, now: WallTime) -> State {
     match now {
         _ if now < begins => State::warning(format!("{code} is scheduled for {begins}: {about}")),
         _ if now < ends => {
-            State::maintenance(format!("{code} is under way since {begins}: {about}"))
+            State::maintenance(format!("{code} in progress since {begins}: {about}"))
         }
         _ => State::warning(format!(
-            "{code} was scheduled for {begins} and is not completed: {about}"
+            "{code} was scheduled for {begins} and has not completed: {about}"
         )),
     }
 }
 
-/// The request by which it was launched as a spot instance.
+/// Health from the Spot Instance request.
 pub(super) fn spot(request: &SpotInstanceRequest) -> State {
     match request.status().and_then(|status| status.code()).unwrap_or_default() {
-        // The second is said while it still runs its last two minutes.
+        // The second code is reported during the instance's last two minutes.
         code if code.starts_with("marked-for-") || code == "instance-terminated-no-capacity" => {
-            State::warning(format!("AWS takes the spot instance back within two minutes ({code})"))
+            State::warning(format!("Spot Instance interruption within two minutes ({code})"))
         }
         _ => State::default(),
     }

@@ -1,4 +1,4 @@
-//! Answers of EC2 in its own form, and what becomes of them.
+//! Tests with EC2 API responses.
 
 use cloud::testing::{Answer, Server, assert_rows, http};
 use model::{
@@ -44,11 +44,11 @@ const OK: [&str; 3] = ["ok"; 3];
 async fn each_row_of_state_and_checks_has_its_health() {
     let rows = [
         ("running", "", OK, Healthy, "running"),
-        ("running", "", ["impaired", "ok", "ok"], Critical, "system status check fails"),
-        ("running", "", ["ok", "impaired", "ok"], Critical, "instance status check fails"),
-        ("running", "", ["ok", "ok", "impaired"], Critical, "attached EBS status check fails"),
-        ("running", "", ["initializing"; 3], Unknown, "not passed yet"),
-        ("running", "", ["ok", "insufficient-data", "ok"], Unknown, "too little data"),
+        ("running", "", ["impaired", "ok", "ok"], Critical, "system status check failed"),
+        ("running", "", ["ok", "impaired", "ok"], Critical, "instance status check failed"),
+        ("running", "", ["ok", "ok", "impaired"], Critical, "attached EBS status check failed"),
+        ("running", "", ["initializing"; 3], Unknown, "status checks are initializing"),
+        ("running", "", ["ok", "insufficient-data", "ok"], Unknown, "insufficient data"),
         ("running", "", ["ok", "smouldering", "ok"], Unknown, "\"smouldering\""),
         (
             "stopped",
@@ -61,7 +61,7 @@ async fn each_row_of_state_and_checks_has_its_health() {
         ("stopped", "Server.InternalError", OK, Critical, "stopped by AWS"),
         ("terminated", "Server.ScheduledStop", OK, Critical, "terminated by AWS"),
         ("terminated", "Client.InvalidSnapshot.NotFound", OK, Critical, "could not start"),
-        ("terminated", "Server.SpotInstanceTermination", OK, Warning, "spot instance back"),
+        ("terminated", "Server.SpotInstanceTermination", OK, Warning, "Spot Instance interrupted"),
         ("levitating", "", OK, Unknown, "\"levitating\""),
     ];
     let why = |code: &str| {
@@ -83,8 +83,8 @@ async fn scheduled_maintenance_warns_before_it_begins_and_excuses_failed_checks_
     let failing = ["impaired", "impaired", "ok"];
     let rows = [
         ("reboot", now.plus(hour), OK, Warning, "system-reboot is scheduled for"),
-        ("reboot", now.plus(hour), failing, Critical, "check fails"),
-        ("reboot", now.minus(hour), failing, Maintenance, "under way"),
+        ("reboot", now.plus(hour), failing, Critical, "check failed"),
+        ("reboot", now.minus(hour), failing, Maintenance, "in progress"),
         ("reboot", now.minus(hour.times(3)), OK, Warning, "not completed"),
         ("[Completed] reboot", now.minus(hour), OK, Healthy, "running"),
     ];
@@ -102,7 +102,7 @@ async fn scheduled_maintenance_warns_before_it_begins_and_excuses_failed_checks_
     assert_eq!(
         listing.due.map(|due| due.0 / 1_000),
         Some(now.plus(hour).0 / 1_000),
-        "it is listed again then"
+        "the next listing is due when the event starts"
     );
 }
 
@@ -161,22 +161,22 @@ async fn what_is_no_whole_list_is_an_error_and_never_a_shorter_one() {
     let whole = one_well().swap_remove(0).1;
     let endless = whole.replace("<requestId>", "<nextToken>again</nextToken><requestId>");
     let cases = [
-        (Answer::new(200, &whole[..whole.find("<item>").unwrap()]), "cut off"),
-        (Answer::new(200, ""), "cut off"),
+        (Answer::new(200, &whole[..whole.find("<item>").unwrap()]), "truncated"),
+        (Answer::new(200, ""), "truncated"),
         (Answer::new(200, "<html>sign in to the network</html>"), "not from AWS"),
-        (Answer::new(200, endless), "never end"),
+        (Answer::new(200, endless), "does not terminate"),
         (Answer::new(200, whole.replace("<instanceId>i-1</instanceId>", "")), "no id"),
         (error(200, "InternalError"), "failed (InternalError"),
         (error(503, "RequestLimitExceeded"), "throttled (RequestLimitExceeded"),
-        (error(400, "RequestExpired"), "credentials are refused"),
-        (error(403, "UnauthorizedOperation"), "DescribeInstances: a right is missing"),
-        (error(401, "OptInRequired"), "refused (OptInRequired"),
+        (error(400, "RequestExpired"), "authentication failed"),
+        (error(403, "UnauthorizedOperation"), "DescribeInstances: permission denied"),
+        (error(401, "OptInRequired"), "rejected (OptInRequired"),
         (Answer::new(502, "Bad Gateway"), "HTTP 502"),
     ];
     let tried = cases.map(async |(answer, expected)| {
         let server = Server::start(move |_| answer.clone()).await;
         let trouble = list(&aws(&server, Vec::new()), "instances").await.unwrap_err();
-        assert!(trouble.to_string().contains(expected), "{trouble} lacks {expected}");
+        assert!(trouble.to_string().contains(expected), "{trouble} does not contain {expected}");
     });
     futures_util::future::join_all(tried).await;
 }
