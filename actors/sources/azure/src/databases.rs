@@ -1,4 +1,4 @@
-//! Databases of Azure SQL, and flexible servers of PostgreSQL and MySQL.
+//! Azure SQL databases, and PostgreSQL and MySQL flexible servers.
 
 use cloud::{Kind, State, Thing, Trouble, Usage, json::text};
 use serde_json::Value;
@@ -13,7 +13,7 @@ pub(crate) const POSTGRES: &str = "microsoft.dbforpostgresql/flexibleservers";
 pub(crate) const MYSQL: &str = "microsoft.dbformysql/flexibleservers";
 pub(crate) const TYPES: [&str; 3] = [SQL, POSTGRES, MYSQL];
 
-/// None for `master`, which each SQL server has for itself.
+/// Converts a database; `None` for the `master` system database of each SQL server.
 pub(crate) fn thing(database: &Value) -> Result<Option<Thing>, Trouble> {
     let properties = &database["properties"];
     let (class, engine, state) = match type_of(database).as_str() {
@@ -31,16 +31,16 @@ pub(crate) fn thing(database: &Value) -> Result<Option<Thing>, Trouble> {
     Ok(Some(thing))
 }
 
-/// The engines' words together.
+/// Maps the states of all three engines to health.
 fn row(state: &str) -> State {
     match state {
         "Online" | "Ready" | "Paused" | "Pausing" | "Resuming" | "Stopped" | "Stopping"
         | "Starting" | "Creating" | "Provisioning" | "Copying" | "Restoring" | "Scaling"
         | "Updating" | "Dropping" | "Standby" | "AutoClosed" => State::well(state.to_lowercase()),
-        "Restarting" => State::maintenance("it restarts"),
-        "Recovering" => State::warning("it recovers"),
+        "Restarting" => State::maintenance("database is restarting"),
+        "Recovering" => State::warning("database is recovering"),
         "Offline" | "OfflineSecondary" | "Suspect" | "EmergencyMode" | "RecoveryPending"
-        | "Inaccessible" | "Disabled" | "Shutdown" => State::critical(format!("it is {state}")),
+        | "Inaccessible" | "Disabled" | "Shutdown" => State::critical(format!("database status is {state}")),
         other => State::strange("state", other),
     }
 }

@@ -1,4 +1,4 @@
-//! What an `azure` source declares.
+//! Configuration of an `azure` source.
 
 use std::path::PathBuf;
 
@@ -32,7 +32,7 @@ pub(crate) struct Declaration {
 }
 
 impl Declaration {
-    /// Who the source is, if the secret may go to Microsoft.
+    /// Builds the source's identity. Fails if the secret may not be sent to Microsoft.
     pub(crate) fn identity(
         &self,
         shared: &Shared,
@@ -53,41 +53,41 @@ impl Declaration {
     }
 }
 
-/// Who reads a client's secret.
+/// The destinations that a client secret is sent to.
 fn places() -> Vec<Place> {
-    let login = Url::parse("https://login.microsoftonline.com").expect("it is a URL");
+    let login = Url::parse("https://login.microsoftonline.com").expect("the URL is valid");
     Reach::new(Vec::new(), None, true).places(&login)
 }
 
 impl Check for Declaration {
     const NAME: &'static str = "azure";
-    const ABOUT: &'static str = "Subscriptions of Microsoft Azure: finds their resources, and says how they are and what they cost.";
+    const ABOUT: &'static str = "Discovers resources in Azure subscriptions and reports their health and cost.";
     const KEYS: &'static [Key] = &[
         Key::new(
             "subscriptions",
             Takes::List(MOST_ACCOUNTS, &Takes::Own(&ID)),
-            "Their ids; all that the identity sees if absent.",
+            "Subscription ids. Default: all that the identity can access.",
         ),
         Key::new(
             "identity",
             Takes::OneOf("identity", &["secret", "workload", "managed", "cli"]),
-            "How to sign in; the first that the keys and the environment allow if absent.",
+            "Authentication method. Default: the first that the keys and the environment allow.",
         ),
-        Key::new("tenant_id", Takes::Own(&ID), "The tenant; AZURE_TENANT_ID if absent."),
+        Key::new("tenant_id", Takes::Own(&ID), "Tenant id. Default: AZURE_TENANT_ID."),
         Key::new(
             "client_id",
             Takes::Own(&ID),
-            "The application, or a user-assigned identity; AZURE_CLIENT_ID if absent.",
+            "Client id of the application or user-assigned managed identity. Default: AZURE_CLIENT_ID.",
         ),
         Key::new(
             "client_secret",
             Takes::Secret,
-            "The entry of `secrets:` that holds its secret; AZURE_CLIENT_SECRET if absent.",
+            "Entry in `secrets:` with the client secret. Default: AZURE_CLIENT_SECRET.",
         ),
         Key::new(
             "client_secret_file",
             Takes::File(Holds::Anything),
-            "A file that holds it instead.",
+            "File with the client secret, instead of `client_secret`.",
         ),
         declared::REGIONS,
         declared::WHAT,
@@ -103,14 +103,15 @@ impl Check for Declaration {
                 Key::new(
                     "export",
                     Takes::Own(&CONTAINER),
-                    "Where Cost Management writes FOCUS files: `https://ACCOUNT.blob.core.windows.net/CONTAINER/FOLDER`.",
+                    "Location of the FOCUS files written by Cost Management: \
+                     `https://ACCOUNT.blob.core.windows.net/CONTAINER/FOLDER`.",
                 ),
                 declared::FOLDER,
                 declared::OWNER_TAG,
                 declared::REREAD,
                 declared::BUDGETS,
             ]),
-            "The bill.",
+            "Billing export and budgets.",
         ),
     ];
     const METRICS: Option<&'static [Metric]> = Some(cloud::METRICS);
@@ -137,7 +138,8 @@ impl Check for Declaration {
     }
 }
 
-/// The storage account, the container and the folder of an export. Tokens go to no other host than Azure's.
+/// Splits an export URL into storage account, container and directory. Only Azure's host is accepted, so tokens go
+/// nowhere else.
 pub(crate) fn container_of(url: &str) -> Option<(&str, &str, &str)> {
     let (account, path) = url.strip_prefix("https://")?.split_once(".blob.core.windows.net/")?;
     let (container, folder) = path.split_once('/').unwrap_or((path, ""));
@@ -161,7 +163,7 @@ const CONTAINER: Form = Form {
     read: |value| {
         let url = model::decode::text(2_000)(value)?;
         let expected = || {
-            "expected https://ACCOUNT.blob.core.windows.net/CONTAINER/FOLDER, without a signature"
+            "expected https://ACCOUNT.blob.core.windows.net/CONTAINER/FOLDER, without a SAS token"
                 .to_owned()
         };
         container_of(&url).map(|_| value.clone()).ok_or_else(expected)

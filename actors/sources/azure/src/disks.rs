@@ -1,4 +1,4 @@
-//! Managed disks. Azure reports no health of them: a machine whose disk fails is unavailable.
+//! Managed disks. Azure reports no health for them; a VM whose disk fails becomes unavailable.
 
 use cloud::{Kind, State, Thing, Trouble, Usage, json::text};
 use serde_json::Value;
@@ -18,7 +18,7 @@ fn row(state: &str) -> State {
     match state {
         "Unattached" => State::well("not attached"),
         "Attached" => State::well("in use"),
-        // Older answers lack it, and it says nothing of health.
+        // Older responses omit the state, which does not affect health.
         "" => State::default(),
         "Reserved" | "Frozen" | "ActiveSAS" | "ActiveSASFrozen" | "ReadyToUpload"
         | "ActiveUpload" => State::well(state.to_lowercase()),

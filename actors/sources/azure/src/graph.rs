@@ -1,6 +1,7 @@
-//! Resource Graph, and what all of its rows have.
+//! Resource Graph queries, and the fields common to all rows.
 //!
-//! Invariant: a query is for one subscription. Of several, those without a right are left out without a word.
+//! Invariant: each query covers one subscription. With several, Azure silently omits those that the identity cannot
+//! access.
 
 use cloud::{
     Caller, Cause, Kind, Listing, Pages, Service, State, Thing, Trouble,
@@ -11,10 +12,10 @@ use serde_json::{Value, json};
 
 use crate::session::{Session, managed};
 
-/// Its quota is 15 queries in 5 seconds for each identity.
+/// The quota is 15 queries per 5 seconds for each identity.
 const GRAPH: Service = Service { name: "resource graph", per_second: 2.5, is_shared: true };
 
-/// The rows of these types in a table. If some are missing, the listing has a gap.
+/// Queries a table for rows of the given types. If rows are missing, the listing is marked as partial.
 pub(crate) async fn rows(
     session: &Session,
     caller: &Caller,
@@ -22,7 +23,7 @@ pub(crate) async fn rows(
     table: &str,
     types: &[&str],
 ) -> Result<Vec<Value>, Trouble> {
-    // Without `id` there would be no second page.
+    // Pagination requires the `id` column.
     let columns = if table == "resources" {
         "id, name, type, location, zones, tags, sku, properties"
     } else {
@@ -40,7 +41,7 @@ pub(crate) async fn rows(
         pages.token().into_iter().for_each(|token| asked["options"]["$skipToken"] = token.into());
         let mut page = session.call(caller, GRAPH, &url, Some(&asked)).await?;
         all.append(
-            page["data"].as_array_mut().ok_or_else(|| Trouble::garbled("it has no `data`"))?,
+            page["data"].as_array_mut().ok_or_else(|| Trouble::garbled("`data` is missing"))?,
         );
         if !pages.go_on(page["$skipToken"].as_str(), all.len())? {
             listing.gap = listing.gap.take().or_else(|| missing(&page, all.len()));
@@ -58,18 +59,18 @@ fn missing(last: &Value, read: usize) -> Option<Trouble> {
     (is_cut || read < total).then(|| {
         Trouble::new(
             Cause::Passing,
-            format!("resource graph: the list is cut off after {read} of {total} rows"),
+            format!("resource graph: the result is truncated after {read} of {total} rows"),
         )
     })
 }
 
-/// The type of a row, as the constants of this crate have it.
+/// Returns the type of a row in lower case, as in this crate's constants.
 pub(crate) fn type_of(row: &Value) -> String {
     text(&row["type"]).to_lowercase()
 }
 
-/// Our id for one of Azure: `KIND:SUBSCRIPTION:GROUP:NAME`, with the names of its parents. Azure ignores case, and
-/// spells one id in several ways. `sort` tells types apart that could have the same name.
+/// Converts an Azure resource id to `KIND:SUBSCRIPTION:GROUP:NAME`, including the names of parent resources. Azure ids
+/// are case-insensitive and are returned in varying case. `sort` distinguishes types that could have the same name.
 pub(crate) fn id(kind: Kind, sort: Option<&str>, azure: &str) -> Option<ResourceId> {
     let azure = azure.to_lowercase();
     let ["", "subscriptions", subscription, "resourcegroups", group, "providers", _, ref rest @ ..] =
@@ -82,7 +83,7 @@ pub(crate) fn id(kind: Kind, sort: Option<&str>, azure: &str) -> Option<Resource
     Some(kind.id(subscription, &names.join(":")))
 }
 
-/// What all resources have.
+/// Builds a resource from the fields common to all rows.
 pub(crate) fn thing(
     kind: Kind,
     sort: Option<&str>,

@@ -1,4 +1,4 @@
-//! Who a source is to Azure. The SDK has no chain of credentials for production, so one way is chosen here.
+//! Authentication with Azure. The SDK has no credential chain for production use, so this module chooses one method.
 
 use std::{path::PathBuf, sync::Arc};
 
@@ -20,7 +20,7 @@ use azure_identity::{
 use cloud::{Cause, Http, Trouble, json::redirected};
 use reqwest::Url;
 
-/// What the declaration says; the environment fills in the rest.
+/// The configured identity; environment variables supply missing values.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Identity {
     pub(crate) sort: Option<String>,
@@ -29,7 +29,7 @@ pub(crate) struct Identity {
     pub(crate) secret_file: Option<PathBuf>,
 }
 
-/// Has the SDK send with the source's own client.
+/// Makes the SDK use the source's HTTP client.
 #[derive(Debug, Clone)]
 pub(crate) struct Wire {
     pub(crate) http: Http,
@@ -37,7 +37,7 @@ pub(crate) struct Wire {
 }
 
 impl Identity {
-    /// Reads the secret anew.
+    /// Builds the credential, reading the secret again each time.
     pub(crate) fn credential(&self, wire: &Wire) -> Result<Arc<dyn TokenCredential>, Trouble> {
         let client_options = ClientOptions {
             transport: Some(Transport::new(Arc::new(wire.clone()))),
@@ -50,7 +50,7 @@ impl Identity {
             "secret" => {
                 let (tenant, client) = tenant_id
                     .zip(client_id)
-                    .ok_or_else(|| lacks("a secret needs `tenant_id` and `client_id`"))?;
+                    .ok_or_else(|| lacks("a client secret requires `tenant_id` and `client_id`"))?;
                 let options = ClientSecretCredentialOptions { client_options };
                 ClientSecretCredential::new(&tenant, client, self.secret()?.into(), Some(options))
                     .map(|made| made as _)
@@ -81,11 +81,11 @@ impl Identity {
         made.map_err(|error| self.refused(&error))
     }
 
-    /// Why there is no token.
+    /// Converts an error from a token request.
     pub(crate) fn refused(&self, error: &azure_core::Error) -> Trouble {
         let (words, what) =
-            (error.to_string(), format!("no token for `identity: {}`", self.sort()));
-        // Entra ID names the cause by a number, and sentences follow that name the application.
+            (error.to_string(), format!("cannot get a token for `identity: {}`", self.sort()));
+        // Entra ID errors start with an AADSTS code, followed by text that names the application.
         match words.find("AADSTS") {
             Some(at) => Trouble::said(Cause::Denied, &what, &words[at..]),
             None => Trouble::of(Cause::Denied, &what, error),

@@ -1,5 +1,5 @@
-//! The source for Microsoft Azure: its calls, and what their answers mean. Resource Graph lists; a file for each kind of
-//! resource has its rows of the table of states, which are pure functions.
+//! The Azure source. Resources are listed through Resource Graph; each resource kind has a module with the pure
+//! functions that map its states to health.
 
 mod balancers;
 mod databases;
@@ -22,10 +22,10 @@ use cloud::{Http, json::endpoint};
 
 use self::{declared::Declaration, provider::Azure, session::Session};
 
-/// Subscriptions of Microsoft Azure.
+/// The `azure` source kind.
 pub const KIND: CheckKind = CheckKind::of::<Sources>();
 
-/// Makes sources that watch subscriptions.
+/// Factory for Azure sources.
 struct Sources(Arc<Shared>);
 
 impl Prober for Sources {

@@ -1,4 +1,4 @@
-//! Metrics of Azure Monitor.
+//! Azure Monitor metrics.
 
 use cloud::{
     Asked, Caller, Cause, Gauge, Meter, Points, Quote, Series, Service, Thing, Trouble,
@@ -15,9 +15,9 @@ use crate::{
 };
 
 const MONITOR: Service = Service { name: "monitor", per_second: 5.0, is_shared: false };
-/// Of one call; they have one type, region and subscription.
+/// Maximum resources per call; all must have the same type, region and subscription.
 pub(crate) const MOST_RESOURCES: usize = 50;
-/// US dollars for a call. Whether a batch counts as one is not documented, so each of its resources is counted.
+/// US dollars per call. It is not documented whether a batch counts as one call, so each resource is counted.
 pub(crate) const PRICE: f64 = 0.01 / 1_000.0;
 const MACHINES: &[&str] = &[MACHINE, MEMBER];
 
@@ -42,7 +42,7 @@ pub(crate) const GAUGES: &[Gauge] = &[
     Gauge::new(&[MYSQL], names::LAG, &[Series::mean("replication_lag")]),
 ];
 
-/// How the metrics of a row are asked for. Its class is its type, which is also their namespace.
+/// Builds the metric target of a row. Its class is the resource type, which is also the metric namespace.
 pub(crate) fn meter(class: &'static str, row: &Value, thing: &Thing) -> Meter {
     Meter {
         class,
@@ -74,7 +74,7 @@ pub(crate) async fn measure(
         .await?;
     let (mut points, mut trouble) = (Points::new(), None);
     for resource in
-        answer["values"].as_array().ok_or_else(|| Trouble::garbled("it has no `values`"))?
+        answer["values"].as_array().ok_or_else(|| Trouble::garbled("`values` is missing"))?
     {
         let meter =
             ids.iter().position(|id| id.eq_ignore_ascii_case(text(&resource["resourceid"])));
@@ -103,14 +103,14 @@ pub(crate) async fn measure(
         .map_or(Ok(points), |trouble| Err(trouble.at(MONITOR.name)))
 }
 
-/// The error of one metric, which stands inside a success.
+/// Returns the error of one metric in an otherwise successful response.
 pub(crate) fn refused(metric: &Value) -> Option<Trouble> {
     let code = metric["errorCode"].as_str().filter(|code| *code != "Success")?;
     Some(Trouble::said(Cause::Refused, code, text(&metric["errorMessage"])))
 }
 
 fn url(caller: &Caller, meter: &Meter, asked: &Asked) -> Result<Url, Trouble> {
-    // The region becomes part of the host that gets the token.
+    // The region becomes part of the host name that receives the token.
     let region = Some(&meter.group)
         .filter(|region| !region.is_empty() && region.bytes().all(|c| c.is_ascii_alphanumeric()));
     let base = format!(

@@ -1,4 +1,4 @@
-//! Subscriptions and listings of Azure.
+//! Subscription discovery for Azure, and dispatch of listings.
 
 use std::sync::Arc;
 
@@ -20,19 +20,20 @@ use crate::{
     session::{Audience, MANAGER, Session, link, managed},
 };
 
-/// All kinds but balancers are one listing, since Resource Graph takes few queries. A gateway answers slowly.
+/// All kinds except load balancers share one listing, because Resource Graph has a low quota. Load balancers are
+/// separate because gateways respond slowly.
 const RESOURCES: &str = "resources";
 
-/// See the module.
+/// The Azure provider.
 pub(crate) struct Azure {
     pub(crate) session: Session,
-    /// All if there are none.
+    /// Subscriptions to monitor; empty means all.
     pub(crate) subscriptions: Vec<String>,
     pub(crate) settings: Settings,
 }
 
 impl Azure {
-    /// Those of the listing [`RESOURCES`].
+    /// Returns the resource types in the [`RESOURCES`] listing.
     fn types(&self) -> Vec<&'static str> {
         let has = |kind| self.settings.has_kind(kind);
         let machines = [machines::MACHINE, machines::SET]
@@ -63,7 +64,7 @@ impl Azure {
         loop {
             let page = self.session.call(caller, MANAGER, &url, None).await?;
             let listed =
-                page["value"].as_array().ok_or_else(|| Trouble::garbled("it has no `value`"))?;
+                page["value"].as_array().ok_or_else(|| Trouble::garbled("`value` is missing"))?;
             for subscription in
                 listed.iter().filter(|one| !["Disabled", "Deleted"].contains(&text(&one["state"])))
             {
@@ -102,7 +103,7 @@ impl Azure {
     async fn container(&self) -> Result<Export, Trouble> {
         let named = self.settings.cost.as_ref().and_then(|cost| container_of(&cost.export));
         let (account, container, folder) =
-            named.ok_or_else(|| Trouble::new(Cause::Refused, "no container is named"))?;
+            named.ok_or_else(|| Trouble::new(Cause::Refused, "`cost.export` does not name a container"))?;
         let store = MicrosoftAzureBuilder::new()
             .with_account(account)
             .with_container_name(container)

@@ -1,6 +1,6 @@
-//! Tokens, and calls that carry them.
+//! Access tokens and authenticated API calls.
 //!
-//! Invariant: of a link in an answer only path and query are followed, so that a token goes to no other host.
+//! Invariant: only the path and query of a link in a response are used, so a token is never sent to another host.
 
 use std::time::{Duration, SystemTime};
 
@@ -14,23 +14,23 @@ use tokio::time::{sleep, timeout};
 
 use crate::identity::{Identity, Wire};
 
-/// Resource Manager refills 25 reads a second for each subscription.
+/// Resource Manager refills its token bucket at 25 reads per second for each subscription.
 pub(crate) const MANAGER: Service =
     Service { name: "management", per_second: 10.0, is_shared: false };
 const MANAGEMENT: &str = "https://management.azure.com";
-/// The library tries a machine's metadata service for more than a minute.
+/// Timeout for getting a token. The SDK would retry the instance metadata service for more than a minute.
 const TOKEN: Duration = Duration::from_secs(20);
-/// How often an answer is asked for that is not ready.
+/// Maximum number of requests for one asynchronous operation.
 const POLLS: usize = 15;
 
-/// See the module.
+/// Identity, tokens and HTTP client of a source.
 pub(crate) struct Session {
     pub(crate) wire: Wire,
     identity: Identity,
     tokens: [Kept<String>; 3],
 }
 
-/// The APIs, each of which takes tokens of its own.
+/// Token audiences; each API needs its own token.
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum Audience {
     Management,
@@ -43,7 +43,7 @@ impl Session {
         Self { wire: Wire { http, endpoint }, identity, tokens: Default::default() }
     }
 
-    /// Makes a call: a POST if it has a body. It follows an answer that is not ready yet.
+    /// Makes a call (POST if there is a body), and polls an asynchronous operation until it completes.
     pub(crate) async fn call(
         &self,
         caller: &Caller,
@@ -67,11 +67,11 @@ impl Session {
         }
         Err(Trouble::new(
             Cause::Passing,
-            format!("{}: the answer does not get ready", service.name),
+            format!("{}: the asynchronous operation did not complete in time", service.name),
         ))
     }
 
-    /// The answer, or the reply that says where it will be.
+    /// Returns the response body, or the 202 reply with the location to poll.
     async fn send(&self, url: &Url, body: Option<&Value>) -> Result<Result<Value, Reply>, Trouble> {
         let Wire { http, endpoint } = &self.wire;
         let is_metrics =
@@ -98,7 +98,7 @@ impl Session {
         answer.map(Ok)
     }
 
-    /// A token for an API. The secret is read anew for each: somebody may have replaced it.
+    /// Returns a token for an API. The secret is read again for each new token, in case it was rotated.
     pub(crate) async fn token(&self, audience: Audience) -> Result<String, Trouble> {
         let origin = [MANAGEMENT, "https://metrics.monitor.azure.com", "https://storage.azure.com"]
             [audience as usize];
@@ -107,7 +107,7 @@ impl Session {
             let asked =
                 timeout(TOKEN, credential.get_token(&[&format!("{origin}/.default")], None)).await;
             let answer = asked.map_err(|_| {
-                Trouble::new(Cause::Denied, "no token: nobody answers; see `identity`")
+                Trouble::new(Cause::Denied, "cannot get a token: the request timed out; check `identity`")
             })?;
             let token = answer.map_err(|error| self.identity.refused(&error))?;
             let left = SystemTime::from(token.expires_on)
@@ -119,21 +119,21 @@ impl Session {
     }
 }
 
-/// A URL of Resource Manager.
+/// Builds a Resource Manager URL.
 pub(crate) fn managed(path: &str, query: &[(&str, &str)]) -> Url {
-    let mut url = Url::parse(MANAGEMENT).expect("it is a URL");
+    let mut url = Url::parse(MANAGEMENT).expect("the URL is valid");
     url.set_path(path);
     url.query_pairs_mut().extend_pairs(query);
     url
 }
 
-/// What a link of Resource Manager names.
+/// Resolves a link from a response against the Resource Manager host.
 pub(crate) fn link(written: &str) -> Result<Url, Trouble> {
-    let url = Url::parse(written).map_err(|_| Trouble::garbled("it has a link that is no URL"))?;
+    let url = Url::parse(written).map_err(|_| Trouble::garbled("a link is not a valid URL"))?;
     Ok(redirected(url, Url::parse(MANAGEMENT).ok().as_ref()))
 }
 
-/// Resource Graph says in a header of its own when its quota is back, as `00:00:03`.
+/// Classifies an error. Resource Graph reports when its quota resets in its own header, as `00:00:03`.
 fn cause(reply: &Reply, error: &Value, by_status: Cause) -> Cause {
     let seconds = |span: &str| {
         span.split(':')
@@ -168,18 +168,18 @@ mod tests {
                 "throttled (RateLimiting",
             ),
             (error(529, "Busy").with("retry-after", "60"), "throttled"),
-            (error(401, "ExpiredAuthenticationToken"), "credentials are refused"),
-            (error(403, "AuthorizationFailed"), "a right is missing"),
+            (error(401, "ExpiredAuthenticationToken"), "authentication failed"),
+            (error(403, "AuthorizationFailed"), "permission denied"),
             (error(200, "InternalServerError"), "failed (InternalServerError"),
-            (Answer::new(200, "{}"), "makes no sense"),
+            (Answer::new(200, "{}"), "invalid response"),
             (with("totalRecords", json!(7)), "0 of 7"),
-            (with("resultTruncated", json!("true")), "cut off"),
-            (with("$skipToken", json!("again")), "never end"),
+            (with("resultTruncated", json!("true")), "truncated"),
+            (with("$skipToken", json!("again")), "does not terminate"),
         ];
         let tried = cases.map(async |(answer, expected)| {
             let listed = Fake::start(move |_| answer.clone()).await.list("resources").await;
             let trouble = listed.map_or_else(Some, |listing| listing.gap).expect(expected);
-            assert!(trouble.to_string().contains(expected), "{trouble} lacks {expected}");
+            assert!(trouble.to_string().contains(expected), "{trouble} does not contain {expected}");
         });
         futures_util::future::join_all(tried).await;
     }

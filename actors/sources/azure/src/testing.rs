@@ -1,4 +1,4 @@
-//! A server that answers as Azure does, and a source that asks it.
+//! A mock Azure API and a source that uses it.
 
 use cloud::{
     Listing, Provider, Scope, Trouble,
@@ -9,7 +9,7 @@ use tempfile::NamedTempFile;
 
 use crate::{graph::type_of, identity::Identity, provider::Azure, session::Session};
 
-/// A source of the subscription `sub`, whose tokens and answers come from one server.
+/// A source for the subscription `sub`, with one mock server for tokens and API calls.
 pub(crate) struct Fake {
     pub(crate) azure: Azure,
     pub(crate) secret: NamedTempFile,
@@ -55,19 +55,19 @@ pub(crate) fn error(status: u16, code: &str) -> Answer {
     Answer::new(status, json!({"error": {"code": code, "message": "so it is"}}))
 }
 
-/// A page of Resource Graph.
+/// A Resource Graph page.
 pub(crate) fn page(rows: &[&Value]) -> Value {
     json!({"totalRecords": rows.len(), "count": rows.len(), "resultTruncated": "false", "facets": [], "data": rows})
 }
 
-/// One of its rows.
+/// A Resource Graph row.
 pub(crate) fn row(sort: &str, name: &str, properties: Value) -> Value {
     let mut row = json!({"id": format!("/subscriptions/sub/resourceGroups/Shop/providers/{sort}/{name}"), "name": name, "type": sort, "location": "westeurope"});
     row["properties"] = properties;
     row
 }
 
-/// What a listing makes of these rows, and of other answers, each with how its path ends.
+/// Runs a listing against these rows and other responses, which are matched by path suffix.
 pub(crate) async fn listed(
     part: &str,
     rows: &[Value],

@@ -1,4 +1,4 @@
-//! Load balancers and application gateways, and their targets.
+//! Load balancers, application gateways and their backends.
 
 #[cfg(test)]
 mod tests;
@@ -22,12 +22,12 @@ use crate::{
 
 const BALANCER: &str = "microsoft.network/loadbalancers";
 const GATEWAY: &str = "microsoft.network/applicationgateways";
-/// Each takes a call of its own; so many are under way at once.
+/// Maximum concurrent calls; each load balancer or gateway needs its own.
 const AT_ONCE: usize = 8;
-/// The metric has a point each minute, and comes late.
+/// Query window. The metric has one data point per minute and arrives late.
 const LATELY: Millis = Millis::from_secs(600);
 
-/// What a balancer sends to.
+/// A backend of a load balancer or gateway.
 struct Target {
     pool: String,
     address: String,
@@ -38,7 +38,7 @@ pub(crate) async fn list(azure: &Azure, caller: &Caller) -> Result<Listing, Trou
     let (session, mut listing) = (&azure.session, Listing::default());
     let mut rows =
         graph::rows(session, caller, &mut listing, "resources", &[BALANCER, GATEWAY]).await?;
-    // Asking for one that is not watched would cost money.
+    // Health queries are billed, so skip load balancers that are not monitored.
     rows.retain(|row| {
         thing(row, Ok(State::default()))
             .map_or(true, |thing| azure.settings.watches(&thing, &caller.account))
@@ -55,7 +55,7 @@ pub(crate) async fn list(azure: &Azure, caller: &Caller) -> Result<Listing, Trou
                 .as_ref()
                 .map(|targets| {
                     if is_spared(caller, row) {
-                        State::well("a dry run does not ask")
+                        State::well("backend health is not queried in a dry run")
                     } else {
                         state(row, targets)
                     }
@@ -69,16 +69,16 @@ pub(crate) async fn list(azure: &Azure, caller: &Caller) -> Result<Listing, Trou
     Ok(listing)
 }
 
-/// Why there is nothing to ask, if so.
+/// Returns the reason if there is no backend health to query.
 fn unchecked(row: &Value) -> Option<&'static str> {
     match type_of(row).as_str() {
         GATEWAY => (row["properties"]["operationalState"] == "Stopped").then_some("stopped"),
-        _ if items(&row["properties"]["probes"]).is_empty() => Some("it checks no target"),
-        _ => (row["sku"]["name"] == "Basic").then_some("a basic balancer reports no health"),
+        _ if items(&row["properties"]["probes"]).is_empty() => Some("no health probes are configured"),
+        _ => (row["sku"]["name"] == "Basic").then_some("the Basic SKU does not report backend health"),
     }
 }
 
-/// Asking for a load balancer costs money.
+/// Returns true if the query is skipped in a dry run, because it is billed.
 fn is_spared(caller: &Caller, row: &Value) -> bool {
     caller.is_rehearsal() && type_of(row) == BALANCER
 }
@@ -109,7 +109,7 @@ async fn targets(session: &Session, caller: &Caller, row: &Value) -> Result<Vec<
 
 fn behind_balancer(metric: &Value) -> Result<Vec<Target>, Trouble> {
     if let Some(trouble) =
-        refused(metric).or_else(|| metric.is_null().then(|| Trouble::garbled("it has no metric")))
+        refused(metric).or_else(|| metric.is_null().then(|| Trouble::garbled("the metric is missing")))
     {
         return Err(trouble.at("DipAvailability"));
     }
@@ -117,9 +117,9 @@ fn behind_balancer(metric: &Value) -> Result<Vec<Target>, Trouble> {
         let newest =
             items(&series["data"]).iter().rev().find_map(|point| number(&point["average"]))?;
         let state = if newest > 0.0 {
-            State::well(format!("{newest:.0} % of its probes pass"))
+            State::well(format!("{newest:.0} % of health probes succeed"))
         } else {
-            State::critical("it fails the balancer's probes")
+            State::critical("backend fails the load balancer's health probes")
         };
         let dimension = |name: &str| {
             let found = items(&series["metadatavalues"])
@@ -140,7 +140,7 @@ fn behind_gateway(health: &Value) -> Result<Vec<Target>, Trouble> {
     let mut targets = Vec::new();
     for pool in health["backendAddressPools"]
         .as_array()
-        .ok_or_else(|| Trouble::garbled("it has no pools"))?
+        .ok_or_else(|| Trouble::garbled("no backend address pools"))?
     {
         for settings in items(&pool["backendHttpSettingsCollection"]) {
             let name = format!(
@@ -162,11 +162,11 @@ fn server_row(server: &Value) -> State {
     match text(&server["health"]) {
         health @ ("Up" | "Healthy" | "Draining") => State::well(health.to_lowercase()),
         "Down" | "Unhealthy" => State::critical(format!(
-            "it fails the gateway's probes: {}",
+            "backend fails the application gateway's health probes: {}",
             text(&server["healthProbeLog"])
         )),
-        "Partial" => State::warning("it fails some of the gateway's probes"),
-        "Unknown" => State::unknown("the gateway does not know its health"),
+        "Partial" => State::warning("backend fails some of the application gateway's health probes"),
+        "Unknown" => State::unknown("the application gateway reports the backend health as Unknown"),
         other => State::strange("health", other),
     }
 }
@@ -176,7 +176,7 @@ fn state(row: &Value, targets: &[Target]) -> State {
         return State::well(why);
     }
     if targets.is_empty() {
-        return State::unknown("Azure reports the health of none of its targets");
+        return State::unknown("Azure reports no health for any backend");
     }
     let count = |pool: Option<&str>, wanted: &[HealthStatus]| {
         targets

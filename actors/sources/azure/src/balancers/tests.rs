@@ -1,4 +1,4 @@
-//! Answers of Azure Monitor and of gateways in their own form, and what becomes of them.
+//! Tests with Azure Monitor and Application Gateway responses.
 
 use cloud::testing::{Answer, assert_rows};
 use model::HealthStatus::{Critical, Healthy, Unknown};
@@ -38,9 +38,9 @@ async fn each_row_of_a_balancer_has_its_health() {
     );
     assert_rows(
         &probed(availability(&[0.0])).await.things,
-        [(Critical, "no target of port-443"), (Critical, "")],
+        [(Critical, "no healthy targets in port-443"), (Critical, "")],
     );
-    assert_rows(&probed(availability(&[])).await.things, [(Unknown, "none of its targets")]);
+    assert_rows(&probed(availability(&[])).await.things, [(Unknown, "no health for any backend")]);
 }
 
 #[tokio::test]

@@ -22,12 +22,12 @@ use crate::{
 
 pub(crate) const MACHINE: &str = "microsoft.compute/virtualmachines";
 pub(crate) const SET: &str = "microsoft.compute/virtualmachinescalesets";
-/// A machine of a uniform scale set. No list of machines has these.
+/// A VM in a scale set with Uniform orchestration. These do not appear in VM lists.
 pub(crate) const MEMBER: &str = "microsoft.compute/virtualmachinescalesets/virtualmachines";
 const STATUS: &str = "microsoft.resourcehealth/availabilitystatuses";
 const ANNOTATION: &str = "microsoft.resourcehealth/resourceannotations";
 
-/// Adds the machines and sets among some rows to a listing.
+/// Adds the VMs and scale sets in `rows` to a listing.
 pub(crate) async fn add(
     session: &Session,
     caller: &Caller,
@@ -58,7 +58,7 @@ pub(crate) async fn add(
             .map(|all| all.get(&text(&machine["id"]).to_lowercase()).copied().unwrap_or_default());
         let unreported = || {
             listing.gap.clone().unwrap_or_else(|| {
-                Trouble::new(Cause::Passing, "Resource Health does not report it")
+                Trouble::new(Cause::Passing, "Resource Health does not report this VM")
             })
         };
         let state = health
@@ -79,7 +79,7 @@ pub(crate) async fn add(
     Ok(())
 }
 
-/// The newest status and annotation of each machine.
+/// Returns the newest availability status and annotation of each VM.
 fn by_machine(reports: &[Value]) -> HashMap<String, Health<'_>> {
     let mut all = HashMap::<String, Health<'_>>::new();
     for report in reports {
@@ -95,7 +95,7 @@ fn by_machine(reports: &[Value]) -> HashMap<String, Health<'_>> {
     all
 }
 
-/// The id of a machine's scale set; empty if it has none.
+/// Returns the id of a VM's scale set, or an empty string.
 fn set_of(machine: &Value) -> String {
     let id = text(&machine["id"]).to_lowercase();
     match id.rsplit_once("/virtualmachines/") {
@@ -111,7 +111,7 @@ fn thing(
 ) -> Result<Thing, Trouble> {
     let (mut thing, properties) =
         (graph::thing(Kind::Instance, None, machine, state)?, &machine["properties"]);
-    // The machines of a set may have no tags but its own.
+    // VMs inherit the tags of their scale set, which may be the only ones they have.
     let own = set_of(machine);
     let set = sets.iter().find(|set| text(&set["id"]).eq_ignore_ascii_case(&own));
     thing.tags = Some(

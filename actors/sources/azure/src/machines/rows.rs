@@ -1,5 +1,5 @@
-//! What Azure says of a machine, and what that means. Its provisioning state is that of the last operation, and says
-//! nothing of the machine.
+//! Maps a VM's power state and Resource Health to health. The provisioning state is ignored: it describes only the last
+//! operation.
 
 use cloud::{
     State,
@@ -8,20 +8,21 @@ use cloud::{
 use model::{HealthStatus, Millis, WallTime};
 use serde_json::Value;
 
-/// An annotation stays until the next one. It explains a status that has come within so long.
+/// An annotation is retained until the next one. It explains a status change that follows within this time.
 const CLOSE: Millis = Millis::from_secs(900);
 
-/// Azure moves a machine from failing hardware within so long.
+/// Azure migrates a VM off degraded hardware within this time.
 const FORESEEN: Millis = Millis::from_secs(14 * 86_400);
 
-/// What Resource Health says of a machine: the `properties` of its rows.
+/// Resource Health data of a VM: the `properties` of its rows.
 #[derive(Debug, Clone, Copy, Default)]
 pub(super) struct Health<'a> {
     pub(super) status: Option<&'a Value>,
     pub(super) annotation: Option<&'a Value>,
 }
 
-/// Such as `running`, from the instance view: as Resource Graph has it, or as the machine's own API does.
+/// Returns the power state, such as `running`, from the instance view in either the Resource Graph or the Compute API
+/// format.
 pub(super) fn power(machine: &Value) -> &str {
     let properties = &machine["properties"];
     let listed = items(&properties["instanceView"]["statuses"]).iter();
@@ -30,7 +31,7 @@ pub(super) fn power(machine: &Value) -> &str {
     states.find_map(|state| text(&state["code"]).strip_prefix("PowerState/")).unwrap_or_default()
 }
 
-/// None if that depends on its availability, and none is reported.
+/// Health of a VM; `None` if it depends on the availability status, which is missing.
 pub(super) fn machine(machine: &Value, health: Health<'_>, now: WallTime) -> Option<State> {
     let power = power(machine);
     let preempted = health
@@ -39,10 +40,10 @@ pub(super) fn machine(machine: &Value, health: Health<'_>, now: WallTime) -> Opt
     if preempted.is_some_and(|one| {
         power != "running" || time(&one["occurredTime"]).is_some_and(|at| now.since(at) < CLOSE)
     }) {
-        return Some(State::warning("Azure has taken the spot machine back"));
+        return Some(State::warning("Spot VM evicted by Azure"));
     }
     Some(match power {
-        // Its availability is Unknown then, which is normal.
+        // Availability is normally Unknown in these states.
         "deallocated" | "deallocating" | "hibernated" | "starting" => State::well(power),
         "stopped" | "stopping" => {
             let by_azure = health
@@ -62,13 +63,13 @@ pub(super) fn machine(machine: &Value, health: Health<'_>, now: WallTime) -> Opt
     })
 }
 
-/// Hardware that is expected to fail is told by an annotation alone, while the machine is available.
+/// A predicted hardware failure is reported only by an annotation, while the VM is still available.
 fn foreseen(annotation: Option<&Value>, now: WallTime) -> State {
     let is_recent =
         |one: &&Value| time(&one["occurredTime"]).is_some_and(|at| now.since(at) < FORESEEN);
     let degraded = annotation.filter(|one| one["impactType"] == "Degraded").filter(is_recent);
     degraded
-        .map(|one| State::warning(format!("it is degraded: {}", text(&one["reason"]))))
+        .map(|one| State::warning(format!("VM is degraded: {}", text(&one["reason"]))))
         .unwrap_or_default()
 }
 
@@ -90,20 +91,20 @@ fn availability(status: &Value, annotation: Option<&Value>) -> State {
     match text(&status["availabilityState"]) {
         "Available" => State::default(),
         "Unavailable" if has("category", "Planned") || has("reasonType", "Planned") => {
-            State::maintenance(format!("planned maintenance is under way{why}"))
+            State::maintenance(format!("planned maintenance in progress{why}"))
         }
-        // The power state follows a little later.
+        // The power state changes slightly later.
         "Unavailable" if has("context", "Customer Initiated") => {
-            State::maintenance(format!("a user restarts or stops it{why}"))
+            State::maintenance(format!("a user is restarting or stopping the VM{why}"))
         }
-        "Unavailable" => State::critical(format!("it is unavailable{why}")),
-        "Degraded" => State::warning(format!("it is degraded{why}")),
-        "Unknown" => State::unknown("Azure does not know whether it is available"),
+        "Unavailable" => State::critical(format!("VM is unavailable{why}")),
+        "Degraded" => State::warning(format!("VM is degraded{why}")),
+        "Unknown" => State::unknown("Resource Health reports the availability as Unknown"),
         other => State::strange("availability", other),
     }
 }
 
-/// A scale set by its machines: whether each runs, and its health if that is known.
+/// Health of a scale set, given for each VM whether it is running and its health, if known.
 pub(super) fn set(set: &Value, machines: &[(bool, Option<HealthStatus>)]) -> State {
     let failing =
         machines.iter().filter(|(_, status)| *status == Some(HealthStatus::Critical)).count();
@@ -112,7 +113,7 @@ pub(super) fn set(set: &Value, machines: &[(bool, Option<HealthStatus>)]) -> Sta
         .filter(|(runs, status)| *runs && *status != Some(HealthStatus::Critical))
         .count();
     if running == 0 && failing > 0 {
-        return State::critical(format!("none of its machines is available; {failing} failing"));
+        return State::critical(format!("no VM in the scale set is available; {failing} failing"));
     }
     State::well(format!(
         "{running} of {} in service",

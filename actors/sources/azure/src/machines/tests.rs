@@ -1,4 +1,4 @@
-//! Rows of Resource Graph in its own form, and what becomes of them.
+//! Tests with Resource Graph rows for VMs and scale sets.
 
 use cloud::testing::assert_rows;
 use model::HealthStatus::{Critical, Healthy, Maintenance, Unknown, Warning};
@@ -79,7 +79,7 @@ async fn each_row_of_a_machine_has_its_health() {
             "Unknown",
             note("VirtualMachinePreempted", platform, "Unplanned", NOW),
             Warning,
-            "spot machine back",
+            "Spot VM evicted",
         ),
         ("deallocated", "Unknown", None, Healthy, "deallocated"),
         ("stopped", "Unavailable", None, Healthy, "stopped"),
@@ -92,7 +92,7 @@ async fn each_row_of_a_machine_has_its_health() {
             Warning,
             "a disk",
         ),
-        ("running", "Unknown", None, Unknown, "does not know whether"),
+        ("running", "Unknown", None, Unknown, "availability as Unknown"),
         ("running", "", None, Unknown, "does not report"),
         ("running", "Wobbly", None, Unknown, "\"Wobbly\""),
         ("floating", "Available", None, Unknown, "\"floating\""),
@@ -121,7 +121,7 @@ async fn the_machines_of_a_uniform_set_are_found_and_judged_as_any() {
     let member = |n: u8| json!({"id": format!("{}/virtualMachines/{n}", text(&set["id"])), "name": format!("pool_{n}"), "type": MEMBER, "properties": powered("running")});
     for (first, rows) in [
         ("Available", [(Healthy, ""), (Critical, ""), (Healthy, "1 of 2")]),
-        ("Unavailable", [(Critical, ""), (Critical, ""), (Critical, "none of its machines")]),
+        ("Unavailable", [(Critical, ""), (Critical, ""), (Critical, "no VM in the scale set")]),
     ] {
         let all = [
             set.clone(),
