@@ -1,4 +1,4 @@
-//! Backend services of load balancers, and their targets.
+//! Load balancer backend services and their backends.
 
 use cloud::{
     Caller, Kind, Listing, State, Thing, Trouble, Usage,
@@ -13,7 +13,7 @@ use crate::{
     session::taken,
 };
 
-/// Each backend group takes a call of its own; so many services are asked at once.
+/// Maximum number of backend services queried concurrently; each backend group needs its own call.
 const AT_ONCE: usize = 4;
 
 pub(crate) async fn list(google: &Google, caller: &Caller) -> Result<Listing, Trouble> {
@@ -39,7 +39,7 @@ pub(crate) async fn list(google: &Google, caller: &Caller) -> Result<Listing, Tr
     Ok(listing)
 }
 
-/// Backends such as Cloud Run have no health check, and nothing to ask.
+/// Returns true if there is backend health to query. Backends such as Cloud Run have no health check.
 fn is_checked(service: &Value) -> bool {
     !items(&service["healthChecks"]).is_empty() && !items(&service["backends"]).is_empty()
 }
@@ -64,8 +64,8 @@ fn row(service: &Value, targets: &[Value]) -> State {
     let count =
         |state: &str| targets.iter().filter(|target| target["healthState"] == state).count();
     match targets.len() {
-        _ if !is_checked(service) => State::well("it checks no target"),
-        0 => State::unknown("Google reports the health of none of its targets"),
+        _ if !is_checked(service) => State::well("no health checks or no backends are configured"),
+        0 => State::unknown("Google Cloud reports no health for any backend"),
         all => State::well(format!("{} of {all} targets are healthy", count("HEALTHY")))
             .and(State::of_pool(text(&service["name"]), count("HEALTHY"), count("UNHEALTHY"))),
     }
@@ -74,13 +74,13 @@ fn row(service: &Value, targets: &[Value]) -> State {
 fn target_row(health: &str) -> State {
     match health {
         "HEALTHY" | "DRAINING" => State::well(health.to_lowercase()),
-        "UNHEALTHY" => State::critical("it fails the balancer's checks"),
+        "UNHEALTHY" => State::critical("backend fails the load balancer's health checks"),
         other => State::strange("health", other),
     }
 }
 
 fn target(caller: &Caller, service: &Value, balancer: &Thing, found: &Value) -> Thing {
-    // Pods of one machine differ by their addresses.
+    // Pods on the same instance are distinguished by IP address.
     let address = [text(&found["ipAddress"]), last(text(&found["instance"]))]
         .into_iter()
         .find(|name| !name.is_empty())
@@ -133,7 +133,7 @@ mod tests {
         );
         let parents: Vec<&str> = mixed[2].depends_on.iter().map(|id| id.as_str()).collect();
         assert_eq!(parents, ["instance:shop:europe-west1-b:web-1", "balancer:shop:global:web"]);
-        assert_rows(&with(&["UNHEALTHY"]).await, [(Critical, "no target of web"), (Critical, "")]);
-        assert_rows(&with(&[]).await, [(Unknown, "none of its targets")]);
+        assert_rows(&with(&["UNHEALTHY"]).await, [(Critical, "no healthy targets in web"), (Critical, "")]);
+        assert_rows(&with(&[]).await, [(Unknown, "no health for any backend")]);
     }
 }

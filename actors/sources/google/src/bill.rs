@@ -1,4 +1,5 @@
-//! The bill: one query of the detailed export in BigQuery, which adds up by day and names its columns as FOCUS does.
+//! Reads the bill with one BigQuery query over the detailed usage cost export. The query sums by day and uses FOCUS
+//! column names.
 
 use cloud::{
     Caller, Cause, Pages, Service, Trouble,
@@ -19,9 +20,9 @@ const BIGQUERY: Api = Api {
     base: "https://bigquery.googleapis.com/bigquery/v2/projects",
 };
 const KIND: &str = "bigquery#";
-/// US dollars for each byte that a query reads.
+/// US dollars per byte processed.
 const PRICE: f64 = 6.25 / 1_099_511_627_776.0;
-/// A query that would read more is refused, and costs nothing. This many cost 0.61 US dollars.
+/// A query that would process more bytes is rejected free of charge. This many cost 0.61 US dollars.
 const MOST_BYTES: u64 = 100 << 30;
 const ROWS: &str = "20000";
 
@@ -30,7 +31,7 @@ pub(crate) async fn read(google: &Google, caller: &Caller) -> Result<Export, Tro
         .settings
         .cost
         .as_ref()
-        .ok_or_else(|| Trouble::new(Cause::Refused, "no table is named"))?;
+        .ok_or_else(|| Trouble::new(Cause::Refused, "`cost.export` does not name a table"))?;
     let project = cost.export.rsplitn(3, '.').last().unwrap_or_default();
     let session = &google.session;
     let asked = request(
@@ -41,7 +42,7 @@ pub(crate) async fn read(google: &Google, caller: &Caller) -> Result<Export, Tro
     let page = session
         .call(caller, BIGQUERY, (&BIGQUERY.url(&[project, "queries"], &[]), KIND), Some(&asked))
         .await?;
-    // The query is paid for by now: it is not run again before its time.
+    // The query has been billed, so it is not retried before the next scheduled read.
     let last = |mut trouble: Trouble| {
         trouble.cause = Cause::Refused;
         trouble
@@ -49,7 +50,7 @@ pub(crate) async fn read(google: &Google, caller: &Caller) -> Result<Export, Tro
     results(session, caller, project, page).await.map_err(last)
 }
 
-/// Follows a query from its first answer on.
+/// Polls a query and reads all its pages, starting from the first response.
 async fn results(
     session: &Session,
     caller: &Caller,
@@ -62,12 +63,12 @@ async fn results(
         if page["jobComplete"] == true {
             items(&page["rows"]).iter().try_for_each(|row| sheet.add(charge(row)?))?;
             rows += f64::from(u32::try_from(items(&page["rows"]).len()).unwrap_or(u32::MAX));
-            // The sheet bounds itself.
+            // The sheet enforces its own size limit.
             if !pages.go_on(page["pageToken"].as_str(), 0)? {
                 break;
             }
         } else if began.elapsed() > PATIENCE {
-            return Err(Trouble::new(Cause::Passing, "bigquery: the query does not end"));
+            return Err(Trouble::new(Cause::Passing, "bigquery: the query timed out"));
         }
         let token = pages.token().unwrap_or_default();
         let query = [
@@ -87,7 +88,7 @@ async fn results(
             .await?;
     }
     if number(&page["totalRows"]) != Some(rows) {
-        return Err(Trouble::garbled("rows of the bill are missing"));
+        return Err(Trouble::garbled("rows of the billing export are missing"));
     }
     Ok(Export::Read(
         Box::new(sheet),
@@ -95,8 +96,8 @@ async fn results(
     ))
 }
 
-/// Google's billing days are those of Pacific time. Credits are discounts, and negative. The id keeps a call that is
-/// repeated from running a second query.
+/// Builds the query request. Google's billing days are in Pacific Time. Credits are discounts and are negative. The
+/// request id makes retries idempotent.
 fn request(table: &str, owner_tag: &str, id: &str) -> Value {
     let query = format!(
         "SELECT FORMAT_DATE('%F', DATE(usage_start_time, 'America/Los_Angeles')) AS ChargePeriodStart, \
@@ -118,7 +119,7 @@ fn charge(row: &Value) -> Result<Charge<'_>, Trouble> {
     let [day, resource, owner, account, service, currency] =
         std::array::from_fn(|n| text(&row["f"][n]["v"]));
     let effective = number(&row["f"][6]["v"])
-        .ok_or_else(|| Trouble::garbled("a row of the bill has no cost"))?;
+        .ok_or_else(|| Trouble::garbled("a row of the billing export has no cost"))?;
     let day = day.parse().map_err(Trouble::garbled)?;
     Ok(Charge {
         period: None,
@@ -143,7 +144,7 @@ mod tests {
     use super::*;
     use crate::testing::Fake;
 
-    /// A query that ends after a while, and has two pages of one row each.
+    /// Runs a query that is not complete at first and then has two pages of one row each.
     async fn read_claiming(total: &'static str) -> Result<Export, Trouble> {
         let today = Day::of(http().clock.now()).to_string();
         let mut fake = Fake::start(move |request| {

@@ -1,4 +1,4 @@
-//! Lists of Compute Engine. A zone that does not answer is a gap, and harms no other.
+//! Compute Engine lists. An unreachable zone makes the listing partial and does not affect other zones.
 
 use cloud::{
     Caller, Cause, Kind, Listing, Service, State, Thing, Trouble,
@@ -17,10 +17,10 @@ pub(crate) const COMPUTE: Api = Api {
     service: Service { name: "compute", per_second: 10.0, is_shared: false },
     base: "https://compute.googleapis.com/compute/v1/projects",
 };
-/// What the `kind` of each answer begins with.
+/// Prefix of the `kind` field in every response.
 pub(crate) const KIND: &str = "compute#";
 
-/// A collection, such as `instances`, in the zones of the declaration or in all.
+/// Lists a collection, such as `instances`, in the configured zones or in all.
 pub(crate) async fn zonal(
     google: &Google,
     caller: &Caller,
@@ -45,7 +45,7 @@ pub(crate) async fn zonal(
     Ok(lists.into_iter().filter_map(|list| listing.part(list).ok()).flatten().collect())
 }
 
-/// A collection in all zones and regions.
+/// Lists a collection in all zones and regions.
 pub(crate) async fn aggregated(
     google: &Google,
     caller: &Caller,
@@ -80,15 +80,15 @@ fn unreachable(google: &Google, page: &Value) -> Option<Trouble> {
     };
     let place =
         items(&page["unreachables"]).iter().map(text).chain(warned).map(last).find(is_watched)?;
-    Some(Trouble::new(Cause::Passing, format!("compute: Google cannot reach {place}")))
+    Some(Trouble::new(Cause::Passing, format!("compute: Google Cloud reports {place} as unreachable")))
 }
 
-/// `europe-west1` of `europe-west1-b`.
+/// Returns the region of a zone: `europe-west1` for `europe-west1-b`.
 fn region_of(zone: &str) -> &str {
     zone.rsplit_once('-').map_or(zone, |(region, _)| region)
 }
 
-/// What all resources of Compute Engine have. Its id is `KIND:PROJECT:PLACE:NAME`.
+/// Builds a resource from the fields common to Compute Engine resources. Its id is `KIND:PROJECT:LOCATION:NAME`.
 pub(crate) fn thing(
     kind: Kind,
     project: &str,
@@ -105,7 +105,7 @@ pub(crate) fn thing(
     Ok(thing)
 }
 
-/// Where a resource is: `zones` and its zone, `regions` and its region, or `global`.
+/// Returns the location of a resource: `zones` and its zone, `regions` and its region, or `global`.
 pub(crate) fn place(object: &Value) -> (&'static str, &str) {
     let places = [("zones", text(&object["zone"])), ("regions", text(&object["region"]))];
     places
@@ -114,7 +114,7 @@ pub(crate) fn place(object: &Value) -> (&'static str, &str) {
         .map_or(("global", "global"), |(sort, link)| (sort, last(link)))
 }
 
-/// The path of a method of a resource.
+/// Returns the URL path of a method on a resource.
 pub(crate) fn method<'a>(
     project: &'a str,
     object: &'a Value,
@@ -129,7 +129,7 @@ pub(crate) fn method<'a>(
     path
 }
 
-/// The id of what a link names: `…/projects/PROJECT/zones/ZONE/instances/NAME`.
+/// Returns the id of the resource at a link such as `…/projects/PROJECT/zones/ZONE/instances/NAME`.
 pub(crate) fn linked(kind: Kind, link: &str) -> Option<ResourceId> {
     let [name, _, place, _, project] = link.rsplit('/').take(5).collect::<Vec<_>>()[..] else {
         return None;

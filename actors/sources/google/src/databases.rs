@@ -1,4 +1,4 @@
-//! Instances of Cloud SQL.
+//! Cloud SQL instances.
 
 use cloud::{
     Caller, Cause, Kind, Listing, Meter, Service, State, Thing, Trouble, Usage,
@@ -11,7 +11,7 @@ use crate::{
     session::{Api, taken},
 };
 
-/// Its quota is 180 calls a minute for each user.
+/// The quota is 180 calls per minute for each user.
 const SQL: Api = Api {
     service: Service { name: "sqladmin", per_second: 2.0, is_shared: true },
     base: "https://sqladmin.googleapis.com/sql/v1beta4/projects",
@@ -28,7 +28,7 @@ pub(crate) async fn list(google: &Google, caller: &Caller) -> Result<Listing, Tr
         }));
         taken(page, "items")
     };
-    // A project without databases answers `{}`.
+    // A project without databases returns `{}`.
     let databases = google.session.list(caller, SQL, (&url, ""), take).await?;
     let things = databases
         .iter()
@@ -48,12 +48,12 @@ fn row(database: &Value) -> State {
         "PENDING_CREATE" => State::well("being created"),
         "PENDING_DELETE" => State::well("being deleted"),
         "MAINTENANCE" | "ONLINE_MAINTENANCE" => {
-            return State::maintenance("Google applies maintenance");
+            return State::maintenance("Cloud SQL maintenance in progress");
         }
-        "FAILED" | "REPAIRING" => State::critical("it has failed"),
+        "FAILED" | "REPAIRING" => State::critical("Cloud SQL instance has failed"),
         "SUSPENDED" => State::critical(format!(
-            "it is suspended: {}",
-            items(&database["suspensionReason"]).first().map_or("no reason is given", text)
+            "Cloud SQL instance is suspended: {}",
+            items(&database["suspensionReason"]).first().map_or("no reason given", text)
         )),
         other => State::strange("state", other),
     };

@@ -1,4 +1,4 @@
-//! What a `google` source declares.
+//! Configuration of a `google` source.
 
 use std::path::PathBuf;
 
@@ -20,23 +20,23 @@ pub(crate) struct Declaration {
 
 impl Check for Declaration {
     const NAME: &'static str = "google";
-    const ABOUT: &'static str = "Projects of Google Cloud: finds their resources, and says how they are and what they cost.";
+    const ABOUT: &'static str = "Discovers resources in Google Cloud projects and reports their health and cost.";
     const KEYS: &'static [Key] = &[
         Key::new(
             "projects",
             Takes::List(MOST_ACCOUNTS, &Takes::Own(&PROJECT)),
-            "The ids of the projects.",
+            "Project ids.",
         )
         .required(),
         Key::new(
             "zones",
             Takes::List(100, &Takes::Own(&declared::REGION)),
-            "Only instances and volumes of these zones, listed one by one.",
+            "Monitor only instances and volumes in these zones, which are listed individually.",
         ),
         Key::new(
             "credentials_file",
             Takes::File(Holds::Anything),
-            "A key or a federation's file; the application default credentials if absent.",
+            "Service account key or Workload Identity Federation file. Default: Application Default Credentials.",
         ),
         declared::REGIONS,
         declared::WHAT,
@@ -52,14 +52,14 @@ impl Check for Declaration {
                 Key::new(
                     "export",
                     Takes::Own(&TABLE),
-                    "The table of the detailed usage cost export in BigQuery: `PROJECT.DATASET.TABLE`.",
+                    "BigQuery table of the detailed usage cost export: `PROJECT.DATASET.TABLE`.",
                 ),
                 declared::FOLDER,
                 declared::OWNER_TAG,
                 declared::REREAD,
                 declared::BUDGETS,
             ]),
-            "The bill.",
+            "Billing export and budgets.",
         ),
     ];
     const METRICS: Option<&'static [Metric]> = Some(cloud::METRICS);
@@ -72,11 +72,11 @@ impl Check for Declaration {
 }
 
 const PROJECT: Form = Form {
-    read: |value| plain(value, "-.:", "the id of a project, such as shop-prod"),
+    read: |value| plain(value, "-.:", "a project id, such as shop-prod"),
     schema: any_text,
 };
 
-/// It becomes part of a query, and has no character that could end its quotes there.
+/// A table name. It is inserted into a query, so characters that could end its quotes are not allowed.
 const TABLE: Form = Form {
     read: |value| {
         const EXPECTED: &str =

@@ -25,8 +25,8 @@ fn row(status: &str, is_attached: bool) -> State {
     match status {
         "READY" => State::well(if is_attached { "in use" } else { "not attached" }),
         "CREATING" | "RESTORING" | "DELETING" => State::well(status.to_lowercase()),
-        "FAILED" => State::critical("it could not be created"),
-        "UNAVAILABLE" => State::critical("it is unavailable"),
+        "FAILED" => State::critical("disk creation failed"),
+        "UNAVAILABLE" => State::critical("disk is unavailable"),
         other => State::strange("status", other),
     }
 }

@@ -13,7 +13,8 @@ use crate::{
     session::taken,
 };
 
-/// Errors are listed for a week. A group that tries on makes a new one every few minutes.
+/// Errors older than this are ignored. They are listed for a week, and a group that is still failing adds one every few
+/// minutes.
 const RECENT: Millis = Millis::from_secs(1_800);
 
 pub(crate) async fn list(google: &Google, caller: &Caller) -> Result<Listing, Trouble> {
@@ -49,14 +50,14 @@ async fn errors(google: &Google, caller: &Caller, group: &Value) -> Result<Vec<V
     google.session.list(caller, COMPUTE, (&url, ""), |page| taken(page, "items")).await
 }
 
-/// A group is unstable whenever it scales: only errors say that something is wrong.
+/// Health of a group. It is unstable whenever it scales, so only errors indicate a problem.
 fn row(group: &Value, errors: &[Value], now: WallTime) -> State {
     let newest = errors
         .iter()
         .filter_map(|error| Some((time(&error["timestamp"])?, error)))
         .max_by_key(|(at, _)| *at);
     if let Some((_, error)) = newest.filter(|(at, _)| now.since(*at) < RECENT) {
-        return State::warning(format!("it cannot scale: {}", text(&error["error"]["message"])));
+        return State::warning(format!("instance group cannot scale: {}", text(&error["error"]["message"])));
     }
     let count = |value: &Value| value.as_u64().unwrap_or_default();
     State::well(format!(

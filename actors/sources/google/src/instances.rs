@@ -1,4 +1,4 @@
-//! Instances of Compute Engine.
+//! Compute Engine instances.
 
 use std::collections::HashMap;
 
@@ -10,7 +10,7 @@ use serde_json::Value;
 
 use crate::{compute, provider::Google};
 
-/// The operations by which an instance stops. Its status does not say which it was.
+/// Filter for the operations that stop an instance. The instance status does not show why it stopped.
 const ENDINGS: &str =
     "operationType eq \"(stop|suspend|compute.instances.(hostError|preempted|guestTerminate))\"";
 
@@ -56,17 +56,17 @@ fn upcoming(instance: &Value) -> &Value {
     &instance["resourceStatus"]["upcomingMaintenance"]
 }
 
-/// `ending` is the type of the last operation that has stopped it.
+/// Health of an instance. `ending` is the type of the last operation that stopped it.
 fn row(instance: &Value, ending: &str) -> State {
     let life = match (text(&instance["status"]), ending) {
         (_, "compute.instances.hostError") if has_ended(instance) => {
-            State::critical("stopped by a fault of its host")
+            State::critical("stopped by a host error")
         }
         (_, "compute.instances.preempted") if has_ended(instance) => {
-            State::warning("stopped: Google has taken the spot instance back")
+            State::warning("stopped: Spot VM preempted by Compute Engine")
         }
         ("TERMINATED" | "STOPPED", _) => State::well("stopped"),
-        ("REPAIRING", _) => State::critical("its host has failed, and Google repairs it"),
+        ("REPAIRING", _) => State::critical("the host has failed; Compute Engine is repairing the instance"),
         (
             status @ ("RUNNING" | "PENDING" | "PROVISIONING" | "STAGING" | "PENDING_STOP"
             | "STOPPING" | "DEPROVISIONING" | "SUSPENDING" | "SUSPENDED"),
@@ -80,8 +80,8 @@ fn row(instance: &Value, ending: &str) -> State {
     match text(&upcoming(instance)["maintenanceStatus"]) {
         "" => life,
         "PENDING" => life.and(State::warning(format!("host maintenance is scheduled{begins}"))),
-        // It may be stopped or repaired meanwhile, and that was announced.
-        "ONGOING" => State::maintenance("host maintenance is under way"),
+        // The instance may be stopped or repaired during announced maintenance.
+        "ONGOING" => State::maintenance("host maintenance in progress"),
         other => life.and(State::strange("maintenance", other)),
     }
 }
@@ -124,13 +124,13 @@ mod tests {
         let rows = [
             ("RUNNING", "", "", Healthy, "running"),
             ("RUNNING", "compute.instances.hostError", "", Healthy, "running"),
-            ("REPAIRING", "", "", Critical, "repairs"),
-            ("TERMINATED", "compute.instances.hostError", "", Critical, "fault of its host"),
-            ("TERMINATED", "compute.instances.preempted", "", Warning, "spot instance back"),
+            ("REPAIRING", "", "", Critical, "repairing"),
+            ("TERMINATED", "compute.instances.hostError", "", Critical, "host error"),
+            ("TERMINATED", "compute.instances.preempted", "", Warning, "Spot VM preempted"),
             ("TERMINATED", "stop", "", Healthy, "stopped"),
             ("TERMINATED", "", "", Healthy, "stopped"),
             ("RUNNING", "", "PENDING", Warning, "scheduled for 2099-01-01T08:00"),
-            ("REPAIRING", "", "ONGOING", Maintenance, "under way"),
+            ("REPAIRING", "", "ONGOING", Maintenance, "in progress"),
             ("DREAMING", "", "", Unknown, "\"DREAMING\""),
         ];
         let (mut instances, mut operations) = (Vec::new(), Vec::new());
@@ -170,7 +170,7 @@ mod tests {
         );
         page["unreachables"] = json!(["zones/us-east1-c"]);
         let listing = listed("instances", &[(path, page)]).await;
-        assert!(listing.gap.unwrap().to_string().ends_with("cannot reach us-east1-c"));
+        assert!(listing.gap.unwrap().to_string().ends_with("us-east1-c as unreachable"));
         assert_rows(&listing.things, [(Unknown, "notFound")]);
     }
 }

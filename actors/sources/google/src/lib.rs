@@ -1,5 +1,5 @@
-//! The source for Google Cloud: its calls, and what their answers mean. A file for each kind of resource has its
-//! listing and its rows of the table of states, which are pure functions.
+//! The Google Cloud source. Each resource kind has a module with its API calls and the pure functions that map its
+//! states to health.
 
 mod balancers;
 mod bill;
@@ -23,10 +23,10 @@ use cloud::{Http, json::endpoint};
 
 use self::{declared::Declaration, provider::Google, session::Session};
 
-/// Projects of Google Cloud.
+/// The `google` source kind.
 pub const KIND: CheckKind = CheckKind::of::<Sources>();
 
-/// Makes sources that watch projects.
+/// Factory for Google Cloud sources.
 struct Sources;
 
 impl Prober for Sources {

@@ -1,4 +1,4 @@
-//! Metrics of Cloud Monitoring.
+//! Cloud Monitoring metrics.
 
 use std::collections::HashMap;
 
@@ -15,7 +15,7 @@ const MONITORING: Api = Api {
     service: Service { name: "monitoring", per_second: 10.0, is_shared: false },
     base: "https://monitoring.googleapis.com/v3/projects",
 };
-/// US dollars for each series that is answered.
+/// US dollars per returned series.
 const PRICE: f64 = 0.5 / 1_000_000.0;
 const INSTANCE: &[&str] = &["instance"];
 const DATABASES: &[&str] = &["database", "postgres"];
@@ -75,7 +75,7 @@ pub(crate) const GAUGES: &[Gauge] = &[
     ),
 ];
 
-/// Google answers, and charges, for those that nobody watches as well.
+/// Google also returns, and bills, the series of resources that are not monitored.
 #[expect(clippy::cast_precision_loss, reason = "counts are far below 2^53")]
 pub(crate) fn quote(asked: &Asked) -> Quote {
     let series = asked.series.len() as f64;
@@ -117,7 +117,7 @@ pub(crate) async fn measure(
     Ok(points)
 }
 
-/// One series for each resource: those of its disks, interfaces or databases are added up.
+/// Returns one series per resource, summed over its disks, interfaces or databases.
 async fn answered(
     session: &Session,
     caller: &Caller,

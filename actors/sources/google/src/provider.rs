@@ -1,4 +1,4 @@
-//! Projects and listings of Google Cloud.
+//! Projects of a Google Cloud source, and dispatch of listings.
 
 use cloud::{
     Asked, Caller, Gauge, Kind, Listing, Points, Provider, Quote, Scope, Trouble, cost::Export,
@@ -11,11 +11,11 @@ use crate::{balancers, bill, databases, disks, groups, instances, metrics, sessi
 const PARTS: [Kind; 5] =
     [Kind::Instance, Kind::Volume, Kind::Balancer, Kind::Database, Kind::Group];
 
-/// See the module.
+/// The Google Cloud provider.
 pub(crate) struct Google {
     pub(crate) session: Session,
     pub(crate) projects: Vec<String>,
-    /// All if there are none.
+    /// Zones to monitor; empty means all.
     pub(crate) zones: Vec<String>,
     pub(crate) settings: Settings,
 }
@@ -58,7 +58,7 @@ impl Provider for Google {
         metrics::GAUGES
     }
 
-    /// A call answers for all resources of a project.
+    /// One call covers all resources of a project.
     fn batch(&self, _: usize) -> usize {
         usize::MAX
     }
@@ -79,8 +79,7 @@ impl Provider for Google {
         bill::read(self, caller).boxed()
     }
 
-    /// Exports name a project by its number there, which listings do not know; the number of an instance or disk is
-    /// enough.
+    /// Exports use the project number, which listings do not have. The numeric id of an instance or disk is sufficient.
     fn billed_as(&self, exported: &str) -> String {
         let is_numbered = exported.starts_with("//compute.googleapis.com/")
             && last(exported).bytes().all(|c| c.is_ascii_digit());

@@ -1,4 +1,4 @@
-//! Credentials, and calls that carry them.
+//! Google Cloud credentials and authenticated API calls.
 
 use std::{
     path::{Path, PathBuf},
@@ -16,19 +16,19 @@ use google_cloud_auth::credentials::{
 use reqwest::{Method, Url, header::HeaderMap};
 use serde_json::Value;
 
-/// The library renews tokens. The file is read again after so long: somebody may have replaced the key.
+/// The credentials file is reloaded at this interval, in case the key was rotated. The library refreshes tokens itself.
 const LASTING: Duration = Duration::from_secs(3_600);
 const TOKEN: Duration = Duration::from_secs(20);
 
-/// One API of Google.
+/// A Google Cloud API.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Api {
     pub(crate) service: Service,
-    /// What paths begin with.
+    /// The base URL.
     pub(crate) base: &'static str,
 }
 
-/// See the module.
+/// Credentials and HTTP client of a source.
 pub(crate) struct Session {
     pub(crate) http: Http,
     endpoint: Option<Url>,
@@ -37,10 +37,10 @@ pub(crate) struct Session {
 }
 
 impl Api {
-    /// The URL of a path, whose parts stay text.
+    /// Builds a URL; the path segments are percent-encoded.
     pub(crate) fn url(self, path: &[&str], query: &[(&str, &str)]) -> Url {
         let mut url = Url::parse(self.base).expect("the base is a URL");
-        url.path_segments_mut().expect("it has a path").extend(path);
+        url.path_segments_mut().expect("the base URL has a path").extend(path);
         if !query.is_empty() {
             url.query_pairs_mut().extend_pairs(query);
         }
@@ -53,7 +53,7 @@ impl Session {
         Self { http, endpoint, file, credentials: Kept::default() }
     }
 
-    /// Makes a call: a POST if it has a body. The answer must be of this `kind`, unless that is empty.
+    /// Makes a call (POST if there is a body). The response's `kind` must start with `kind`, which may be empty.
     pub(crate) async fn call(
         &self,
         caller: &Caller,
@@ -75,19 +75,19 @@ impl Session {
             if answer.as_ref().is_err_and(|trouble| trouble.cause == Cause::Credentials) {
                 self.credentials.forget();
             }
-            // An empty list has no `items`, so nothing else tells it from an answer of somebody else.
+            // An empty list has no `items`, so only `kind` distinguishes it from another server's response.
             answer.and_then(|answer| {
                 if text(&answer["kind"]).starts_with(kind) {
                     Ok(answer)
                 } else {
-                    Err(Trouble::garbled("it is not from Google"))
+                    Err(Trouble::garbled("not from Google Cloud"))
                 }
             })
         };
         caller.call(api.service, attempt).await
     }
 
-    /// Follows the pages of a list, and takes the items from each.
+    /// Follows the pages of a list and collects the items of each.
     pub(crate) async fn list(
         &self,
         caller: &Caller,
@@ -118,17 +118,17 @@ impl Session {
             Ok(Ok(CacheableResource::New { data, .. })) => return Ok(data),
             Ok(Ok(CacheableResource::NotModified)) => Trouble::new(Cause::Denied, "no token"),
             Ok(Err(error)) => Trouble::of(Cause::Denied, NONE, &error),
-            Err(_) => Trouble::new(Cause::Denied, format!("{NONE}: nobody answers")),
+            Err(_) => Trouble::new(Cause::Denied, format!("{NONE}: the request timed out")),
         };
-        // The library gives up for good on credentials that were refused.
+        // The library never retries credentials that were rejected.
         self.credentials.forget();
         Err(trouble)
     }
 }
 
-const NONE: &str = "no token; see `credentials_file` or GOOGLE_APPLICATION_CREDENTIALS";
+const NONE: &str = "cannot get a token; check `credentials_file` or GOOGLE_APPLICATION_CREDENTIALS";
 
-/// Takes a list out of a page.
+/// Moves an array out of a page.
 pub(crate) fn taken(page: &mut Value, key: &str) -> Vec<Value> {
     page.get_mut(key).and_then(Value::as_array_mut).map(std::mem::take).unwrap_or_default()
 }
@@ -142,20 +142,20 @@ fn load(file: Option<&Path>) -> Result<Credentials, Trouble> {
     let unusable = |why: &str| Trouble::new(Cause::Denied, format!("{} {why}", file.display()));
     let bytes =
         std::fs::read(file).map_err(|error| unusable(&format!("cannot be read: {error}")))?;
-    // What is wrong with it is not quoted: it holds a key.
+    // The parse error is not quoted, because the file contains a key.
     let key: Value = serde_json::from_slice(bytes.strip_prefix(b"\xef\xbb\xbf").unwrap_or(&bytes))
-        .map_err(|_| unusable("is no JSON in UTF-8"))?;
+        .map_err(|_| unusable("is not valid UTF-8 JSON"))?;
     let built = match text(&key["type"]) {
         "service_account" => service_account::Builder::new(key).build(),
         "external_account" => external_account::Builder::new(key).build(),
         "impersonated_service_account" => impersonated::Builder::new(key).build(),
         "authorized_user" => user_account::Builder::new(key).build(),
-        _ => return Err(unusable("has no `type` of credentials that is known")),
+        _ => return Err(unusable("has no supported credentials `type`")),
     };
-    built.map_err(|_| unusable("lacks fields of its `type`; download it again"))
+    built.map_err(|_| unusable("is missing fields required by its `type`; download it again"))
 }
 
-/// Google throttles with 403, too.
+/// Classifies an error. Google also uses 403 for rate limiting.
 fn cause(error: &Value, by_status: Cause) -> Cause {
     let mut reasons = items(&error["errors"])
         .iter()
@@ -183,8 +183,8 @@ mod tests {
     async fn what_is_no_whole_list_is_an_error_and_never_an_empty_one() {
         let cases = [
             (error(403, "rateLimitExceeded"), "compute: throttled (rateLimitExceeded"),
-            (error(403, "forbidden"), "a right is missing"),
-            (error(401, "authError"), "credentials are refused"),
+            (error(403, "forbidden"), "permission denied"),
+            (error(401, "authError"), "authentication failed"),
             (error(429, "tooMany").with("retry-after", "60"), "throttled"),
             (
                 Answer::new(200, json!({"error": {"code": 503, "message": "later"}})),
@@ -192,7 +192,7 @@ mod tests {
             ),
             (
                 Answer::new(200, "{\"kind\": \"compute#diskAggregatedList\", \"items\": {"),
-                "makes no sense",
+                "invalid response",
             ),
             (Answer::new(200, "{}"), "not from Google"),
             (
@@ -200,13 +200,13 @@ mod tests {
                     200,
                     json!({"kind": "compute#diskAggregatedList", "nextPageToken": "again"}),
                 ),
-                "never end",
+                "does not terminate",
             ),
         ];
         let tried = cases.map(async |(answer, expected)| {
             let trouble =
                 Fake::start(move |_| answer.clone()).await.list("volumes").await.unwrap_err();
-            assert!(trouble.to_string().contains(expected), "{trouble} lacks {expected}");
+            assert!(trouble.to_string().contains(expected), "{trouble} does not contain {expected}");
         });
         futures_util::future::join_all(tried).await;
     }

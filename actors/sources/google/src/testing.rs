@@ -1,4 +1,4 @@
-//! A server that answers as Google does, and a source that asks it.
+//! A mock Google Cloud API and a source that uses it.
 
 use cloud::{
     Listing, Provider, Scope, Trouble,
@@ -12,7 +12,7 @@ use crate::{provider::Google, session::Session};
 pub(crate) const ZONE: &str =
     "https://www.googleapis.com/compute/v1/projects/shop/zones/europe-west1-b";
 
-/// A source of the project `shop`, whose tokens and answers come from one server.
+/// A source for the project `shop`, with one mock server for tokens and API calls.
 pub(crate) struct Fake {
     pub(crate) google: Google,
     _kept: (Server, NamedTempFile),
@@ -54,14 +54,14 @@ pub(crate) fn error(status: u16, reason: &str) -> Answer {
     )
 }
 
-/// An aggregated list, with how its path ends.
+/// Returns the path suffix and response of an aggregated list.
 pub(crate) fn aggregated(collection: &str, items: &[Value]) -> (String, Value) {
     let empty = json!({"warning": {"code": "NO_RESULTS_ON_PAGE"}});
     let page = json!({"kind": "compute#aggregatedList", "items": {"zones/asia-east1-a": empty, "zones/europe-west1-b": {collection: items}}});
     (format!("/shop/aggregated/{collection}"), page)
 }
 
-/// What a listing makes of these answers, each with how its path ends.
+/// Runs a listing against these responses, which are matched by path suffix.
 pub(crate) async fn listed(part: &str, answers: &[(String, Value)]) -> Listing {
     let answers = answers.to_vec();
     let fake = Fake::start(move |request| {
