@@ -1,6 +1,6 @@
-//! `GET /api/v1/backup`: all that the cluster holds, one group at a time, for `bellwether backup`.
+//! `GET /api/v1/backup`: exports the cluster's data, one Raft group per request, for `bellwether backup`.
 //!
-//! Invariant: one part is in memory at a time, until its client has taken it or is cut off.
+//! Invariant: only one part is in memory at a time, until its client has read it or is disconnected.
 
 use std::time::Duration;
 
@@ -22,12 +22,12 @@ use crate::{
     query::{Query, number},
 };
 
-/// What the bytes are and what is in them, as JSON.
+/// Response header that describes the backup part, as JSON.
 const DESCRIBED: &str = "bellwether-backup";
-/// How long one part waits for another to be taken.
+/// Maximum time to wait for another part to be downloaded.
 const PATIENCE: Duration = Duration::from_secs(30);
 
-/// See [`DESCRIBED`]. New fields may come; none changes its meaning.
+/// Content of the [`DESCRIBED`] header. Fields may be added, but never change their meaning.
 #[derive(Serialize)]
 struct Described<'a> {
     cluster: &'a ClusterIdentity,
@@ -39,7 +39,7 @@ struct Described<'a> {
     contents: &'a Contents,
 }
 
-/// The bytes of an answer, and the right to have them in memory.
+/// A response body, with the permit that allows it to be in memory.
 struct Held {
     bytes: Vec<u8>,
     _turn: OwnedSemaphorePermit,
@@ -51,18 +51,18 @@ impl AsRef<[u8]> for Held {
     }
 }
 
-/// Gives all that a shard holds, or `meta`, packed, as `bellwether backup create` saves it. Secrets of declarations are
-/// in it. A header says what is in it, and its SHA-256.
+/// Exports the data of one shard or of `meta`, in the format that `bellwether backup create` saves. It includes the
+/// secrets in declarations. A response header has a summary of the content and its SHA-256.
 #[utoipa::path(
     get, path = "/api/v1/backup", tag = "cluster", operation_id = "getBackup",
     params(
-        ("shard" = Option<u32>, Query, description = "This shard; the cluster's own documents if absent", minimum = 0),
+        ("shard" = Option<u32>, Query, description = "The shard to export. Default: the cluster-wide data (`meta`)", minimum = 0),
         ("consistency" = Option<String>, Query, pattern = "^(linearizable|stale)$",
-            description = "`stale` also works without a majority, and may lack the last writes"),
+            description = "`stale` also works without a quorum, but may miss the latest writes"),
     ),
-    responses((status = 200, description = "The shard, packed", body = String,
+    responses((status = 200, description = "The exported data", body = String,
         content_type = "application/octet-stream",
-        headers(("Bellwether-Backup" = String, description = "What is in it, as JSON"))))
+        headers(("Bellwether-Backup" = String, description = "Summary of the content, as JSON"))))
 )]
 pub(crate) async fn get_backup(Asked(api): Asked, mut query: Query) -> Result<Response, ApiError> {
     let shard = query.take("shard", number(0, u32::MAX.into()));
@@ -75,7 +75,7 @@ pub(crate) async fn get_backup(Asked(api): Asked, mut query: Query) -> Result<Re
     }
     let turn = timeout(PATIENCE, api.backups().clone().acquire_owned()).await;
     let Ok(Ok(turn)) = turn else {
-        return Err(ApiError::new(Kind::TooMany, "another backup is being made; try again later"));
+        return Err(ApiError::new(Kind::TooMany, "another backup is in progress; retry later"));
     };
     let packed = shards.pack(shard, consistency).await?;
     let described = Described {
@@ -89,7 +89,7 @@ pub(crate) async fn get_backup(Asked(api): Asked, mut query: Query) -> Result<Re
     let described = serde_json::to_vec(&described).ok();
     let described = described.and_then(|json| HeaderValue::from_bytes(&json).ok());
     let described =
-        described.ok_or_else(|| ApiError::new(Kind::Internal, "the backup cannot be described"))?;
+        described.ok_or_else(|| ApiError::new(Kind::Internal, "cannot encode the backup's manifest header"))?;
     let kind = HeaderValue::from_static("application/octet-stream");
     let headers = [(CONTENT_TYPE.as_str(), kind), (DESCRIBED, described)];
     let body = Body::from(Bytes::from_owner(Held { bytes: packed.bytes, _turn: turn }));

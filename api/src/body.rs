@@ -1,4 +1,4 @@
-//! JSON bodies: bounded in length, depth and time, and strict.
+//! Strict parsing of JSON request bodies, with limits on size, depth and time.
 
 mod strict;
 
@@ -22,11 +22,11 @@ use crate::{
     state::ApiState,
 };
 
-/// A body that is a JSON document.
+/// A JSON request body.
 #[derive(Debug)]
 pub(crate) struct JsonBody(pub(crate) Value);
 
-/// A JSON document of many items, of which a node works on a few at once.
+/// The body of a bulk request. A node processes only a few of these concurrently.
 #[derive(Debug)]
 pub(crate) struct LargeJsonBody {
     pub(crate) document: Value,
@@ -34,7 +34,7 @@ pub(crate) struct LargeJsonBody {
     _share: Share<String>,
 }
 
-/// A configuration, of which a node works on one at a time.
+/// A configuration document. A node processes one at a time.
 #[derive(Debug)]
 pub(crate) struct ConfigBody {
     pub(crate) document: Value,
@@ -46,7 +46,7 @@ impl FromRequest<ApiState> for ConfigBody {
 
     async fn from_request(request: Request, state: &ApiState) -> Result<Self, ApiError> {
         let Ok(_place) = state.configurations().clone().try_acquire_owned() else {
-            let detail = "another configuration is being applied; come back when that is done";
+            let detail = "another configuration is being applied; retry when that has finished";
             return Err(ApiError::new(Kind::TooMany, detail));
         };
         let limits = state.limits();
@@ -61,7 +61,7 @@ impl FromRequest<ApiState> for JsonBody {
 
     async fn from_request(request: Request, state: &ApiState) -> Result<Self, ApiError> {
         let limits = state.limits();
-        // Half the time of the request is left for the work.
+        // Leave half of the request timeout for the handler.
         document(request, limits.body_bytes, limits.request_timeout / 2).await.map(Self)
     }
 }
@@ -75,7 +75,7 @@ impl FromRequest<ApiState> for LargeJsonBody {
         let share = state.pace().large_write(&caller)?;
         let place = timeout(limits.request_timeout, state.large_writes().clone().acquire_owned());
         let Ok(Ok(_place)) = place.await else {
-            let detail = "other large writes are under way; come back when they are done";
+            let detail = "too many bulk writes are in progress; retry when they have finished";
             return Err(ApiError::new(Kind::TooMany, detail));
         };
         let document = document(request, limits.large_body_bytes, limits.request_timeout).await?;
@@ -92,14 +92,14 @@ async fn document(request: Request, most: usize, patience: Duration) -> Result<V
     })
 }
 
-/// A body of any kind.
+/// Reads a body of any content type, within size and time limits.
 pub(crate) async fn whole(
     request: Request,
     most: usize,
     patience: Duration,
 ) -> Result<Bytes, ApiError> {
     timeout(patience, read(request, most)).await.map_err(|_| {
-        ApiError::new(Kind::SlowRequest, "the body did not arrive in time; send it again")
+        ApiError::new(Kind::SlowRequest, "timed out reading the request body; send it again")
     })?
 }
 
@@ -122,7 +122,7 @@ async fn read(request: Request, limit: usize) -> Result<Bytes, ApiError> {
         Ok(collected) => Ok(collected.to_bytes()),
         Err(e) if e.is::<LengthLimitError>() => Err(ApiError::new(
             Kind::TooLarge,
-            format!("the body is longer than {limit} bytes; send less at once"),
+            format!("the body is longer than {limit} bytes; split the request"),
         )),
         Err(e) => Err(ApiError::invalid_at("", format!("the body ended early: {e}"))),
     }

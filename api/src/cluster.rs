@@ -1,4 +1,4 @@
-//! The cluster: its own state and members, and the health of the clusters that it watches.
+//! Endpoints for the cluster's state and membership, and for the health of monitored clusters.
 
 mod health;
 mod members;

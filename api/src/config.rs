@@ -1,4 +1,4 @@
-//! `GET /api/v1/config`: the configuration in force and who has adopted it (SEMANTICS 19).
+//! `GET /api/v1/config`: the active configuration and the version that each shard has adopted (SEMANTICS 19).
 
 pub(crate) mod apply;
 mod changes;
@@ -24,33 +24,33 @@ pub(crate) use history::*;
 
 use crate::{access::Asked, error::ApiError, headers::Stamp, query::NoQuery};
 
-/// The configuration in force.
+/// The active configuration.
 #[derive(Serialize, Deserialize, ToSchema)]
 #[schema(as = ClusterConfiguration)]
 pub struct ConfigView {
-    /// Its version, 0 where there is none yet.
+    /// Version number; 0 if no configuration has been loaded.
     pub version: u64,
     /// SHA-256 of the document, in hexadecimal.
     pub digest: String,
-    /// When it was loaded; null where there is none yet.
+    /// Time at which the configuration was loaded; null if there is none.
     #[schema(required, value_type = Option<String>, format = DateTime)]
     pub loaded_at: Option<WallTime>,
-    /// Where it was loaded from.
+    /// The file that it was loaded from.
     pub file: String,
-    /// Who has applied it to the cluster, empty if callers have no names; null if it is that of a node's file.
+    /// The caller who applied it; empty if authentication is disabled. Null if it was loaded from a node's file.
     #[schema(required)]
     pub applied_by: Option<String>,
-    /// The document without `secrets`; `***` stands for what looks like one.
+    /// The document without `secrets`. Values that look like secrets are replaced by `***`.
     #[schema(value_type = Value)]
     pub document: Value,
     /// The version that each shard has adopted.
     pub shards: Vec<ConfigShardView>,
-    /// Keys such as `node.name` whose values this node has from its environment or its command line.
+    /// Keys, such as `node.name`, that are overridden by this node's environment or command line.
     pub overridden: Vec<String>,
-    /// What this node's last load has changed; null where it has changed nothing since it started.
+    /// Changes made by this node's last load; null if no load has changed anything since the node started.
     #[schema(required)]
     pub last_change: Option<ConfigChanges>,
-    /// Why this node's last load was refused; null where it was taken.
+    /// The reason why this node's last load was rejected; null if it succeeded.
     #[schema(required)]
     pub last_refusal: Option<ConfigRefusal>,
 }
@@ -59,17 +59,17 @@ pub struct ConfigView {
 #[derive(Serialize, Deserialize, ToSchema)]
 #[schema(as = ClusterConfigurationShard)]
 pub struct ConfigShardView {
-    /// The shard.
+    /// Shard number.
     #[schema(value_type = u32)]
     pub shard: ShardId,
-    /// The version.
+    /// Configuration version.
     pub version: u64,
 }
 
 impl ConfigView {
     fn of(status: ConfigStatus, facts: ConfigFacts, kinds: Kinds) -> Self {
         let shard = |(shard, version)| ConfigShardView { shard, version };
-        // Version 0 is no document at all, whatever stands in its place.
+        // Version 0 means that there is no document, so ignore the placeholder.
         let loaded = status.version > 0;
         let text = if loaded { status.document } else { String::new() };
         Self {
@@ -94,7 +94,7 @@ impl ConfigView {
     }
 }
 
-/// Reads the configuration in force.
+/// Returns the active configuration.
 #[utoipa::path(
     get, path = "/api/v1/config", tag = "cluster", operation_id = "getConfiguration",
     responses((status = 200, description = "The configuration", body = ConfigView))

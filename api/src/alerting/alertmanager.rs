@@ -1,4 +1,4 @@
-//! Alerts and their groups, as Alertmanager's API has them.
+//! Alertmanager-compatible endpoints for alerts and alert groups.
 
 use std::collections::BTreeMap;
 
@@ -17,12 +17,12 @@ use series::{Matcher, Operator};
 use super::{Refusal, filter, lenient, pager, time, values};
 use crate::access::Asked;
 
-/// The release of Alertmanager whose API this is. Clients choose their calls by it.
+/// The Alertmanager version whose API is implemented. Clients use it to choose their calls.
 const LIKE: &str = "0.35.1";
 const BODY: usize = 8 << 20;
-/// The most bytes of the labels and annotations of one alert.
+/// Maximum size of one alert's labels and annotations, in bytes.
 const ALERT: usize = 16 * 1_024;
-/// So many alerts are one entry of the log.
+/// Maximum number of alerts per Raft log entry.
 const NOTE: usize = 1_000;
 
 pub(super) async fn status(Asked(api): Asked) -> Result<Json<Value>, Refusal> {
@@ -45,26 +45,26 @@ pub(super) async fn receivers(Asked(api): Asked) -> Result<Json<Value>, Refusal>
 #[derive(Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct AlertView {
-    /// The person who acknowledged its incident. Not in Alertmanager.
+    /// The user who acknowledged the alert's incident. Not in Alertmanager.
     pub acknowledged_by: Option<String>,
-    /// Its annotations.
+    /// Annotations of the alert.
     pub annotations: Labels,
-    /// The time at which it expires unless it is sent again.
+    /// The time at which the alert expires unless it is sent again.
     pub ends_at: WallTime,
-    /// Its id.
+    /// Fingerprint of the alert's labels.
     pub fingerprint: String,
-    /// A link to its origin.
+    /// Link to the source of the alert.
     #[serde(rename = "generatorURL")]
     pub generator_url: String,
-    /// The number of its incident, or 0. Not in Alertmanager.
+    /// Number of the alert's incident, or 0. Not in Alertmanager.
     pub incident: u64,
-    /// Its labels.
+    /// Labels of the alert.
     pub labels: Labels,
-    /// The receivers that it is routed to.
+    /// The receivers that the alert is routed to.
     pub receivers: Vec<ReceiverView>,
-    /// The time at which it began to fire.
+    /// The time at which the alert started firing.
     pub starts_at: WallTime,
-    /// Its suppression state.
+    /// Suppression state.
     pub status: AlertStatusView,
     /// The same as `starts_at`.
     pub updated_at: WallTime,
@@ -76,9 +76,9 @@ pub struct AlertView {
 pub struct AlertStatusView {
     /// The inhibiting alert, root cause or maintenance window.
     pub inhibited_by: Vec<String>,
-    /// The time intervals that mute it.
+    /// The time intervals that mute the alert.
     pub muted_by: Vec<String>,
-    /// The ids of its silences.
+    /// Ids of the matching silences.
     pub silenced_by: Vec<String>,
     /// `active` or `suppressed`.
     pub state: String,
@@ -87,17 +87,17 @@ pub struct AlertStatusView {
 /// A receiver of notifications.
 #[derive(Serialize, Deserialize)]
 pub struct ReceiverView {
-    /// Its name.
+    /// Receiver name.
     pub name: String,
 }
 
-/// Which alerts are asked for, and what they are shown with.
+/// The filter of an alert query, and the state needed to render its results.
 struct Choice<'a> {
     settings: &'a Settings,
     hushes: BTreeMap<Fingerprint, Hush>,
     matchers: Matchers,
     receiver: Matcher,
-    /// Whether active, silenced, inhibited and muted ones are wanted.
+    /// Flags for including active, silenced, inhibited and muted alerts, in that order.
     wanted: [bool; 4],
     now: WallTime,
 }
@@ -133,7 +133,7 @@ impl<'a> Choice<'a> {
         muted_by: &[String],
     ) -> Option<AlertView> {
         let hush = self.hushes.get(&fingerprint).cloned().unwrap_or_default();
-        // What follows from a cause, or is in maintenance, passes for inhibited by that.
+        // An alert suppressed by a root cause or a maintenance window is reported as inhibited by it.
         let inhibited_by: Vec<String> =
             hush.inhibited_by.map(|id| id.to_string()).into_iter().chain(hush.excuse).collect();
         let is_active =
@@ -240,7 +240,7 @@ impl Sent {
         let (starts_at, ends_at) =
             (time(self.starts_at.as_deref())?, time(self.ends_at.as_deref())?);
         if labels.is_empty() || labels.contains_key("") {
-            return Err("an alert needs labels, and each label a name".to_owned());
+            return Err("an alert must have at least one label, and label names must not be empty".to_owned());
         }
         if labels
             .iter()
@@ -250,7 +250,7 @@ impl Sent {
             + link.len()
             > ALERT
         {
-            return Err(format!("an alert has at most {ALERT} bytes of labels and annotations"));
+            return Err(format!("an alert may have at most {ALERT} bytes of labels and annotations"));
         }
         if starts_at.zip(ends_at).is_some_and(|(start, end)| end < start) {
             return Err("start time must be before end time".to_owned());
@@ -265,9 +265,9 @@ impl Sent {
     }
 }
 
-/// As in Alertmanager, the valid ones are stored even if the answer is 400.
+/// Accepts alerts. As in Alertmanager, the valid ones are stored even if the response is 400.
 pub(super) async fn post(Asked(api): Asked, request: Request) -> Result<StatusCode, Refusal> {
-    // Accepted also while memory is short: an alert that is not refreshed would be announced as resolved.
+    // Accepted even under memory pressure: an alert that is not refreshed would be reported as resolved.
     let pager = pager(&api)?;
     let (sent, mut wrong) = (lenient::<Vec<Sent>>(&api, request, BODY).await?, None);
     let (now, usual) = (api.shards().now(), pager.settings().resolve_timeout);
@@ -277,13 +277,13 @@ pub(super) async fn post(Asked(api): Asked, request: Request) -> Result<StatusCo
         .map(|(place, one)| one.checked(now, usual).map_err(|why| format!("alert {place}: {why}")));
     let mut valid: Vec<_> =
         checked.filter_map(|one| one.map_err(|why| wrong.get_or_insert(why).len()).ok()).collect();
-    // Those that are known must go on, or they would expire.
+    // At the limit, drop only new alerts. Existing ones must be refreshed, or they would expire.
     let dropped = pager.make_fit(&mut valid);
     let notes: Vec<_> = valid.chunks(NOTE).map(|some| Note::Post(some.to_vec())).collect();
     futures_util::future::try_join_all(notes.iter().map(|note| pager.leave(note))).await?;
     if dropped > 0 {
         let why = format!(
-            "there are {} alerts, which is the most: {dropped} new ones are not stored",
+            "the limit of {} alerts is reached: {dropped} new alerts were not stored",
             alerts::MOST_ALERTS
         );
         return Err(Refusal(StatusCode::TOO_MANY_REQUESTS, why));

@@ -1,4 +1,4 @@
-//! Incidents, who takes them, who is on call, and why somebody was not told.
+//! Endpoints for incidents, acknowledgements, on-call shifts and notification diagnostics.
 
 use alerts::{Acknowledgement, Incident, NAME, Note};
 use axum::{
@@ -36,18 +36,18 @@ async fn find(
     let missing = || {
         ApiError::new(
             Kind::NotFound,
-            format!("there is no incident {id}; the last {} are kept", alerts::INCIDENTS_KEPT),
+            format!("there is no incident {id}; only the last {} are retained", alerts::INCIDENTS_KEPT),
         )
     };
     pager(api)?.incident(id).await?.ok_or_else(missing)
 }
 
-/// Lists incidents, the latest first.
+/// Lists incidents, newest first.
 #[utoipa::path(
     get, path = "/api/v1/incidents", tag = "alerts", operation_id = "listIncidents",
     params(
-        ("open" = Option<bool>, Query, description = "`true`: only those that are not resolved"),
-        ("limit" = Option<u64>, Query, description = "The most incidents; 100 if absent", minimum = 1, maximum = 1_000),
+        ("open" = Option<bool>, Query, description = "`true`: return only unresolved incidents"),
+        ("limit" = Option<u64>, Query, description = "Maximum number of incidents. Default: 100", minimum = 1, maximum = 1_000),
     ),
     responses((status = 200, description = "The incidents", body = Vec<IncidentView>))
 )]
@@ -63,7 +63,7 @@ pub(crate) async fn list_incidents(
     Ok(Json(incidents(&api, is_open, limit).await?))
 }
 
-/// The latest incidents, or those of them that are open.
+/// Returns the newest incidents; only unresolved ones if `is_open` is set.
 pub(crate) async fn incidents(
     api: &ApiState,
     is_open: bool,
@@ -87,10 +87,10 @@ pub(crate) async fn incidents(
     Ok(found.into_iter().map(IncidentView::listed).collect())
 }
 
-/// One incident, with its timeline.
+/// Returns an incident with its timeline.
 #[utoipa::path(
     get, path = "/api/v1/incidents/{id}", tag = "alerts", operation_id = "getIncident",
-    params(("id" = i64, Path, description = "Its number", minimum = 1)),
+    params(("id" = i64, Path, description = "Incident number", minimum = 1)),
     responses((status = 200, description = "The incident", body = IncidentView))
 )]
 pub(crate) async fn get_incident(
@@ -102,10 +102,10 @@ pub(crate) async fn get_incident(
     Ok(Json(IncidentView::whole(incident, &similar)))
 }
 
-/// A report of an incident, in Markdown.
+/// Returns an incident report in Markdown.
 #[utoipa::path(
     get, path = "/api/v1/incidents/{id}/report", tag = "alerts", operation_id = "getIncidentReport",
-    params(("id" = i64, Path, description = "Its number", minimum = 1)),
+    params(("id" = i64, Path, description = "Incident number", minimum = 1)),
     responses((status = 200, description = "The report", body = String, content_type = "text/markdown"))
 )]
 pub(crate) async fn get_incident_report(
@@ -121,14 +121,14 @@ pub(crate) async fn get_incident_report(
         .into_response())
 }
 
-/// Takes the alerts that an incident has now: they are neither repeated nor escalated.
+/// Acknowledges an incident's current alerts, which stops repeat notifications and escalation.
 #[utoipa::path(
     put, path = "/api/v1/incidents/{id}/acknowledgement", tag = "alerts", operation_id = "acknowledgeIncident",
-    params(("id" = i64, Path, description = "Its number", minimum = 1)),
+    params(("id" = i64, Path, description = "Incident number", minimum = 1)),
     request_body = AcknowledgementView,
     responses(
         (status = 200, description = "The incident", body = IncidentView),
-        (status = 409, description = "It is resolved", body = ProblemView, content_type = "application/problem+json"),
+        (status = 409, description = "The incident is already resolved", body = ProblemView, content_type = "application/problem+json"),
     )
 )]
 pub(crate) async fn acknowledge_incident(
@@ -151,13 +151,13 @@ pub(crate) async fn acknowledge_incident(
     change(&api, &id, query, |number| Note::TakeIncident(number, how)).await
 }
 
-/// Gives an incident back: all who were told of it are told again.
+/// Removes the acknowledgement of an incident. All receivers that were notified are notified again.
 #[utoipa::path(
     delete, path = "/api/v1/incidents/{id}/acknowledgement", tag = "alerts", operation_id = "releaseIncident",
-    params(("id" = i64, Path, description = "Its number", minimum = 1)),
+    params(("id" = i64, Path, description = "Incident number", minimum = 1)),
     responses(
         (status = 200, description = "The incident", body = IncidentView),
-        (status = 409, description = "It is resolved", body = ProblemView, content_type = "application/problem+json"),
+        (status = 409, description = "The incident is already resolved", body = ProblemView, content_type = "application/problem+json"),
     )
 )]
 pub(crate) async fn release_incident(
@@ -168,7 +168,7 @@ pub(crate) async fn release_incident(
     change(&api, &id, query, |number| Note::Release(number, name(&api, None))).await
 }
 
-/// A text of at most so many characters, as a schema counts.
+/// Returns a decoder for a string with a length limit in characters, as JSON Schema counts it.
 fn characters(most: usize) -> impl Fn(&serde_json::Value) -> Result<String, String> {
     move |value| {
         Some(text(4 * most)(value)?)
@@ -194,7 +194,7 @@ async fn change(
     if let Some(ended) = incident.ended {
         return Err(ApiError::new(
             Kind::Conflict,
-            format!("the incident {id} was resolved at {}", ended.wall),
+            format!("incident {id} was already resolved at {}", ended.wall),
         ));
     }
     let note = note(incident.id);
@@ -204,11 +204,12 @@ async fn change(
     Ok(Json(IncidentView::whole(incident, &similar)))
 }
 
-/// Says what has muted, inhibited, grouped or routed an alert, now and in earlier incidents.
+/// Explains why a notification was or was not sent: how an alert was muted, inhibited, grouped or routed, now and in
+/// earlier incidents.
 #[utoipa::path(
     get, path = "/api/v1/why-not/{id}", tag = "alerts", operation_id = "whyNot",
-    params(("id" = String, Path, description = "A resource, the name or fingerprint of an alert, or an incident", pattern = r"^[^\x00-\x1f\x7f-\x9f]{1,200}$")),
-    responses((status = 200, description = "What is known", body = WhyView))
+    params(("id" = String, Path, description = "A resource id, an alert name or fingerprint, or an incident number", pattern = r"^[^\x00-\x1f\x7f-\x9f]{1,200}$")),
+    responses((status = 200, description = "The explanation", body = WhyView))
 )]
 pub(crate) async fn why_not(
     Asked(api): Asked,
@@ -224,11 +225,11 @@ pub(crate) async fn why_not(
     let mut remarks = Vec::from_iter(row.map(|row| {
         let more = match row.status() {
             HealthStatus::Unknown if alerts.is_empty() && row.spec.check.ttl().is_some() => {
-                "; that alerts once its ttl has passed without a report"
+                "; an alert fires once its ttl has passed without a report"
             }
-            HealthStatus::Maintenance => "; nobody is told of what is in maintenance",
+            HealthStatus::Maintenance => "; no notifications are sent during maintenance",
             HealthStatus::Unknown if alerts.is_empty() => {
-                "; that alerts after a minute or two checks"
+                "; an alert fires after a minute or two checks"
             }
             _ => "",
         };
@@ -241,13 +242,13 @@ pub(crate) async fn why_not(
         remarks.extend(failing.or_else(|| {
             desk.alerts_of(&rule.origin)
                 .all(|alert| alert.active.is_none())
-                .then(|| format!("its query finds nothing: {}", rule.expr))
+                .then(|| format!("the rule's query returns no results: {}", rule.expr))
         }));
     }
     remarks.extend((!is_led).then(|| {
-        "this node has no word of a leader; without one nobody is told of anything".to_owned()
+        "this node has no contact with a leader; no notifications are sent without one".to_owned()
     }));
-    // An incident names only its first alerts.
+    // An incident lists only its first alerts, so also search the current ones.
     let of_it = desk.alerts().filter(|(_, alert)| alert.label("resource_id") == id);
     let joined: Vec<u64> = of_it.map(|(_, alert)| alert.incident).collect();
     let is_meant = move |incident: &Incident| {
@@ -270,7 +271,7 @@ pub(crate) async fn why_not(
     Ok(Json(WhyView { remarks, alerts: alerts.into_iter().map(Into::into).collect(), incidents }))
 }
 
-/// Lists who is on call by each schedule.
+/// Lists the current on-call shift of each schedule.
 #[utoipa::path(
     get, path = "/api/v1/on-call", tag = "alerts", operation_id = "listOnCall",
     responses((status = 200, description = "The current shifts", body = Vec<ShiftView>))

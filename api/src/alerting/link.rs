@@ -1,5 +1,5 @@
-//! The link in a notification. It opens a page with a button, since mail scanners open links. Its key is all that is
-//! asked for, so that it works on a phone at night.
+//! The acknowledgement link in notifications. It opens a page with a button, because mail scanners follow links. The
+//! key in the URL is the only credential, so that the link works on a phone without signing in.
 
 use std::sync::Arc;
 
@@ -24,11 +24,11 @@ use crate::{
 const FORM: &str = r#"<form method="post">
 <label>Your name <input name="by" required maxlength="100" autocomplete="name"></label>
 <label>Comment <input name="comment" maxlength="300"></label>
-<label>Remind everybody <select name="for"><option value="">not again</option><option value="1h">in an hour</option>
+<label>Notify again <select name="for"><option value="">never</option><option value="1h">in an hour</option>
 <option value="4h">in four hours</option><option value="1d">in a day</option></select></label>
 <button>Acknowledge</button></form>"#;
 
-/// What fires in the group that the key opens.
+/// Returns the firing alerts of the group `id`, if the query has the group's key.
 fn firing<'a>(desk: &'a Desk, id: &str, query: Option<&str>) -> Vec<&'a Alert> {
     let key = values(query, "key").concat();
     let groups = desk.groups().filter(|group| {
@@ -46,7 +46,7 @@ fn shown(alerts: &[&Alert]) -> Response {
     if alerts.is_empty() {
         let page = html(
             "Nothing to acknowledge",
-            "<p>These alerts are resolved, or the link is not whole.</p>",
+            "<p>These alerts are resolved, or the link is incomplete.</p>",
         );
         return (StatusCode::NOT_FOUND, Extension(OwnBody), page).into_response();
     }
@@ -63,7 +63,8 @@ fn shown(alerts: &[&Alert]) -> Response {
         return html(
             "Acknowledged",
             &format!(
-                "{list}<p>This is neither repeated nor escalated. All who were told will hear when it is resolved.</p>"
+                "{list}<p>Notifications for these alerts are no longer repeated or escalated. Everyone who was \
+                 notified will also get the resolved notification.</p>"
             ),
         );
     }

@@ -1,4 +1,4 @@
-//! Silences, as Alertmanager's API has them.
+//! Alertmanager-compatible endpoints for silences.
 
 use alerts::{Condition, Silence};
 use axum::{
@@ -68,7 +68,8 @@ pub(super) async fn one(Asked(api): Asked, NamePath(id): NamePath) -> Result<Jso
     Ok(Json(shown(&find(&api, &id).await?, api.shards().now())))
 }
 
-/// A silence that gets other matchers, or another past, is ended, and a new one made.
+/// Creates or updates a silence. If an update changes the matchers or the elapsed part of the period, the old silence
+/// is expired and a new one is created.
 pub(super) async fn put(Asked(api): Asked, request: Request) -> Result<Json<Value>, Refusal> {
     let (sent, now) = (lenient::<Sent>(&api, request, BODY).await?, api.shards().now());
     let starts_at = time(sent.starts_at.as_deref()).map_err(Refusal::bad)?.unwrap_or(now);
@@ -77,7 +78,7 @@ pub(super) async fn put(Asked(api): Asked, request: Request) -> Result<Json<Valu
     let ends_at = ends_at
         .ok_or_else(|| Refusal::bad("a silence must end after its start, and in the future"))?;
     if sent.matchers.len() > MATCHERS {
-        return Err(Refusal::bad(format!("a silence has at most {MATCHERS} matchers")));
+        return Err(Refusal::bad(format!("a silence may have at most {MATCHERS} matchers")));
     }
     let id = uuid::Uuid::new_v4().to_string();
     let mut next = Silence {

@@ -1,4 +1,4 @@
-//! Incidents and explanations, as clients see them.
+//! API representations of incidents and explanations.
 
 use std::collections::BTreeMap;
 
@@ -6,46 +6,46 @@ use alerts::{Explanation, Incident};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-/// The alerts of one cause, and what was done about them.
+/// The alerts that share one root cause, and the response to them.
 #[derive(Serialize, Deserialize, ToSchema, async_graphql::SimpleObject)]
 #[schema(as = Incident)]
 #[graphql(name = "Incident")]
 pub struct IncidentView {
-    /// They are numbered from 1.
+    /// Incident number, starting at 1.
     pub id: u64,
     /// `open`, `acknowledged` or `resolved`.
     pub state: String,
-    /// A resource, or the name of an alert with where it fires.
+    /// The root cause: a resource id, or an alert name with the location where it fires.
     pub cause: String,
-    /// The summary of its most severe alert.
+    /// Summary of the most severe alert.
     pub title: String,
-    /// The label `severity` of that one.
+    /// The `severity` label of the most severe alert.
     pub severity: String,
-    /// When the first alert fired.
+    /// Time at which the first alert fired.
     #[schema(format = DateTime)]
     pub started_at: String,
-    /// When the last one ended.
+    /// Time at which the last alert was resolved; null until then.
     #[schema(required, format = DateTime)]
     pub ended_at: Option<String>,
-    /// How many alerts fire now.
+    /// Number of alerts that are currently firing.
     pub firing: usize,
-    /// The first 20 of its alerts.
+    /// The first 20 alerts.
     pub alerts: Vec<MemberView>,
-    /// The most resources that followed from it at once.
+    /// Peak number of resources affected at the same time.
     pub impact: usize,
-    /// The first 10 of them.
+    /// Ids of the first 10 affected resources.
     pub affected: Vec<String>,
-    /// Who has taken it.
+    /// The user who acknowledged the incident.
     #[schema(required)]
     pub acknowledged_by: Option<String>,
-    /// From the annotation `runbook_url` or `runbook`.
+    /// Value of the `runbook_url` or `runbook` annotation.
     #[schema(required)]
     pub runbook: Option<String>,
-    /// The receivers that a notification has reached.
+    /// The receivers that were successfully notified.
     pub notified: Vec<String>,
-    /// What happened; empty in lists.
+    /// Timeline of the incident; empty in lists.
     pub timeline: Vec<MomentView>,
-    /// The last five incidents of the same cause before it; empty in lists.
+    /// Numbers of the five previous incidents with the same cause; empty in lists.
     pub similar: Vec<u64>,
 }
 
@@ -54,26 +54,26 @@ pub struct IncidentView {
 #[schema(as = IncidentAlert)]
 #[graphql(name = "IncidentAlert")]
 pub struct MemberView {
-    /// Its id, as in Alertmanager.
+    /// Alert fingerprint, as in Alertmanager.
     pub fingerprint: String,
-    /// Its labels.
+    /// Labels of the alert.
     pub labels: BTreeMap<String, String>,
-    /// When it first fired.
+    /// Time at which the alert first fired.
     #[schema(format = DateTime)]
     pub fired_at: String,
 }
 
-/// A line of a timeline.
+/// An entry in an incident's timeline.
 #[derive(Serialize, Deserialize, ToSchema, async_graphql::SimpleObject)]
 #[schema(as = IncidentMoment)]
 #[graphql(name = "IncidentMoment")]
 pub struct MomentView {
-    /// When.
+    /// Time of the entry.
     #[schema(format = DateTime)]
     pub at: String,
-    /// What, for people.
+    /// Human-readable description.
     pub text: String,
-    /// How often within a minute.
+    /// Number of occurrences within a minute.
     pub times: u64,
 }
 
@@ -115,45 +115,46 @@ impl IncidentView {
     }
 }
 
-/// Somebody takes an incident.
+/// Request to acknowledge an incident.
 #[derive(ToSchema)]
 #[schema(as = Acknowledgement)]
 #[expect(dead_code, reason = "it only describes the body")]
 pub(super) struct AcknowledgementView {
-    /// Who; a caller that the node knows is named by its credentials instead.
+    /// Name of the user. Ignored for authenticated callers, whose own name is used.
     #[schema(pattern = r"^[^\x00-\x1f\x7f-\x9f]+$", max_length = 100)]
     by: Option<String>,
-    /// What they say.
+    /// Free-form comment.
     #[schema(pattern = r"^[^\x00-\x1f\x7f-\x9f]+$", max_length = 300)]
     comment: Option<String>,
-    /// After so many seconds all are told again; not before it is resolved if absent.
+    /// Seconds after which the acknowledgement expires and receivers are notified again. Default: it lasts until the
+    /// incident is resolved.
     #[schema(minimum = 1, maximum = 31_536_000)]
     for_seconds: Option<u64>,
 }
 
-/// Why somebody was told, or was not.
+/// Explains why a notification was or was not sent.
 #[derive(Serialize, Deserialize, ToSchema)]
 #[schema(as = WhyNot)]
 pub struct WhyView {
-    /// What holds of the resource, if the id is one, and of the answer.
+    /// Notes on the resource or rule with this id, and on the state of the node.
     pub remarks: Vec<String>,
-    /// At most 20 alerts that are pending, firing or have just ended.
+    /// Up to 20 matching alerts that are pending, firing or recently resolved.
     pub alerts: Vec<ExplanationView>,
-    /// The last five incidents that had such an alert, with their timelines.
+    /// The last five incidents with a matching alert, including their timelines.
     pub incidents: Vec<IncidentView>,
 }
 
-/// What stands between an alert and those who would be told.
+/// The notification status of one alert.
 #[derive(Serialize, Deserialize, ToSchema)]
 #[schema(as = AlertExplanation)]
 pub struct ExplanationView {
-    /// Its id, as in Alertmanager.
+    /// Alert fingerprint, as in Alertmanager.
     pub fingerprint: String,
-    /// Its labels.
+    /// Labels of the alert.
     pub labels: BTreeMap<String, String>,
     /// `pending`, `firing` or `resolved`.
     pub state: String,
-    /// For people.
+    /// Human-readable reasons why receivers are or are not notified.
     pub reasons: Vec<String>,
 }
 
@@ -163,19 +164,19 @@ impl From<Explanation> for ExplanationView {
     }
 }
 
-/// A stretch in which one receiver is on call.
+/// An on-call shift.
 #[derive(Serialize, Deserialize, ToSchema)]
 #[schema(as = Shift)]
 pub struct ShiftView {
-    /// The schedule.
+    /// Schedule name.
     pub schedule: String,
-    /// Who is on call.
+    /// The receiver that is on call.
     pub receiver: String,
-    /// Until when.
+    /// End of the shift.
     #[schema(format = DateTime)]
     pub until: String,
-    /// The same in the schedule's time zone, for people.
+    /// End of the shift in the schedule's time zone, formatted for display.
     pub until_local: String,
-    /// Who is on call then.
+    /// The receiver that is on call next.
     pub next: String,
 }

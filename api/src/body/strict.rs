@@ -1,4 +1,4 @@
-//! A JSON reader that takes no key twice and no number that is not finite.
+//! A JSON parser that rejects duplicate keys and non-finite numbers.
 
 use std::fmt;
 
@@ -8,10 +8,11 @@ use serde::{
 };
 use serde_json::{Map, Number, Value};
 
-/// Reads one document. The depth is bounded by the reader's own limit of 128.
+/// Parses one document. Nesting is limited to 128 levels by `serde_json`.
 ///
 /// # Errors
-/// Says what is wrong, with line and column.
+///
+/// Returns a message with the line and column of the error.
 pub(super) fn parse(bytes: &[u8]) -> Result<Value, String> {
     serde_json::from_slice::<Strict>(bytes).map(|strict| strict.0).map_err(|e| e.to_string())
 }

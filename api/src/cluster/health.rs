@@ -1,4 +1,4 @@
-//! `GET …/clusters/{cluster_id}/health`: a watched cluster as a whole.
+//! `GET …/clusters/{cluster_id}/health`: the aggregated health of a monitored cluster.
 
 use axum::{
     Json,
@@ -18,24 +18,24 @@ use crate::{
     view::shown_health,
 };
 
-/// The health of a watched cluster.
+/// The health of a monitored cluster.
 #[derive(Serialize, ToSchema)]
 #[schema(as = ClusterHealth)]
 pub(crate) struct ClusterHealthView {
-    /// The id that its parts name.
+    /// The `cluster_id` of the cluster's resources.
     cluster_id: String,
-    /// Its name; the id where it has none.
+    /// Cluster name, or the id if it has no name.
     cluster_name: String,
     /// HEALTHY, WARNING, CRITICAL, UNKNOWN or MAINTENANCE.
     #[schema(schema_with = shown_health)]
     overall_health: HealthStatus,
-    /// Its nodes.
+    /// Number of nodes.
     node_count: u64,
-    /// Nodes that are HEALTHY.
+    /// Number of HEALTHY nodes.
     healthy_nodes: u64,
-    /// Its pods.
+    /// Number of pods.
     pod_count: u64,
-    /// Pods that are HEALTHY.
+    /// Number of HEALTHY pods.
     running_pods: u64,
 }
 
@@ -53,14 +53,14 @@ impl From<ClusterHealth> for ClusterHealthView {
     }
 }
 
-/// Rolls the parts of a watched cluster up.
+/// Returns the aggregated health of a monitored cluster.
 #[utoipa::path(
     get, path = "/api/v1/infrastructure/clusters/{cluster_id}/health", tag = "resources",
     operation_id = "getClusterHealth",
     params(
-        ("cluster_id" = String, Path, description = "The id that the parts name in `cluster_id`", min_length = 1, max_length = 200, pattern = r"^[^\x00-\x1f\x7f-\x9f]+$"),
+        ("cluster_id" = String, Path, description = "The `cluster_id` of the cluster's resources", min_length = 1, max_length = 200, pattern = r"^[^\x00-\x1f\x7f-\x9f]+$"),
         ("consistency" = Option<String>, Query, description = "`linearizable` (the default) or `stale`", pattern = "^(linearizable|stale)$"),
-        ("partial" = Option<String>, Query, description = "`allow`: answer with the shards that do", pattern = "^allow$"),
+        ("partial" = Option<String>, Query, description = "`allow`: return partial results if shards are unavailable", pattern = "^allow$"),
     ),
     responses((status = 200, description = "The cluster's health", body = ClusterHealthView))
 )]
@@ -73,7 +73,7 @@ pub(crate) async fn get_cluster_health(
     Ok((stamp, Json(ClusterHealthView::from(health))).into_response())
 }
 
-/// Answers the question that the parameters are.
+/// Parses the query and aggregates the cluster's health. Shared with gRPC.
 pub(crate) async fn rolled_up(
     api: &ApiState,
     cluster_id: &str,
@@ -85,7 +85,7 @@ pub(crate) async fn rolled_up(
     let read = api.shards().cluster_health(cluster_id, within, consistency, partial).await?;
     let stamp = Stamp::of(&read);
     let health = read.value.ok_or_else(|| {
-        let detail = format!("no resource names the cluster_id {cluster_id:?}");
+        let detail = format!("no resource has the cluster_id {cluster_id:?}");
         ApiError::new(Kind::NotFound, detail).with_headers(stamp.headers())
     })?;
     Ok((stamp, health))

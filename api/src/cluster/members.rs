@@ -1,4 +1,4 @@
-//! Changes who the nodes of the cluster are: founding, draining, removing.
+//! Membership changes: bootstrapping the cluster, and draining, removing and replacing nodes.
 
 use axum::{
     http::StatusCode,
@@ -17,13 +17,13 @@ use crate::{
     state::ApiState,
 };
 
-/// Founds a cluster with this node as its first. A node of a cluster refuses.
+/// Bootstraps a new cluster with this node as its first member. Fails if the node already belongs to a cluster.
 #[utoipa::path(
     post, path = "/api/v1/cluster/init", tag = "cluster", operation_id = "initCluster",
     params(("alone" = Option<String>, Query,
-        description = "Also if configured peers do not answer", pattern = "^(|true|false|1|0)$")),
+        description = "Bootstrap even if configured peers are unreachable", pattern = "^(|true|false|1|0)$")),
     responses(
-        (status = 409, description = "This node is a member of a cluster",
+        (status = 409, description = "This node already belongs to a cluster",
             body = crate::error::ProblemView, content_type = "application/problem+json"),
     )
 )]
@@ -31,14 +31,14 @@ pub(crate) async fn init_cluster(Asked(api): Asked, query: Query) -> Result<Resp
     alone(query)?;
     let (cluster, node) = (api.shards().cluster(), api.shards().node_id());
     let detail = format!(
-        "this node is node {node} of cluster {:?} ({}), which is founded; nodes join it by \
-         themselves once their `peers` name one of its nodes",
+        "this node is node {node} of cluster {:?} ({}), which is already bootstrapped; other nodes join \
+         automatically once their `peers` list one of its nodes",
         cluster.name, cluster.id
     );
     Err(ApiError::new(Kind::Conflict, detail))
 }
 
-/// `?alone`.
+/// Parses the `alone` query parameter.
 pub(crate) fn alone(mut query: Query) -> Result<bool, ApiError> {
     let read = |text: &str| match text {
         "" | "true" | "1" => Ok(true),
@@ -50,13 +50,13 @@ pub(crate) fn alone(mut query: Query) -> Result<bool, ApiError> {
     Ok(alone)
 }
 
-/// Moves a node's leads and replicas to others.
+/// Moves a node's leaderships and replicas to other nodes.
 #[utoipa::path(
     post, path = "/api/v1/cluster/nodes/{node}/drain", tag = "cluster", operation_id = "drainNode",
-    params(("node" = String, Path, description = "Its id or name", max_length = 63,
+    params(("node" = String, Path, description = "Node id or name", max_length = 63,
         pattern = "^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$")),
     responses(
-        (status = 204, description = "It is draining; the cluster shows how far it is"),
+        (status = 204, description = "Draining has started; `GET /api/v1/cluster` shows the progress"),
         (status = 404, description = "There is no such node",
             body = crate::error::ProblemView, content_type = "application/problem+json"),
     )
@@ -69,13 +69,13 @@ pub(crate) async fn drain_node(
     answered(&state, stand(&state, &node, NodeStanding::Draining).await?)
 }
 
-/// Ends the draining of a node: it takes replicas and leads again.
+/// Stops draining a node, so that it receives replicas and leaderships again.
 #[utoipa::path(
     post, path = "/api/v1/cluster/nodes/{node}/resume", tag = "cluster", operation_id = "resumeNode",
-    params(("node" = String, Path, description = "Its id or name", max_length = 63,
+    params(("node" = String, Path, description = "Node id or name", max_length = 63,
         pattern = "^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$")),
     responses(
-        (status = 204, description = "It takes part again"),
+        (status = 204, description = "The node is active again"),
         (status = 404, description = "There is no such node",
             body = crate::error::ProblemView, content_type = "application/problem+json"),
     )
@@ -88,13 +88,13 @@ pub(crate) async fn resume_node(
     answered(&state, stand(&state, &node, NodeStanding::Active).await?)
 }
 
-/// Takes a node out of the cluster for good. Refused where a group would lose its quorum.
+/// Removes a node permanently. Rejected if a group would lose its quorum.
 #[utoipa::path(
     delete, path = "/api/v1/cluster/nodes/{node}", tag = "cluster", operation_id = "removeNode",
-    params(("node" = String, Path, description = "Its id or name", max_length = 63,
+    params(("node" = String, Path, description = "Node id or name", max_length = 63,
         pattern = "^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$")),
     responses(
-        (status = 204, description = "It is removed; its replicas go to others, and its certificate is no longer accepted"),
+        (status = 204, description = "The node is removed. Its replicas move to other nodes, and its certificate is no longer accepted"),
         (status = 404, description = "There is no such node",
             body = crate::error::ProblemView, content_type = "application/problem+json"),
         (status = 409, description = "A group would lose its quorum",
@@ -109,17 +109,17 @@ pub(crate) async fn remove_node(
     answered(&state, remove(&state, &node).await?)
 }
 
-/// Takes a lost node out of the cluster, and lets the next one with its certificate take its place. Refused while the
-/// node answers, and where a group would lose its quorum.
+/// Removes a lost node, and lets the next node that presents its certificate replace it. Rejected if the node is still
+/// reachable, or if a group would lose its quorum.
 #[utoipa::path(
     post, path = "/api/v1/cluster/nodes/{node}/replace", tag = "cluster", operation_id = "replaceNode",
-    params(("node" = String, Path, description = "Its id or name", max_length = 63,
+    params(("node" = String, Path, description = "Node id or name", max_length = 63,
         pattern = "^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$")),
     responses(
-        (status = 204, description = "Its successor joins by itself, with an empty data_dir"),
+        (status = 204, description = "The replacement joins automatically when it is started with an empty data_dir"),
         (status = 404, description = "There is no such node",
             body = crate::error::ProblemView, content_type = "application/problem+json"),
-        (status = 409, description = "The node answers, or a group would lose its quorum",
+        (status = 409, description = "The node is still reachable, or a group would lose its quorum",
             body = crate::error::ProblemView, content_type = "application/problem+json"),
     )
 )]
@@ -131,13 +131,13 @@ pub(crate) async fn replace_node(
     answered(&state, replace(&state, &node).await?)
 }
 
-/// Lets a node that was removed join again, as a new one.
+/// Allows a removed node to join again as a new node.
 #[utoipa::path(
     post, path = "/api/v1/cluster/nodes/{node}/allow", tag = "cluster", operation_id = "allowNode",
-    params(("node" = String, Path, description = "Its former id or name", max_length = 63,
+    params(("node" = String, Path, description = "Former id or name of the node", max_length = 63,
         pattern = "^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$")),
     responses(
-        (status = 204, description = "A node with its certificate may join"),
+        (status = 204, description = "A node with this certificate may join"),
         (status = 404, description = "No such node was removed",
             body = crate::error::ProblemView, content_type = "application/problem+json"),
     )
@@ -150,7 +150,7 @@ pub(crate) async fn allow_node(
     answered(&state, allow(&state, &node).await?)
 }
 
-/// Lets a node in again that was removed, by its former name or else by its id.
+/// Allows a removed node to rejoin. Looks it up by name first, then by id.
 pub(crate) async fn allow(api: &ApiState, node: &str) -> Result<(), ApiError> {
     let mut removed = api.shards().nodes();
     removed.retain(|(_, record)| record.standing == NodeStanding::Removed);
@@ -158,7 +158,7 @@ pub(crate) async fn allow(api: &ApiState, node: &str) -> Result<(), ApiError> {
     let found = named.or_else(|| removed.iter().find(|(id, _)| node.parse() == Ok(id.0)));
     let Some((id, _)) = found else {
         let detail =
-            format!("no node {node} was removed from this cluster: it needs no leave to join");
+            format!("no node {node} was removed from this cluster; it can join without being allowed");
         return Err(ApiError::new(Kind::NotFound, detail));
     };
     let deed = api.deed(Object { name: node, ..Object::default() });
@@ -166,7 +166,7 @@ pub(crate) async fn allow(api: &ApiState, node: &str) -> Result<(), ApiError> {
     allowed.map_err(|why| refusal(&why, id))
 }
 
-/// Takes a node out, where every group keeps its quorum.
+/// Removes a node if every group keeps its quorum.
 pub(crate) async fn remove(api: &ApiState, node: &str) -> Result<(), ApiError> {
     let (id, record) = find(api, node)?;
     let left = api.shards().nodes_left();
@@ -182,8 +182,8 @@ pub(crate) async fn remove(api: &ApiState, node: &str) -> Result<(), ApiError> {
     if let Some(first) = lost.first() {
         let name = &record.facts.name;
         let detail = format!(
-            "without node {id} ({name}) {} of the groups, the first of them {}, would \
-             have no majority; start the nodes that are away, or add one, and try again",
+            "without node {id} ({name}), {} of the groups (first: {}) would have no majority; start the nodes \
+             that are down, or add one, and retry",
             lost.len(),
             GroupName(*first)
         );
@@ -192,7 +192,7 @@ pub(crate) async fn remove(api: &ApiState, node: &str) -> Result<(), ApiError> {
     set(api, id, NodeStanding::Removed, left).await
 }
 
-/// Takes a lost node out and lets its successor in, where every group keeps its quorum.
+/// Removes a lost node and allows its replacement to join, if every group keeps its quorum.
 pub(crate) async fn replace(api: &ApiState, node: &str) -> Result<(), ApiError> {
     let (id, record) = find(api, node)?;
     let name = &record.facts.name;
@@ -201,7 +201,7 @@ pub(crate) async fn replace(api: &ApiState, node: &str) -> Result<(), ApiError> 
     replaced.map_err(|why| refusal(&why, name))
 }
 
-/// Has a node drained, or take part again.
+/// Marks a node as draining or active.
 pub(crate) async fn stand(
     api: &ApiState,
     node: &str,
@@ -228,7 +228,7 @@ pub(super) fn answered(api: &ApiState, (): ()) -> Result<Response, ApiError> {
     Ok((StatusCode::NO_CONTENT, stamp.headers()).into_response())
 }
 
-/// A node by its name if it has not left, or else by its id: a name may be a number.
+/// Finds a current member by name, or else any node by id. Names come first because a name can be numeric.
 pub(super) fn find(api: &ApiState, node: &str) -> Result<(NodeId, NodeRecord), ApiError> {
     let id = node.parse().ok().map(NodeId);
     let nodes = api.shards().nodes();
@@ -238,7 +238,7 @@ pub(super) fn find(api: &ApiState, node: &str) -> Result<(NodeId, NodeRecord), A
     });
     let found = named.or_else(|| nodes.iter().find(|(known, _)| Some(*known) == id));
     found.cloned().ok_or_else(|| {
-        let detail = format!("there is no node {node}; `bellwether cluster status` shows them");
+        let detail = format!("there is no node {node}; `bellwether cluster status` lists the nodes");
         ApiError::new(Kind::NotFound, detail)
     })
 }

@@ -14,28 +14,28 @@ use utoipa::ToSchema;
 use super::turn::TurnsView;
 use crate::{access::Asked, error::ApiError, headers::Stamp, query::NoQuery, state::ApiState};
 
-/// The cluster as one of its nodes sees it.
+/// The state of the cluster, as seen by the responding node.
 #[derive(Serialize, Deserialize, ToSchema)]
 #[schema(as = Cluster)]
 pub struct ClusterView {
-    /// Its id, assigned when it was founded.
+    /// Cluster id, assigned at bootstrap.
     pub id: String,
-    /// Its name.
+    /// Cluster name.
     pub name: String,
-    /// Its life: raised when it is restored.
+    /// Incremented when the cluster is restored from a backup.
     pub incarnation: u64,
-    /// The node that answers.
+    /// The responding node.
     #[schema(value_type = u64)]
     pub node_id: NodeId,
-    /// Its nodes. Those that have left are not shown once they hold nothing.
+    /// The nodes. A removed node is omitted once it holds no replicas.
     pub nodes: Vec<ClusterNodeView>,
-    /// The group that holds nodes, configuration and maintenance.
+    /// The Raft group that stores membership, configuration and maintenance windows.
     pub meta: GroupView,
-    /// Its shards.
+    /// The shards.
     pub shards: Vec<ClusterShardView>,
-    /// What is being moved and why, and what cannot be, a line each.
+    /// Moves in progress and blocked moves, one line each, with the reason.
     pub moves: Vec<String>,
-    /// Which node may be away for a restart.
+    /// State of the restart lock.
     pub turns: TurnsView,
 }
 
@@ -43,61 +43,60 @@ pub struct ClusterView {
 #[derive(Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[schema(as = ClusterNode)]
 pub struct ClusterNodeView {
-    /// The node.
+    /// Node id.
     #[schema(value_type = u64)]
     pub node_id: NodeId,
-    /// Its name.
+    /// Node name.
     pub name: String,
     /// `active`, `draining` or `removed`.
     pub standing: String,
-    /// Why it does not answer; null while it does.
+    /// The reason why the node is unreachable; null if it is reachable.
     #[schema(required)]
     pub error: Option<String>,
-    /// Its region, or nothing.
+    /// Region; empty if not set.
     pub region: String,
-    /// Its zone, or nothing.
+    /// Zone; empty if not set.
     pub zone: String,
-    /// The version that it runs.
+    /// Bellwether version.
     pub version: String,
-    /// Where other nodes reach it, or nothing where it is alone.
+    /// Peer address; empty for a standalone node.
     pub address: String,
-    /// Where people and programs reach it, or nothing where that is not known.
+    /// Address of the HTTP API; empty if unknown.
     pub api: String,
-    /// How many shards it votes in.
+    /// Number of shards in which the node is a voter.
     pub replicas: u64,
-    /// How many shards it leads.
+    /// Number of shards that the node leads.
     pub leads: u64,
-    /// The most log entries that it lacks in a shard, as the shard's leader knows; null where
-    /// no leader knows.
+    /// Largest replication lag of any of its shards, in log entries; null if no leader reports it.
     #[schema(required)]
     pub lag: Option<u64>,
-    /// What may still be written to its disk, in bytes; null where that is not known.
+    /// Available disk space, in bytes; null if unknown.
     #[schema(required)]
     pub disk_free: Option<u64>,
-    /// Whether its disk is full, so that it takes no writes.
+    /// True if the disk is full, so that the node rejects writes.
     pub disk_full: bool,
 }
 
-/// Who is in a group.
+/// Membership of a Raft group.
 #[derive(Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[schema(as = ClusterGroup)]
 pub struct GroupView {
-    /// Who leads it; null where nobody is known to.
+    /// Node id of the leader; null if no leader is known.
     #[schema(required, value_type = Option<u64>)]
     pub leader: Option<NodeId>,
-    /// Its term.
+    /// Current Raft term.
     #[serde(default)]
     #[schema(required, value_type = u64)]
     pub term: Term,
-    /// Its voters.
+    /// Node ids of the voters.
     #[serde(default)]
     #[schema(required, value_type = Vec<u64>)]
     pub voters: Vec<NodeId>,
-    /// Who has a replica without a vote.
+    /// Node ids of the non-voting replicas.
     #[serde(default)]
     #[schema(required, value_type = Vec<u64>)]
     pub learners: Vec<NodeId>,
-    /// Whether its voters are being changed.
+    /// True while a membership change is in progress.
     #[serde(default)]
     #[schema(required)]
     pub changing: bool,
@@ -107,40 +106,40 @@ pub struct GroupView {
 #[derive(Serialize, Deserialize, ToSchema)]
 #[schema(as = ClusterShard)]
 pub struct ClusterShardView {
-    /// The shard.
+    /// Shard number.
     #[serde(default)]
     #[schema(required, value_type = u32)]
     pub shard: ShardId,
-    /// Its members.
+    /// The shard's Raft group.
     #[serde(flatten)]
     pub group: GroupView,
-    /// The last log index that the answering node has.
+    /// Last log index on the responding node.
     #[serde(default)]
     #[schema(required)]
     pub last_log: u64,
-    /// The last log index that the answering node has applied.
+    /// Last log index that the responding node has applied.
     #[serde(default)]
     #[schema(required, value_type = u64)]
     pub applied: Revision,
-    /// Log entries that the answering node has still to apply.
+    /// Number of log entries that the responding node has not applied yet.
     #[serde(default)]
     #[schema(required)]
     pub apply_lag: u64,
-    /// How many resources it holds.
+    /// Number of resources in the shard.
     #[serde(default)]
     #[schema(required)]
     pub resources: u64,
-    /// The last offset of its outbox.
+    /// Last offset in the shard's outbox.
     #[serde(default)]
     #[schema(required)]
     pub outbox_head: u64,
-    /// The first offset that is kept.
+    /// First offset that the outbox retains.
     #[serde(default)]
     #[schema(required)]
     pub outbox_floor: u64,
 }
 
-/// Shows the cluster. A node that does not answer within a second is shown with the reason.
+/// Returns the state of the cluster. A node that does not respond within a second is listed with the error.
 #[utoipa::path(
     get, path = "/api/v1/cluster", tag = "cluster", operation_id = "getCluster",
     responses((status = 200, description = "The cluster", body = ClusterView))
@@ -150,7 +149,7 @@ pub(crate) async fn get_cluster(Asked(api): Asked, _: NoQuery) -> Result<Respons
     Ok((Stamp::own(api.own_revision()), Json(view)).into_response())
 }
 
-/// The cluster, gathered from all nodes.
+/// Gathers the state of the cluster from all nodes.
 pub(crate) async fn shown(api: &ApiState) -> ClusterView {
     let survey = api.shards().survey().await;
     ClusterView::of(api.shards(), &survey)
@@ -178,8 +177,8 @@ impl ClusterView {
     }
 }
 
-/// The nodes that `meta` knows, and those that answer without being known yet: one that has
-/// founded the cluster a moment ago.
+/// Returns the nodes recorded in `meta`, plus responding nodes that are not recorded yet, such as one that has just
+/// bootstrapped the cluster.
 fn known(shards: &Shards, survey: &Survey) -> Vec<(NodeId, NodeRecord)> {
     let mut nodes = shards.nodes();
     for node in survey.reports.keys() {

@@ -1,4 +1,4 @@
-//! `…/cluster/nodes/{node}/turn`: which node may be away for a restart.
+//! `…/cluster/nodes/{node}/turn`: the restart lock, which lets one node restart at a time.
 
 use axum::{
     Json,
@@ -19,27 +19,27 @@ use crate::{
     state::ApiState,
 };
 
-/// Whether a node may be stopped.
+/// Result of a request for the restart lock.
 #[derive(Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[schema(as = Turn)]
 pub struct TurnView {
-    /// It may, now.
+    /// True if the node holds the lock and can be stopped now.
     pub may_go: bool,
-    /// Why, or what it waits for.
+    /// The reason for the decision, or what the node is waiting for.
     pub reason: String,
 }
 
-/// Who may be away, and who waits for that.
+/// The holder of the restart lock and the nodes that wait for it.
 #[derive(Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[schema(as = ClusterTurns)]
 pub struct TurnsView {
-    /// The node that has the turn; null if none has.
+    /// The node that holds the lock; null if it is free.
     #[schema(required, value_type = Option<u64>)]
     pub node_id: Option<NodeId>,
-    /// Since when; null if none has.
+    /// Time at which the lock was granted; null if it is free.
     #[schema(required, format = DateTime)]
     pub since: Option<String>,
-    /// The nodes that wait, the first one first.
+    /// Waiting nodes, in queue order.
     #[schema(value_type = Vec<u64>)]
     pub waiting: Vec<NodeId>,
 }
@@ -54,14 +54,14 @@ impl From<Turns> for TurnsView {
     }
 }
 
-/// Asks whether a node may be stopped for a restart. One at a time may, while all others are up, ready and level. Ask
-/// again each second while `may_go` is false: that keeps its place in the queue.
+/// Requests the restart lock for a node. It is granted to one node at a time, when all others are up, ready and caught
+/// up. While `may_go` is false, retry every second to stay in the queue.
 #[utoipa::path(
     post, path = "/api/v1/cluster/nodes/{node}/turn", tag = "cluster", operation_id = "takeTurn",
-    params(("node" = String, Path, description = "Its id or name", max_length = 63,
+    params(("node" = String, Path, description = "Node id or name", max_length = 63,
         pattern = "^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$")),
     responses(
-        (status = 200, description = "Whether it may", body = TurnView),
+        (status = 200, description = "The decision", body = TurnView),
         (status = 404, description = "There is no such node",
             body = crate::error::ProblemView, content_type = "application/problem+json"),
     )
@@ -75,14 +75,14 @@ pub(crate) async fn take_turn(
     Ok((Stamp::own(state.own_revision()), Json(view)).into_response())
 }
 
-/// Ends the turn of a node that is not stopped after all. It ends by itself once the node is back and level, or has not
-/// stopped within 2 minutes.
+/// Releases the restart lock of a node that will not be restarted after all. The lock is released automatically once
+/// the node is back and caught up, or if it has not stopped within 2 minutes.
 #[utoipa::path(
     delete, path = "/api/v1/cluster/nodes/{node}/turn", tag = "cluster", operation_id = "endTurn",
-    params(("node" = String, Path, description = "Its id or name", max_length = 63,
+    params(("node" = String, Path, description = "Node id or name", max_length = 63,
         pattern = "^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$")),
     responses(
-        (status = 204, description = "It has no turn, and waits for none"),
+        (status = 204, description = "The node neither holds the lock nor waits for it"),
         (status = 404, description = "There is no such node",
             body = crate::error::ProblemView, content_type = "application/problem+json"),
     )
@@ -95,7 +95,7 @@ pub(crate) async fn end_turn(
     answered(&state, end(&state, &node).await?)
 }
 
-/// Asks whether a node may be stopped.
+/// Requests the restart lock for a node.
 pub(crate) async fn take(api: &ApiState, node: &str) -> Result<TurnView, ApiError> {
     let (id, record) = find(api, node)?;
     let deed = api.deed(Object { name: &record.facts.name, ..Object::default() });
@@ -104,7 +104,7 @@ pub(crate) async fn take(api: &ApiState, node: &str) -> Result<TurnView, ApiErro
     Ok(TurnView { may_go: answer.may_go, reason: answer.reason })
 }
 
-/// Ends the turn of a node, or its waiting.
+/// Releases a node's restart lock, or removes the node from the queue.
 pub(crate) async fn end(api: &ApiState, node: &str) -> Result<(), ApiError> {
     let (id, record) = find(api, node)?;
     let deed = api.deed(Object { name: &record.facts.name, ..Object::default() });

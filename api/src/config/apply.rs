@@ -1,6 +1,7 @@
-//! `PUT /api/v1/config`: one configuration for the whole cluster, applied over any of its nodes (SEMANTICS 19).
+//! `PUT /api/v1/config`: applies a cluster-wide configuration through any node (SEMANTICS 19).
 //!
-//! Invariant: nothing is changed unless all of it can be. What breaks later, the node that leads `meta` finishes.
+//! Invariant: nothing is changed unless the whole configuration is valid. If applying it is interrupted, the leader of
+//! `meta` completes it.
 
 use std::time::Duration;
 
@@ -29,80 +30,79 @@ use crate::{
     state::ApiState,
 };
 
-/// A document of 64 MiB is staged in every shard before it is adopted.
+/// Long enough to stage a 64 MiB document in every shard before it is adopted.
 const PATIENCE: Duration = Duration::from_secs(120);
-/// Before a shard is asked again.
+/// Delay before retrying a shard.
 const AGAIN: Duration = Duration::from_millis(500);
-/// So many may always go, unless they are all: of a few resources one is more than a tenth.
+/// Removing this many resources needs no confirmation, unless none would remain. In a small configuration, even one
+/// exceeds 10%.
 const FEW: usize = 5;
-/// The longest name of a file, in bytes.
+/// Maximum length of the file name, in bytes.
 const LONGEST: usize = 300;
 
-/// A configuration as it was read.
+/// A parsed configuration.
 #[derive(Debug, Clone)]
 pub struct AppliedConfig {
     /// `sha256:` and the hexadecimal SHA-256 of the document.
     pub digest: String,
     /// The document, as JSON text.
     pub document: String,
-    /// What it declares.
+    /// The declared resources.
     pub resources: Vec<ResourceSpec>,
 }
 
-/// What was asked for beside the document.
+/// Options from the query string.
 #[derive(Debug, Default)]
 pub(super) struct Wish {
-    /// Whether it is only told what would be done.
+    /// Report the changes without applying them.
     pub(super) dry_run: bool,
-    /// Whether much may be removed.
+    /// Allow removing many resources.
     allow_removals: bool,
-    /// Whether it may take the place of a node's file.
+    /// Allow replacing a configuration loaded from a node's file.
     replace_file: bool,
-    /// The version that its author has seen.
+    /// The version that the client expects to replace.
     if_version: Option<u64>,
-    /// Where it is from, for people.
+    /// Name of the source file, for display.
     pub(super) file: String,
 }
 
-/// What became of a configuration.
+/// Result of applying a configuration.
 #[derive(Debug, Serialize, Deserialize, ToSchema)]
 #[schema(as = AppliedConfiguration)]
 pub struct AppliedView {
-    /// The version in force; of a dry run, the one that would be replaced.
+    /// The active version. For a dry run, the version that would be replaced.
     pub version: u64,
-    /// Whether nothing was done, and this is what would be.
+    /// True if nothing was changed and the other fields describe what would change.
     pub dry_run: bool,
-    /// Resources that were not there before.
+    /// Resources that were added.
     pub added: ResourceIds,
-    /// Resources whose declaration is another.
+    /// Resources whose declaration changed.
     pub changed: ResourceIds,
-    /// Resources that are gone.
+    /// Resources that were removed.
     pub removed: ResourceIds,
-    /// How many were so already.
+    /// Number of unchanged resources.
     pub unchanged: usize,
-    /// Resources that somebody else has declared: they stay as they are.
+    /// Resources that were left unchanged because they have another owner.
     pub skipped: ResourceIds,
 }
 
-/// Makes a document the configuration of the whole cluster: `resources`, `sources`, `templates` and `defaults` as in a
-/// file, and no files of a node. What it no longer declares is removed. Answered once every shard has it; the same again
-/// changes nothing.
+/// Applies a configuration to the whole cluster. The document has `resources`, `sources`, `templates` and `defaults` as
+/// in a configuration file, and cannot refer to files on a node. Resources that it no longer declares are removed.
+/// Returns once every shard has adopted it. Applying the same document again changes nothing.
 #[utoipa::path(
     put, path = "/api/v1/config", tag = "cluster", operation_id = "applyConfiguration",
     request_body = Object,
     params(
-        ("dry_run" = Option<bool>, Query, description = "`true`: says what would be done, and does nothing"),
-        ("allow_removals" = Option<bool>, Query, description = "`true`: also removes more than a tenth of the \
-            configuration's resources, or all"),
-        ("replace_file" = Option<bool>, Query, description = "`true`: also takes the place of a configuration that is \
-            that of a node's file"),
-        ("if_version" = Option<u64>, Query, description = "Refused if another version is in force"),
-        ("file" = Option<String>, Query, description = "Where it is from, for people", max_length = 300),
+        ("dry_run" = Option<bool>, Query, description = "`true`: report the changes without applying them"),
+        ("allow_removals" = Option<bool>, Query, description = "`true`: allow removing more than 10% of the configured resources, or all of them"),
+        ("replace_file" = Option<bool>, Query, description = "`true`: allow replacing a configuration that was loaded from a node's file"),
+        ("if_version" = Option<u64>, Query, description = "Apply only if this version is active"),
+        ("file" = Option<String>, Query, description = "Name of the source file, for display", max_length = 300),
     ),
     responses(
-        (status = 200, description = "It is in force", body = AppliedView),
-        (status = 409, description = "Nothing was changed: another version came in between, a file is in force, or too \
-            much would be removed", body = crate::error::ProblemView, content_type = "application/problem+json"),
+        (status = 200, description = "The configuration is active", body = AppliedView),
+        (status = 409, description = "Nothing was changed: the version does not match, the active configuration is from a node's file, or too \
+         many resources would be removed", body = crate::error::ProblemView, content_type = "application/problem+json"),
     )
 )]
 pub(crate) async fn put_config(
@@ -134,13 +134,13 @@ pub(super) async fn apply(
 ) -> Result<Response, ApiError> {
     let read = api.hooks().read_config.clone();
     let read = spawn_blocking(move || read(&document)).await;
-    let new = read.map_err(|_| ApiError::new(Kind::Internal, "reading the document has failed"))?;
+    let new = read.map_err(|_| ApiError::new(Kind::Internal, "cannot parse the document: internal error"))?;
     let new = new.map_err(ApiError::invalid)?;
     let placed = new.resources.iter().enumerate();
     check_regions(api, placed.map(|(place, spec)| (format!("/resources/{place}"), spec)))?;
     let present = api.shards().config().await?.value;
     may_replace(&present, &wish)?;
-    // A node that lags would count too few removals.
+    // Catch up first: a lagging node would undercount the removals.
     api.shards().caught_up().await?;
     let before = Before::of(api.shards());
     let skipped = api.shards().owned_by_others(&new.resources);
@@ -162,15 +162,15 @@ fn may_replace(present: &ConfigStatus, wish: &Wish) -> Result<(), ApiError> {
     if is_of_a_file && !wish.replace_file && !wish.dry_run {
         let file = if present.origin.is_empty() { "the quick start" } else { &present.origin };
         let detail = format!(
-            "the configuration in force is a node's own, {file}: change and reload that, or repeat this with \
-             `replace_file=true` (`--replace-file`), after which the resources of that file count no more"
+            "the active configuration was loaded by a node from {file}: edit and reload it there, or retry with \
+             `replace_file=true` (`--replace-file`), after which the resources in that file are ignored"
         );
         return Err(ApiError::new(Kind::Conflict, detail));
     }
     Ok(())
 }
 
-/// A file that was cut off, or is another, must not end the watching of everything.
+/// Rejects mass removals, so that a truncated or wrong file cannot stop all monitoring.
 fn may_remove(there: usize, removed: &ResourceIds, wish: &Wish) -> Result<(), ApiError> {
     let gone = removed.count();
     let is_much = gone > 0 && (gone == there || gone > FEW.max(there / 10));
@@ -178,21 +178,21 @@ fn may_remove(there: usize, removed: &ResourceIds, wish: &Wish) -> Result<(), Ap
         return Ok(());
     }
     let detail = format!(
-        "it would remove {gone} of {there} resources of the configuration, and nothing was changed; if that is meant, \
-         repeat it with `allow_removals=true` (`--allow-removals`)"
+        "this would remove {gone} of {there} resources of the configuration, so nothing was changed; if it is \
+         intended, retry with `allow_removals=true` (`--allow-removals`)"
     );
     Err(ApiError::new(Kind::Conflict, detail))
 }
 
 fn overtaken(expected: u64, present: u64) -> ApiError {
     let detail = format!(
-        "version {present} is in force, and not {expected}: somebody else was faster. Nothing was changed; look at what \
-         has changed, and apply yours again"
+        "the active version is {present}, not {expected}: the configuration was changed concurrently. Nothing \
+         was changed; review that change, then apply yours again"
     );
     ApiError::new(Kind::Conflict, detail)
 }
 
-/// Goes on where the client leaves: half a configuration is nobody's.
+/// Applies the configuration in a separate task, so that a client disconnect cannot leave it half applied.
 async fn bring(
     api: &ApiState,
     wish: &Wish,
@@ -211,7 +211,7 @@ async fn bring(
         let until = Instant::now() + PATIENCE;
         loop {
             let brought = shards.apply_config(new, Application { by: &by, replaces }).await;
-            // A shard that is led by nobody for a moment is no reason to leave half a configuration.
+            // Retry if a shard is briefly without a leader, rather than leave the configuration half applied.
             match &brought {
                 Err(
                     ProposeError::NotLeader { .. }
@@ -224,7 +224,8 @@ async fn bring(
         }
     });
     let late = || {
-        let detail = "not every shard has it yet, and the rest follows by itself; see `bellwether config status`";
+        let detail = "not every shard has adopted the configuration yet; the rest will follow automatically, see `bellwether \
+         config status`";
         ApiError::new(Kind::OutcomeUnknown, detail)
     };
     let brought = timeout(PATIENCE, brought).await.map_err(|_| late())?;
@@ -246,9 +247,9 @@ impl AppliedView {
     }
 }
 
-/// For nodes that read none.
+/// Default parser for nodes that do not accept configurations.
 pub(crate) fn reads_none(_: &Value) -> Result<AppliedConfig, Vec<Problem>> {
-    let detail = "this node reads no configuration".to_owned();
+    let detail = "this node does not accept configurations".to_owned();
     Err(vec![Problem { pointer: String::new(), detail }])
 }
 

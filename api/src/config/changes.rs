@@ -1,4 +1,4 @@
-//! What a configuration changes among the resources: the difference of what was there and what it declares.
+//! Computes the difference between the current resources and those of a new configuration.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -7,10 +7,10 @@ use raft::{ConfigOutcome, Shards};
 
 use super::{ConfigChanges, ResourceIds};
 
-/// The configuration's resources before another one is loaded.
+/// Snapshot of the configured resources, taken before a new configuration is loaded.
 pub struct Before(BTreeMap<ResourceId, Arc<ResourceSpec>>);
 
-/// What another one would change.
+/// The changes that a new configuration would make.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct Difference {
     pub(crate) added: ResourceIds,
@@ -20,7 +20,7 @@ pub(crate) struct Difference {
 }
 
 impl Before {
-    /// As this node has them.
+    /// Takes the snapshot from this node's replicas.
     #[must_use]
     pub fn of(shards: &Shards) -> Self {
         let all = shards.shard_ids().flat_map(|shard| shards.resources(shard));
@@ -29,12 +29,12 @@ impl Before {
         Self(own.map(spec).collect())
     }
 
-    /// How many there are.
+    /// Returns the number of resources.
     pub(crate) fn count(&self) -> usize {
         self.0.len()
     }
 
-    /// What has changed, now that `resources` are declared; none where it is the same document.
+    /// Returns the changes made by loading `resources`, or `None` if the document was unchanged.
     #[must_use]
     pub fn changes(
         self,
@@ -51,7 +51,7 @@ impl Before {
         Some(ConfigChanges { version, at, added, changed, removed })
     }
 
-    /// What `resources` in their place would change, without those that somebody else owns.
+    /// Compares the snapshot with `resources`, ignoring those with another owner.
     pub(crate) fn difference(
         mut self,
         resources: &[ResourceSpec],

@@ -1,79 +1,79 @@
-//! What only the node that has loaded the configuration knows of it.
+//! Configuration details known only to the node that loaded it.
 
 use model::{ResourceId, WallTime};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-/// The most ids of one list; `count` tells all.
+/// Maximum number of ids per list. `count` has the total.
 const MOST: usize = 1_000;
-/// The most problems of a load that was refused.
+/// Maximum number of problems stored for a rejected load.
 const PROBLEMS: usize = 100;
 
-/// What the node lends to the API.
+/// Configuration details that the node provides to the API.
 #[derive(Debug, Clone, Default)]
 pub struct ConfigFacts {
-    /// Keys such as `node.name` whose values are from its environment or its command line.
+    /// Keys, such as `node.name`, that are overridden by the environment or the command line.
     pub overridden: Vec<String>,
-    /// What the last load has changed; none where this node has changed nothing since it started.
+    /// Changes made by the last load; `None` if no load has changed anything since the node started.
     pub changes: Option<ConfigChanges>,
-    /// Why the last load was refused; none where it was taken.
+    /// The reason why the last load was rejected; `None` if it succeeded.
     pub refusal: Option<ConfigRefusal>,
 }
 
-/// A load that was refused, after which the former configuration stays in force.
+/// A rejected configuration load. The previous configuration stays active.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[schema(as = ConfigurationRefusal)]
 pub struct ConfigRefusal {
-    /// When.
+    /// Time of the attempt.
     #[schema(value_type = String, format = DateTime)]
     pub at: WallTime,
-    /// Why: the first problems, at most 100.
+    /// The problems found; at most 100.
     pub problems: Vec<String>,
 }
 
 impl ConfigRefusal {
-    /// Keeps the first problems.
+    /// Records a rejected load, truncating the list of problems.
     #[must_use]
     pub fn new(at: WallTime, problems: &[String]) -> Self {
         Self { at, problems: problems.iter().take(PROBLEMS).cloned().collect() }
     }
 }
 
-/// What loading a configuration has changed.
+/// The changes made by loading a configuration.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[schema(as = ConfigurationChanges)]
 pub struct ConfigChanges {
-    /// The version that it has become.
+    /// The new version.
     pub version: u64,
-    /// When.
+    /// Time of the change.
     #[schema(value_type = String, format = DateTime)]
     pub at: WallTime,
-    /// Resources that were not there before.
+    /// Resources that were added.
     pub added: ResourceIds,
-    /// Resources whose declaration is another.
+    /// Resources whose declaration changed.
     pub changed: ResourceIds,
-    /// Resources that are gone.
+    /// Resources that were removed.
     pub removed: ResourceIds,
 }
 
-/// Resources by id.
+/// A possibly truncated list of resource ids.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct ResourceIds {
-    /// How many there are.
+    /// Total number of resources.
     count: usize,
-    /// The first of them, at most 1,000.
+    /// Ids of the first 1,000 resources at most.
     #[schema(value_type = Vec<String>)]
     resource_ids: Vec<ResourceId>,
 }
 
 impl ResourceIds {
-    /// How many there are.
+    /// Returns the total number of resources.
     #[must_use]
     pub fn count(&self) -> usize {
         self.count
     }
 
-    /// The first of them.
+    /// Returns the ids, truncated to the first 1,000.
     #[must_use]
     pub fn first(&self) -> &[ResourceId] {
         &self.resource_ids

@@ -1,4 +1,4 @@
-//! `GET /api/v1/config/history` and `POST /api/v1/config/rollback`: former configurations.
+//! `GET /api/v1/config/history` and `POST /api/v1/config/rollback`: previous configurations.
 
 use axum::{
     Json,
@@ -21,16 +21,16 @@ use crate::{
 #[derive(Debug, Serialize, Deserialize, ToSchema)]
 #[schema(as = ConfigurationVersion)]
 pub struct VersionView {
-    /// Which.
+    /// Version number.
     pub version: u64,
     /// SHA-256 of the document, in hexadecimal.
     pub digest: String,
-    /// Since when it was in force.
+    /// Time at which this version became active.
     #[schema(value_type = String, format = DateTime)]
     pub loaded_at: WallTime,
-    /// Where it was read from.
+    /// The file that it was loaded from.
     pub file: String,
-    /// Who has applied it to the cluster, empty if callers have no names; null if it is that of a node's file.
+    /// The caller who applied it; empty if authentication is disabled. Null if it was loaded from a node's file.
     #[schema(required)]
     pub applied_by: Option<String>,
 }
@@ -42,7 +42,7 @@ impl From<ConfigVersion> for VersionView {
     }
 }
 
-/// Lists the versions that are kept, the newest first: that is the one in force.
+/// Lists the retained configuration versions, newest first. The first one is active.
 #[utoipa::path(
     get, path = "/api/v1/config/history", tag = "cluster", operation_id = "listConfigurations",
     responses((status = 200, description = "At most 20 versions", body = [VersionView]))
@@ -53,18 +53,18 @@ pub(crate) async fn list_configs(Asked(api): Asked, _: NoQuery) -> Result<Respon
     Ok((Stamp::own(api.own_revision()), Json(kept)).into_response())
 }
 
-/// Applies a former configuration again, as a new version.
+/// Applies a previous configuration again, as a new version.
 #[utoipa::path(
     post, path = "/api/v1/config/rollback", tag = "cluster", operation_id = "rollBackConfiguration",
     params(
-        ("version" = Option<u64>, Query, description = "Which; if absent, the last one that differs", minimum = 1),
-        ("dry_run" = Option<bool>, Query, description = "`true`: says what would be done, and does nothing"),
+        ("version" = Option<u64>, Query, description = "The version to restore. Default: the newest one that differs from the active one", minimum = 1),
+        ("dry_run" = Option<bool>, Query, description = "`true`: report the changes without applying them"),
         ("allow_removals" = Option<bool>, Query, description = "As for `PUT /api/v1/config`"),
         ("replace_file" = Option<bool>, Query, description = "As for `PUT /api/v1/config`"),
-        ("if_version" = Option<u64>, Query, description = "Refused if another version is in force"),
+        ("if_version" = Option<u64>, Query, description = "Roll back only if this version is active"),
     ),
     responses(
-        (status = 200, description = "It is in force again", body = super::apply::AppliedView),
+        (status = 200, description = "The configuration is active again", body = super::apply::AppliedView),
         (status = 404, description = "There is no such version",
             body = crate::error::ProblemView, content_type = "application/problem+json"),
         (status = 409, description = "Nothing was changed: as for `PUT /api/v1/config`",
@@ -87,15 +87,16 @@ pub(crate) async fn roll_back(Asked(api): Asked, mut query: Query) -> Result<Res
     let gone = || {
         let versions: Vec<String> = kept.iter().map(|kept| kept.version.to_string()).collect();
         let kept = if versions.is_empty() { "none".to_owned() } else { versions.join(", ") };
-        let wanted = wanted.map_or_else(|| "former one".to_owned(), |n| format!("version {n}"));
-        let detail = format!("no {wanted} is kept that was applied; there are: {kept}");
+        let wanted = wanted.map_or_else(|| "previous version".to_owned(), |n| format!("version {n}"));
+        let detail = format!("the history has no applied {wanted}; retained versions: {kept}");
         ApiError::new(Kind::NotFound, detail)
     };
     let version = found.ok_or_else(gone)?.version;
     let former = api.shards().config_version(version).await?.ok_or_else(gone)?;
     if former.applied_by.is_none() {
         let detail = format!(
-            "version {version} is that of a node's file, {}: to go back to it, apply `resources: []`, then reload that node",
+            "version {version} was loaded from a node's file, {}: to return to it, apply `resources: []`, then \
+             reload that node",
             former.file
         );
         return Err(ApiError::new(Kind::Conflict, detail));
