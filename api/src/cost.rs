@@ -1,6 +1,7 @@
-//! `GET /api/v1/cost` and `…/cost/waste`: each source that knows of money is asked, wherever it runs.
+//! `GET /api/v1/cost` and `…/cost/waste`: queries every source that has cost data, on whichever node it runs.
 //!
-//! Invariant: a sum that lacks a source is refused, unless the client allows it; then the answer names the source.
+//! Invariant: if a source is missing, the request fails unless the client allows partial results, in which case the
+//! response names that source.
 
 pub(crate) mod view;
 
@@ -27,29 +28,29 @@ use crate::{
     state::ApiState,
 };
 
-/// Asks a source about money. The error says why it has not answered.
+/// Sends a cost query to a source. The error explains why there was no response.
 pub type CostHook =
     Arc<dyn Fn(ResourceId, Question) -> BoxFuture<'static, Result<Answer, String>> + Send + Sync>;
 
 const USUAL_ROWS: usize = 100;
-/// Sources that are asked at once.
+/// Maximum number of sources queried concurrently.
 const AT_ONCE: usize = 16;
 
-/// What was spent, from the billing exports. Currencies are never added.
+/// Returns cloud costs from the billing exports. Amounts in different currencies are never added together.
 #[utoipa::path(
     get, path = "/api/v1/cost", tag = "resources", operation_id = "getCost",
     params(
-        ("by" = Option<String>, Query, description = "What each row is about; `owner` if absent", pattern = "^(owner|resource|day|service|account)$"),
-        ("from" = Option<String>, Query, description = "The first day, at most 93 days ago; the first of the month of `to` if absent", format = Date),
-        ("to" = Option<String>, Query, description = "The last day; today if absent", format = Date),
-        ("owner" = Option<String>, Query, description = "Only what this owner has spent; if it is empty, what has no owner", max_length = 256),
-        ("resource" = Option<String>, Query, description = "Only what this resource has cost: its id here, or in the export", min_length = 1, max_length = 256),
-        ("limit" = Option<u64>, Query, description = "The most rows; 100 if absent", minimum = 1, maximum = 5_000),
-        ("partial" = Option<String>, Query, description = "`allow`: answer with the sources that do", pattern = "^allow$"),
+        ("by" = Option<String>, Query, description = "The dimension to group by. Default: `owner`", pattern = "^(owner|resource|day|service|account)$"),
+        ("from" = Option<String>, Query, description = "First day, at most 93 days ago. Default: the first day of the month of `to`", format = Date),
+        ("to" = Option<String>, Query, description = "Last day. Default: today", format = Date),
+        ("owner" = Option<String>, Query, description = "Only costs of this owner. An empty value selects costs without an owner", max_length = 256),
+        ("resource" = Option<String>, Query, description = "Only costs of this resource: its id in Bellwether or in the billing export", min_length = 1, max_length = 256),
+        ("limit" = Option<u64>, Query, description = "Maximum number of rows. Default: 100", minimum = 1, maximum = 5_000),
+        ("partial" = Option<String>, Query, description = "`allow`: return partial results if sources are unavailable", pattern = "^allow$"),
     ),
     responses(
-        (status = 200, description = "What was spent", body = CostView),
-        (status = 422, description = "The days are in the wrong order, or no longer kept", body = crate::error::ProblemView, content_type = "application/problem+json"),
+        (status = 200, description = "The costs", body = CostView),
+        (status = 422, description = "`from` is after `to`, or outside the retention period", body = crate::error::ProblemView, content_type = "application/problem+json"),
     )
 )]
 pub(crate) async fn get_cost(Asked(api): Asked, mut query: Query) -> Result<Response, ApiError> {
@@ -74,12 +75,12 @@ pub(crate) async fn get_cost(Asked(api): Asked, mut query: Query) -> Result<Resp
     Ok((stamp, Json(CostView::of(&asked, today, answers, limit))).into_response())
 }
 
-/// Lists resources that cost money and do little for it, the most expensive first.
+/// Lists idle, unattached and oversized resources, most expensive first.
 #[utoipa::path(
     get, path = "/api/v1/cost/waste", tag = "resources", operation_id = "listWaste",
     params(
-        ("limit" = Option<u64>, Query, description = "The most resources; 100 if absent", minimum = 1, maximum = 5_000),
-        ("partial" = Option<String>, Query, description = "`allow`: answer with the sources that do", pattern = "^allow$"),
+        ("limit" = Option<u64>, Query, description = "Maximum number of resources. Default: 100", minimum = 1, maximum = 5_000),
+        ("partial" = Option<String>, Query, description = "`allow`: return partial results if sources are unavailable", pattern = "^allow$"),
     ),
     responses((status = 200, description = "Idle, unattached and oversized resources", body = WasteListView))
 )]
@@ -89,13 +90,13 @@ pub(crate) async fn list_waste(Asked(api): Asked, query: Query) -> Result<Respon
     Ok((stamp, Json(WasteListView::of(answers, limit))).into_response())
 }
 
-/// The name of an owner or a resource.
+/// Validates the name of an owner or resource.
 fn name(text: &str) -> Result<String, &'static str> {
     let fits = (1..=256).contains(&text.chars().count());
     fits.then(|| text.to_owned()).ok_or("expected 1 to 256 characters")
 }
 
-/// `limit` and `partial`.
+/// Parses `limit` and `partial`, and rejects unknown parameters.
 fn rest(mut query: Query) -> Result<(usize, bool), ApiError> {
     let limit = query
         .take("limit", number(1, MAX_ROWS as u64))
@@ -104,7 +105,7 @@ fn rest(mut query: Query) -> Result<(usize, bool), ApiError> {
     query.finish().map(|()| (limit.unwrap_or(USUAL_ROWS), partial))
 }
 
-/// What each source says, by its name.
+/// Queries all sources and returns each result with the source's name.
 async fn ask(
     api: &ApiState,
     question: &Question,
@@ -125,7 +126,7 @@ async fn ask(
     match answers.iter().find_map(|(name, answer)| Some((name, answer.as_ref().err()?))) {
         Some((name, why)) if !partial => Err(ApiError::new(
             Kind::Unavailable,
-            format!("the source {name} cannot say: {why}; try again, or ask with `partial=allow`"),
+            format!("the source {name} returned no cost data: {why}; retry, or use `partial=allow`"),
         )),
         _ => Ok((stamp, answers)),
     }

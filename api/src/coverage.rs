@@ -1,4 +1,4 @@
-//! `GET /api/v1/coverage`: how much of the schedule was kept (SEMANTICS 7).
+//! `GET /api/v1/coverage`: the fraction of scheduled checks that ran (SEMANTICS 7).
 
 pub(crate) mod missed;
 
@@ -27,27 +27,27 @@ use crate::{
 const DEFAULT: Millis = Millis::from_secs(3_600);
 const MAX: Millis = Millis::from_secs(30 * 86_400);
 
-/// How much of the schedule was kept: `expected` equals `ok`, `failed` and all of `missed`.
+/// Outcomes of scheduled checks. `expected` is the sum of `ok`, `failed` and all values of `missed`.
 #[derive(Serialize, Deserialize, ToSchema, async_graphql::SimpleObject)]
 #[schema(as = Coverage)]
 #[graphql(name = "Coverage")]
 pub struct CoverageView {
-    /// From when.
+    /// Start of the period.
     #[schema(format = DateTime)]
     pub from: String,
-    /// Until when: all slots before have ended.
+    /// End of the period. All checks scheduled before this time have ended.
     #[schema(format = DateTime)]
     pub to: String,
-    /// Slots that were due, computed from the schedules.
+    /// Number of checks that were due, computed from the schedules.
     pub expected: u64,
-    /// Slots whose check passed.
+    /// Number of checks that passed.
     pub ok: u64,
-    /// Slots whose check failed.
+    /// Number of checks that failed.
     pub failed: u64,
-    /// Slots without a result, by reason; reasons that did not occur are left out.
+    /// Number of checks without a result, by reason. Reasons that did not occur are omitted.
     pub missed: BTreeMap<String, u64>,
-    /// How much of the schedule was kept, 0 to 1: slots that got a result, failed ones included; 1 where none
-    /// was due. It is no availability of the target, which is `ok / (ok + failed)`.
+    /// Fraction of scheduled checks that produced a result (passed or failed), from 0 to 1; 1 if none was due. This is
+    /// not the availability of the target, which is `ok / (ok + failed)`.
     pub uptime_ratio: f64,
 }
 
@@ -70,21 +70,21 @@ impl CoverageView {
     }
 }
 
-/// Sums up what became of the slots of one resource, or of all.
+/// Counts passed, failed and missed scheduled checks, for one resource or for all.
 #[utoipa::path(
     get, path = "/api/v1/coverage", tag = "coverage", operation_id = "getCoverage",
     params(
-        ("since" = Option<String>, Query, description = "How far back, such as `1h` (the default), at most `30d`", format = "bellwether-span"),
-        ("resource_id" = Option<String>, Query, description = "Only this resource", pattern = "^[A-Za-z0-9._:@-]{1,200}$"),
+        ("since" = Option<String>, Query, description = "Length of the period, ending now. Default: `1h`. Maximum: `30d`", format = "bellwether-span"),
+        ("resource_id" = Option<String>, Query, description = "Only this resource. Default: all resources", pattern = "^[A-Za-z0-9._:@-]{1,200}$"),
     ),
-    responses((status = 200, description = "The sums", body = CoverageView))
+    responses((status = 200, description = "The coverage report", body = CoverageView))
 )]
 pub(crate) async fn get_coverage(Asked(api): Asked, query: Query) -> Result<Response, ApiError> {
     let (stamp, report) = sum_up(&api, query).await?;
     Ok((stamp, Json(CoverageView::of(report))).into_response())
 }
 
-/// Answers the question that the parameters are.
+/// Parses the query and computes the report. Shared with gRPC and GraphQL.
 pub(crate) async fn sum_up(
     api: &ApiState,
     mut query: Query,

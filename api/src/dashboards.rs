@@ -1,4 +1,4 @@
-//! `/api/v1/dashboards`: panels that people have put together, kept in the book of `meta`.
+//! `/api/v1/dashboards`: user-defined dashboards, stored in the kv store of `meta`.
 
 mod document;
 
@@ -28,7 +28,7 @@ use crate::{
 use document::Dashboard;
 
 const PREFIX: &str = "dashboard/";
-/// They are in the memory of every node.
+/// The number and size of dashboards are limited because every node holds them in memory.
 const MOST: usize = 200;
 const LARGEST: usize = 64 * 1024;
 
@@ -36,13 +36,13 @@ const LARGEST: usize = 64 * 1024;
 #[derive(Serialize, ToSchema)]
 #[schema(as = ListedDashboard)]
 pub(crate) struct Listed {
-    /// What it is asked for by.
+    /// Name used in the dashboard's URL.
     name: String,
-    /// What people call it.
+    /// Display title.
     title: String,
 }
 
-/// Lists the dashboards that were saved, by name.
+/// Lists the saved dashboards, sorted by name.
 #[utoipa::path(
     get, path = "/api/v1/dashboards", tag = "dashboards", operation_id = "listDashboards",
     responses((status = 200, description = "The dashboards", body = Vec<Listed>))
@@ -55,10 +55,10 @@ pub(crate) async fn list_dashboards(Asked(api): Asked, _: NoQuery) -> Json<Vec<L
     Json(all.collect())
 }
 
-/// Reads a dashboard as this node has it: charts are wanted most while there is no majority.
+/// Returns a dashboard. It is read from this node's replica, so that it is also available without a quorum.
 #[utoipa::path(
     get, path = "/api/v1/dashboards/{name}", tag = "dashboards", operation_id = "getDashboard",
-    params(("name" = String, Path, description = "Its name", max_length = 200, pattern = "^[A-Za-z0-9._:@-]{1,200}$")),
+    params(("name" = String, Path, description = "Dashboard name", max_length = 200, pattern = "^[A-Za-z0-9._:@-]{1,200}$")),
     responses((status = 200, description = "The dashboard", body = Dashboard,
         headers(("ETag" = String, description = "For `If-Match`"))))
 )]
@@ -74,14 +74,15 @@ pub(crate) async fn get_dashboard(
 #[utoipa::path(
     put, path = "/api/v1/dashboards/{name}", tag = "dashboards", operation_id = "putDashboard",
     params(
-        ("name" = String, Path, description = "Its name", max_length = 200, pattern = "^[A-Za-z0-9._:@-]{1,200}$"),
-        ("If-Match" = Option<String>, Header, description = "The ETag that was read, or `\"none\"` if there was no dashboard. Saves at two nodes at the same moment can both succeed, and the later one stays"),
+        ("name" = String, Path, description = "Dashboard name", max_length = 200, pattern = "^[A-Za-z0-9._:@-]{1,200}$"),
+        ("If-Match" = Option<String>, Header, description = "The ETag from the last read, or `\"none\"` if the dashboard did not exist. Simultaneous saves on two \
+         nodes can both succeed; the later one wins"),
     ),
     request_body = Dashboard,
     responses(
         (status = 200, description = "The dashboard", body = Dashboard),
-        (status = 412, description = "Somebody has saved it meanwhile", body = ProblemView, content_type = "application/problem+json"),
-        (status = 422, description = "It is too large, or there are too many", body = ProblemView, content_type = "application/problem+json"),
+        (status = 412, description = "The dashboard was modified since it was read", body = ProblemView, content_type = "application/problem+json"),
+        (status = 422, description = "The dashboard is too large, or there are too many dashboards", body = ProblemView, content_type = "application/problem+json"),
     )
 )]
 pub(crate) async fn put_dashboard(
@@ -93,18 +94,18 @@ pub(crate) async fn put_dashboard(
 ) -> Result<Response, ApiError> {
     let new = serde_json::to_vec(&Dashboard::read(&body)?).expect("a dashboard is plain data");
     if new.len() > LARGEST {
-        let detail = format!("a dashboard has at most {LARGEST} bytes; split it");
+        let detail = format!("a dashboard may have at most {LARGEST} bytes; split it");
         return Err(ApiError::new(Kind::Unprocessable, detail));
     }
     let _turn = api.dashboards().acquire().await;
     api.shards().meta_barrier().await?;
     let before = page(&api, &name);
     if headers.get(IF_MATCH).is_some_and(|wanted| *wanted != tag(before.as_deref())) {
-        let detail = format!("somebody else has saved {name} meanwhile; read it again");
+        let detail = format!("the dashboard {name} was modified since it was read; reload it");
         return Err(ApiError::new(Kind::Precondition, detail));
     }
     if before.is_none() && api.shards().open_page_count(PREFIX) >= MOST {
-        let detail = format!("there are {MOST} dashboards; delete one");
+        let detail = format!("the limit of {MOST} dashboards is reached; delete one");
         return Err(ApiError::new(Kind::Unprocessable, detail));
     }
     write(&api, &name, before.as_deref(), Some(&new)).await?;
@@ -114,8 +115,8 @@ pub(crate) async fn put_dashboard(
 /// Deletes a dashboard.
 #[utoipa::path(
     delete, path = "/api/v1/dashboards/{name}", tag = "dashboards", operation_id = "deleteDashboard",
-    params(("name" = String, Path, description = "Its name", max_length = 200, pattern = "^[A-Za-z0-9._:@-]{1,200}$")),
-    responses((status = 204, description = "It is gone"))
+    params(("name" = String, Path, description = "Dashboard name", max_length = 200, pattern = "^[A-Za-z0-9._:@-]{1,200}$")),
+    responses((status = 204, description = "The dashboard is deleted"))
 )]
 pub(crate) async fn delete_dashboard(
     Asked(api): Asked,
@@ -138,7 +139,7 @@ async fn write(
     let [before, after] = [before, after].map(|page| page.map_or(Value::Null, document));
     api.remember(Object { name, before, after }).await?;
     api.shards().write_book(BookChange { open, ..BookChange::default() }).await?;
-    // So that the caller reads here what it has written.
+    // Wait for the write to be applied locally, so that the caller can read it back from this node.
     let _ = api.shards().meta_barrier().await;
     Ok(())
 }

@@ -1,4 +1,4 @@
-//! The description of the API, made from its handlers, and a page that shows it.
+//! The OpenAPI document, generated from the handlers, and the page that renders it.
 
 mod describe;
 
@@ -18,17 +18,17 @@ use serde_json::json;
 use crate::{headers::Outside, query::NoQuery};
 
 const PAGE: &str = include_str!("docs/page.html");
-/// The page may run what stands in it and ask this node; nothing else.
+/// Allows only the page's inline scripts and styles, and requests to this node.
 const POLICY: HeaderValue = HeaderValue::from_static(
     "default-src 'none'; script-src 'unsafe-inline'; style-src 'unsafe-inline'; \
      connect-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'",
 );
 
-/// The description as it is sent.
+/// The serialized OpenAPI document.
 #[derive(Debug, Clone)]
 pub(crate) struct Document(Bytes);
 
-/// Shows this description.
+/// Returns this OpenAPI document.
 #[utoipa::path(
     get, path = "/openapi.json", tag = "operations", operation_id = "getOpenApi",
     responses((status = 200, description = "OpenAPI 3.1", body = Object))
@@ -41,7 +41,7 @@ pub(crate) async fn openapi(
     ([(CONTENT_TYPE, HeaderValue::from_static("application/json"))], seen_from(&outside, bytes))
 }
 
-/// Says where the API is where a proxy shows it below a path; else it is where the description is.
+/// Adds `servers` if a proxy serves the API under a path prefix. Otherwise clients use the document's own location.
 fn seen_from(outside: &Outside, document: Bytes) -> Bytes {
     let Some(rest) = document.strip_prefix(b"{").filter(|_| outside.is_elsewhere()) else {
         return document;
@@ -50,7 +50,7 @@ fn seen_from(outside: &Outside, document: Bytes) -> Bytes {
     [format!("{{\"servers\":{servers},").as_bytes(), rest].concat().into()
 }
 
-/// Shows this description as a page, without a request to anybody else.
+/// Returns the API reference as a self-contained HTML page.
 #[utoipa::path(
     get, path = "/docs", tag = "operations", operation_id = "getDocs",
     responses((status = 200, description = "The page", body = String, content_type = "text/html"))

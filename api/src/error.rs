@@ -1,7 +1,6 @@
-//! Errors as clients see them: problems by RFC 9457, in one place.
+//! API errors, returned as problem details (RFC 9457).
 //!
-//! Invariant: an [`ApiError`] becomes a body in [`render`] and nowhere else, because only the
-//! outermost layer knows the request's id.
+//! Invariant: an [`ApiError`] is serialized only in [`render`], because only the outermost layer knows the request id.
 
 mod kind;
 mod mapping;
@@ -17,10 +16,10 @@ pub(crate) use kind::Kind;
 pub(crate) use mapping::refusal;
 pub(crate) use problem::{FieldView, OwnBody, ProblemView, render};
 
-/// The most faults that one answer lists: a body of a mebibyte can have hundreds of thousands.
+/// Maximum number of field errors in a response. A 1 MiB body can have hundreds of thousands.
 const MOST: usize = 100;
 
-/// Why a request has no answer, and what its sender can do about it.
+/// An error response: the cause, and what the client can do about it.
 #[derive(Debug, Clone)]
 pub(crate) struct ApiError(Box<Inner>);
 
@@ -41,42 +40,42 @@ impl ApiError {
         Self(Box::new(Inner { kind, detail: detail.into(), errors: Vec::new(), headers }))
     }
 
-    /// A request with these faults, each with its place.
+    /// Builds a validation error from field errors.
     pub(crate) fn invalid(errors: Vec<FieldProblem>) -> Self {
         let detail = match &errors[..] {
             [only] if only.pointer.is_empty() => only.detail.clone(),
             [only] => format!("{}: {}", only.pointer, only.detail),
             several if several.len() > MOST => {
-                format!("{} fields are wrong; `errors` lists the first {MOST}", several.len())
+                format!("{} fields are invalid; `errors` lists the first {MOST}", several.len())
             }
-            several => format!("{} fields are wrong; `errors` lists them", several.len()),
+            several => format!("{} fields are invalid; `errors` lists them", several.len()),
         };
         Self::new(Kind::Invalid, detail).with_errors(errors)
     }
 
-    /// A request with one fault. `pointer` is a JSON pointer into the body, `?NAME` for a
-    /// query parameter, `{NAME}` for a part of the path, or the name of a header.
+    /// Builds a validation error for one field. `pointer` is a JSON pointer into the body, `?NAME` for a query
+    /// parameter, `{NAME}` for a path parameter, or the name of a header.
     pub(crate) fn invalid_at(pointer: &str, detail: impl Into<String>) -> Self {
         Self::invalid(vec![FieldProblem { pointer: pointer.to_owned(), detail: detail.into() }])
     }
 
-    /// The same with a list of faults.
+    /// Sets the field errors.
     pub(crate) fn with_errors(mut self, mut errors: Vec<FieldProblem>) -> Self {
         errors.truncate(MOST);
         self.0.errors = errors;
         self
     }
 
-    /// The faults that reading a document found.
+    /// Builds a validation error from the problems found while decoding a document.
     pub(crate) fn from_problems(problems: Problems) -> Self {
         Self::invalid(problems.into_vec())
     }
 
-    /// The same with other names for the places of its faults.
+    /// Rewrites the pointers of the field errors.
     pub(crate) fn renamed(mut self, name: impl Fn(&str) -> String) -> Self {
         for fault in &mut self.0.errors {
             let renamed = name(&fault.pointer);
-            // The only fault is told in the detail, too, behind its place.
+            // With a single field error, the detail also starts with the pointer.
             if !fault.pointer.is_empty()
                 && let Some(rest) = self.0.detail.strip_prefix(&fault.pointer)
             {
@@ -87,7 +86,7 @@ impl ApiError {
         self
     }
 
-    /// The same with more headers on its answer.
+    /// Adds headers to the response.
     pub(crate) fn with_headers(mut self, headers: HeaderMap) -> Self {
         self.0.headers.extend(headers);
         self
@@ -97,12 +96,12 @@ impl ApiError {
         self.0.kind
     }
 
-    /// What is wrong here, and what to do.
+    /// Returns the human-readable message.
     pub(crate) fn detail(&self) -> &str {
         &self.0.detail
     }
 
-    /// The faults, each with its place.
+    /// Returns the field errors.
     pub(crate) fn errors(&self) -> &[FieldProblem] {
         &self.0.errors
     }

@@ -25,26 +25,25 @@ use crate::{
 };
 use view::EventView;
 
-/// How the list is called where a client asks for it so (CloudEvents' JSON format, section 4).
+/// Media type of the list if the client requests it (CloudEvents JSON format, section 4).
 const BATCH: &str = "application/cloudevents-batch+json";
 const DEFAULT: u64 = 100;
 const MAX: u64 = 1_000;
-/// What every JSON reader can hold in a signed integer.
+/// The largest value that every JSON parser can hold in a signed integer.
 const MAX_SEQUENCE: u64 = i64::MAX.unsigned_abs();
 
-/// Lists the events of a resource's present life, in CloudEvents 1.0 JSON format.
+/// Lists the events of a resource's current incarnation, in CloudEvents 1.0 JSON format.
 #[utoipa::path(
     get, path = "/api/v1/infrastructure/resources/{id}/events", tag = "events",
     operation_id = "listEvents",
     params(
-        ("id" = String, Path, description = "The resource's id", max_length = 200,
+        ("id" = String, Path, description = "Resource id", max_length = 200,
             pattern = "^[A-Za-z0-9._:@-]{1,200}$"),
-        ("after" = Option<u64>, Query, description = "Only events with a greater sequence", minimum = 0),
-        ("limit" = Option<u64>, Query, description = "The most events: 100 unless told", minimum = 1, maximum = 1000),
-        ("decided_from" = Option<bool>, Query, description = "`true`: each transition's `data` has \
-            `decided_from`, which is all that it was decided from but for the policy: `at` (the \
-            shard's time in milliseconds), `generation`, `config_version`, `input` (its `kind` says \
-            what happened) and `prior`, the state before"),
+        ("after" = Option<u64>, Query, description = "Return only events with a greater sequence number", minimum = 0),
+        ("limit" = Option<u64>, Query, description = "Maximum number of events. Default: 100", minimum = 1, maximum = 1000),
+        ("decided_from" = Option<bool>, Query, description = "`true`: add `decided_from` to each transition's `data`. It has all inputs of the decision except the \
+         policy: `at` (the shard's time in milliseconds), `generation`, `config_version`, `input` (whose `kind` \
+         is the trigger) and `prior` (the previous state)"),
         ("consistency" = Option<String>, Query, description = "`linearizable` (the default) or `stale`", pattern = "^(linearizable|stale)$"),
     ),
     responses((status = 200, description = "CloudEvents, oldest first", body = Vec<EventView>,
@@ -75,25 +74,25 @@ pub(crate) async fn list_events(
 pub(crate) struct History {
     pub(crate) stamp: Stamp,
     pub(crate) events: Vec<OutboxRecord>,
-    /// Whether what each was decided from is shown.
+    /// True if the inputs of each decision are included.
     pub(crate) with_inputs: bool,
     limit: u64,
     consistency: Consistency,
-    /// What `after` is of the next page.
+    /// Value of `after` for the next page.
     pub(crate) next: Option<Sequence>,
 }
 
-/// The event as it was published, with its inputs where they are asked for.
+/// Returns the event as published, with its decision inputs if requested.
 pub(crate) fn shown(record: &OutboxRecord, cluster: &ClusterIdentity, with_inputs: bool) -> Value {
     let mut event = record.event.to_cloudevent(cluster);
     if let Some(from) = record.event.decided_from.as_deref().filter(|_| with_inputs) {
-        // Beside what is published: no attribute of a CloudEvent may be an object.
+        // Added to `data`, because a CloudEvent attribute cannot be an object.
         event["data"]["decided_from"] = json!(Inputs::of(record.at, from));
     }
     event
 }
 
-/// Answers the question that the parameters are.
+/// Parses the query and reads a page of events. Shared with gRPC and GraphQL.
 pub(crate) async fn history(
     api: &ApiState,
     id: &ResourceId,

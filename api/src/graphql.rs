@@ -1,6 +1,6 @@
 //! `/graphql`: queries by POST, and subscriptions over a WebSocket. `api/schema.graphql` is the schema.
 //!
-//! Invariant: a field is answered by the code that answers REST, for the same callers.
+//! Invariant: each field is resolved by the same code, with the same permissions, as its REST endpoint.
 
 mod bounds;
 mod introspection;
@@ -35,7 +35,7 @@ static SCHEMA: LazyLock<Schema> = LazyLock::new(|| {
         .finish()
 });
 
-/// Each route, with the call that it is.
+/// Returns the routes, each with its call.
 pub(crate) fn routes() -> Vec<(Call, &'static str, MethodRouter<ApiState>)> {
     vec![
         (Call::AskGraphql, "/graphql", post(ask)),
@@ -48,7 +48,7 @@ async fn ask(
     _: NoQuery,
     JsonBody(body): JsonBody,
 ) -> Result<Json<async_graphql::Response>, ApiError> {
-    let expected = "expected one object with `query`, and maybe `variables` and `operationName`";
+    let expected = "expected an object with `query`, and optionally `variables` and `operationName`";
     let request = Some(body).filter(|body| body["query"].is_string());
     let request = request.and_then(|body| serde_json::from_value::<Request>(body).ok());
     let mut request = request.ok_or_else(|| ApiError::invalid_at("", expected))?;
@@ -59,7 +59,7 @@ async fn ask(
     }))
 }
 
-/// What a field asks, in its caller's name, if they may make that call.
+/// Returns the caller's API state if the caller may make `call`.
 fn asked<'a>(context: &Context<'a>, call: Call) -> async_graphql::Result<&'a ApiState> {
     let api = context.data::<ApiState>()?;
     api.caller().may(call)?;
@@ -67,7 +67,7 @@ fn asked<'a>(context: &Context<'a>, call: Call) -> async_graphql::Result<&'a Api
 }
 
 impl From<ApiError> for async_graphql::Error {
-    /// It has the `type` and the `status` that the same problem has over REST.
+    /// Adds the same `type` and `status` that the error has in the REST API.
     fn from(error: ApiError) -> Self {
         let faults = error
             .errors()

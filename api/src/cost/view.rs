@@ -1,4 +1,4 @@
-//! The answers of all sources as one.
+//! Merges the cost data of all sources.
 
 use std::collections::BTreeMap;
 
@@ -8,16 +8,16 @@ use utoipa::ToSchema;
 
 use crate::view::name_of;
 
-/// Clouds invoice a month within so many days after its end, and restate it until then.
+/// Cloud providers invoice a month within this many days of its end, and can revise it until then.
 const INVOICED: i32 = 7;
 
 type Answers = Vec<(String, Result<Answer, String>)>;
 
-/// What was spent.
+/// A cost report.
 #[derive(Serialize, Deserialize, ToSchema)]
 #[schema(as = Cost)]
 pub struct CostView {
-    /// What each row is about.
+    /// The dimension that the rows are grouped by.
     pub by: String,
     /// The first day.
     #[schema(format = Date)]
@@ -25,76 +25,77 @@ pub struct CostView {
     /// The last day.
     #[schema(format = Date)]
     pub to: String,
-    /// Whether a month among them is not invoiced yet, so that its amounts may change.
+    /// True if the period includes a month that is not invoiced yet, so that amounts may still change.
     pub provisional: bool,
-    /// Days in their order; all else by currency, the largest first.
+    /// The rows: chronological if grouped by day, otherwise sorted by currency and descending amount.
     pub rows: Vec<AmountView>,
-    /// Whether there are more rows.
+    /// True if rows were omitted.
     pub truncated: bool,
-    /// All that was asked for, one for each currency.
+    /// Totals for the whole query, one per currency.
     pub totals: Vec<AmountView>,
-    /// The sources that have a bill, or have not answered.
+    /// The sources that have a billing export or did not respond.
     pub sources: Vec<BillView>,
 }
 
-/// An amount.
+/// A cost amount in one currency.
 #[derive(Serialize, Deserialize, ToSchema)]
 #[schema(as = Amount)]
 pub struct AmountView {
-    /// The owner, resource, day, service or account. Null for what has none, such as untagged cost, and in totals.
+    /// The owner, resource, day, service or account. Null for costs that have none, such as untagged costs, and in
+    /// totals.
     #[schema(required)]
     pub key: Option<String>,
-    /// As ISO 4217 names it.
+    /// ISO 4217 currency code.
     pub currency: String,
-    /// With prepayments and discounts spread over what they paid for.
+    /// Amortized cost: prepayments and discounts are spread over the usage that they cover.
     pub effective_cost: f64,
-    /// As it is invoiced.
+    /// Cost as invoiced.
     pub billed_cost: f64,
 }
 
-/// How well a source knows its bill.
+/// Status of a source's billing data.
 #[derive(Serialize, Deserialize, ToSchema)]
 #[schema(as = Bill)]
 pub struct BillView {
-    /// The source.
+    /// Source name.
     pub name: String,
-    /// Whether the answer lacks it.
+    /// True if the source's data is missing from the response.
     pub missing: bool,
-    /// The last day that its export has.
+    /// The last day in the billing export.
     #[schema(value_type = Option<String>, format = Date, required)]
     pub last_day: Option<Day>,
-    /// Why it is missing, or why its export was not read lately.
+    /// The reason why the data is missing, or why the export could not be read recently.
     #[schema(required)]
     pub error: Option<String>,
 }
 
-/// Resources that cost money and do little for it.
+/// Idle, unattached and oversized resources.
 #[derive(Serialize, Deserialize, ToSchema)]
 #[schema(as = WasteList)]
 pub struct WasteListView {
-    /// The most expensive first.
+    /// The resources, most expensive first.
     pub resources: Vec<WasteView>,
-    /// Whether there are more.
+    /// True if resources were omitted.
     pub truncated: bool,
-    /// What they cost a day, by currency; those beyond `limit` included.
+    /// Total daily cost by currency, including resources beyond `limit`.
     pub cost_per_day: BTreeMap<String, f64>,
-    /// The sources that have a bill, or have not answered.
+    /// The sources that have a billing export or did not respond.
     pub sources: Vec<BillView>,
 }
 
-/// One of them.
+/// An idle, unattached or oversized resource.
 #[derive(Serialize, Deserialize, ToSchema)]
 #[schema(as = Waste)]
 pub struct WasteView {
-    /// Which.
+    /// Resource id.
     pub resource_id: String,
-    /// Its name.
+    /// Resource name.
     pub name: String,
     /// `unattached`, `idle` or `oversized`.
     pub finding: String,
-    /// What that follows from.
+    /// Evidence for the finding.
     pub reason: String,
-    /// What it has cost on the last whole day, by currency; empty if no export says so.
+    /// Cost on the last full day, by currency; empty if no export covers the resource.
     pub cost_per_day: BTreeMap<String, f64>,
 }
 

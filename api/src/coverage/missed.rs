@@ -1,4 +1,4 @@
-//! `GET /api/v1/coverage/missed`: which resources were not checked when they should have been, and why.
+//! `GET /api/v1/coverage/missed`: the resources that missed scheduled checks, and why.
 
 use std::collections::BTreeMap;
 
@@ -19,34 +19,34 @@ use crate::{
     query::{FilterParams, Query, filter, number},
 };
 
-/// Rows of an answer unless told otherwise, and the most.
+/// Default and maximum number of rows in a response.
 const ROWS: u64 = 100;
 const MAX_ROWS: u64 = 1_000;
-/// The most resources whose accounts are read for one answer.
+/// Maximum number of resources whose coverage is read for one request.
 const EXAMINED: usize = 20_000;
-/// Accounts that are read at once.
+/// Maximum number of concurrent coverage reads.
 const AT_ONCE: usize = 32;
 
-/// A resource that was not always checked when it was due.
+/// A resource that missed scheduled checks.
 #[derive(Serialize, Deserialize, ToSchema)]
 #[schema(as = MissedChecks)]
 pub struct MissedView {
-    /// The resource.
+    /// Resource id.
     pub resource_id: String,
-    /// Slots that were due.
+    /// Number of checks that were due.
     pub expected: u64,
-    /// How many of them have no result.
+    /// Number of checks without a result.
     pub count: u64,
-    /// The same by reason.
+    /// Number of checks without a result, by reason.
     pub missed: BTreeMap<String, u64>,
 }
 
-/// Lists the resources that were not checked when they were due, those with most missed slots first.
+/// Lists the resources that missed scheduled checks, those with the most misses first.
 #[utoipa::path(
     get, path = "/api/v1/coverage/missed", tag = "coverage", operation_id = "listMissedChecks",
     params(
-        ("since" = Option<String>, Query, description = "How far back, such as `1h` (the default), at most `30d`", format = "bellwether-span"),
-        ("limit" = Option<u64>, Query, description = "The most resources: 100 unless told", minimum = 1, maximum = 1000),
+        ("since" = Option<String>, Query, description = "Length of the period, ending now. Default: `1h`. Maximum: `30d`", format = "bellwether-span"),
+        ("limit" = Option<u64>, Query, description = "Maximum number of resources. Default: 100", minimum = 1, maximum = 1000),
         FilterParams,
     ),
     responses((status = 200, description = "The resources, worst first", body = [MissedView]))
@@ -64,7 +64,7 @@ pub(crate) async fn list_missed(Asked(api): Asked, mut query: Query) -> Result<R
         rows.filter(|row| filter.matches(row)).map(|row| row.id().clone()).collect();
     if wanted.len() > EXAMINED {
         let detail = format!(
-            "{} resources are more than the {EXAMINED} whose accounts are read at once; ask for some of them by `labels`",
+            "{} resources match, but one request can examine at most {EXAMINED}; narrow the query with `labels`",
             wanted.len()
         );
         return Err(ApiError::invalid_at("?labels", detail));

@@ -1,4 +1,4 @@
-//! What a dashboard is made of.
+//! The schema of a dashboard.
 
 use model::decode::{Fields, Problems, integer};
 use serde::Serialize;
@@ -12,10 +12,10 @@ const KINDS: [&str; 4] = ["line", "stat", "table", "text"];
 /// Panels on a grid of twelve columns.
 #[derive(Serialize, ToSchema)]
 pub(crate) struct Dashboard {
-    /// What people call it.
+    /// Display title.
     #[schema(max_length = 200)]
     title: String,
-    /// From left to right, then downwards.
+    /// The panels, from left to right, then top to bottom.
     #[schema(max_items = 100, required = false, nullable)]
     panels: Vec<Panel>,
 }
@@ -24,43 +24,43 @@ pub(crate) struct Dashboard {
 #[derive(Serialize, ToSchema)]
 #[schema(as = DashboardPanel)]
 struct Panel {
-    /// What stands above it.
+    /// Panel title.
     #[schema(max_length = 200)]
     title: String,
     /// `line`, `stat`, `table` or `text`.
     #[schema(schema_with = kinds)]
     kind: String,
-    /// In columns; 6 if absent.
+    /// Width in columns. Default: 6.
     #[schema(minimum = 1, maximum = 12, required = false, nullable)]
     width: u64,
-    /// Of its values, by Grafana's names: `percent`, `bytes`, `ms` and others.
+    /// Unit of the values, by its Grafana name: `percent`, `bytes`, `ms` and others.
     #[schema(max_length = 40, required = false, nullable)]
     unit: String,
-    /// What a panel of the kind `text` says.
+    /// Content of a `text` panel.
     #[schema(max_length = 8_000, required = false, nullable)]
     text: String,
-    /// What the others show.
+    /// Queries of the other panel kinds.
     #[schema(max_items = 20, required = false, nullable)]
     queries: Vec<PanelQuery>,
 }
 
-/// A question of a panel.
+/// A query of a panel.
 #[derive(Serialize, ToSchema)]
 #[schema(as = DashboardQuery)]
 struct PanelQuery {
-    /// PromQL, in which `$__range`, `$__interval` and `$__rate_interval` are filled in.
+    /// PromQL expression. `$__range`, `$__interval` and `$__rate_interval` are substituted.
     #[schema(max_length = 8_000)]
     expr: String,
-    /// What its series are called, such as `{{name}}`.
+    /// Legend template for the series, such as `{{name}}`.
     #[schema(max_length = 200, required = false, nullable)]
     legend: String,
 }
 
 fn kinds() -> utoipa::openapi::Object {
-    crate::view::one_of("What it is", KINDS.into_iter())
+    crate::view::one_of("Panel kind", KINDS.into_iter())
 }
 
-/// Any text of at most so many characters.
+/// Returns a decoder for any string with a length limit in characters.
 fn text(most: usize) -> impl Fn(&Value) -> Result<String, String> {
     move |value| {
         let found = value.as_str().filter(|found| found.chars().count() <= most);

@@ -1,4 +1,4 @@
-//! Completes what the handlers say of themselves by what holds for all of them.
+//! Adds the parts of the OpenAPI document that are common to all handlers.
 
 use serde_json::Value;
 use utoipa::{
@@ -20,19 +20,19 @@ use crate::{
 };
 
 const TAGS: [(&str, &str); 10] = [
-    ("resources", "What is watched, and how it is"),
-    ("events", "What happens, as it happens and afterwards"),
-    ("maintenance", "Announced work on resources"),
-    ("coverage", "How much of the schedule was kept"),
-    ("alerts", "Incidents, who takes them, and why somebody was not told"),
-    ("uptime", "How long resources were up"),
-    ("dashboards", "What is wrong at a glance, and the panels that people have saved"),
-    ("cluster", "The monitor's own nodes, shards and configuration"),
-    ("access", "Who may do what, and who has changed what"),
-    ("operations", "What orchestrators, Prometheus and people who run a node need"),
+    ("resources", "Monitored resources and their health"),
+    ("events", "Live and historical events"),
+    ("maintenance", "Planned maintenance windows"),
+    ("coverage", "Scheduled checks that ran or were missed"),
+    ("alerts", "Incidents, acknowledgements, on-call shifts and notification diagnostics"),
+    ("uptime", "Uptime reports"),
+    ("dashboards", "Overview of current problems, and saved dashboards"),
+    ("cluster", "Bellwether's own nodes, shards and configuration"),
+    ("access", "Tokens, sign-in and the audit log"),
+    ("operations", "Health checks, metrics and node operations"),
 ];
 
-/// Bodies whose unknown keys are errors.
+/// Request bodies in which unknown keys are rejected.
 const STRICT: [&str; 9] = [
     "Acknowledgement",
     "Dashboard",
@@ -45,13 +45,13 @@ const STRICT: [&str; 9] = [
     "TokenRequest",
 ];
 
-/// What calls are made with, where access is limited.
+/// Name of the bearer token security scheme.
 const TOKEN: &str = "token";
 
-/// The licence of the API, where clients look it up.
+/// URL of the API's license.
 const LICENSE: &str = "https://www.apache.org/licenses/LICENSE-2.0";
 
-/// The whole description, from those of the handlers and the schema of checks.
+/// Builds the complete document from the handlers' descriptions and the schema of checks.
 pub(crate) fn document(handlers: OpenApi, checks: &Value) -> Document {
     let tags = TAGS.map(|(name, meaning)| tag(name, meaning));
     let mut description = OpenApiBuilder::new().info(info()).tags(Some(tags)).build();
@@ -59,7 +59,7 @@ pub(crate) fn document(handlers: OpenApi, checks: &Value) -> Document {
     let components = description.components.get_or_insert_default();
     add_problem(components);
     components.add_security_scheme(TOKEN, bearer());
-    // A node without `auth:` asks nobody for credentials.
+    // Credentials are optional, because a node without `auth:` requires none.
     description.security =
         Some(vec![SecurityRequirement::default(), SecurityRequirement::new(TOKEN, [""; 0])]);
     let components = description.components.get_or_insert_default();
@@ -77,9 +77,9 @@ pub(crate) fn document(handlers: OpenApi, checks: &Value) -> Document {
 
 fn info() -> Info {
     let mut info = Info::new("Bellwether", env!("CARGO_PKG_VERSION"));
-    let about = "Infrastructure monitoring: resources, their health, and what happens to them. \
-                 Every answer carries `X-Request-Id`, `Bellwether-Revision` and \
-                 `Bellwether-Consistency`; every error is a problem (RFC 9457).";
+    let about = "Infrastructure monitoring: resources, their health and their events. Every response has the headers \
+     `X-Request-Id`, `Bellwether-Revision` and `Bellwether-Consistency`. Errors are returned as problem details \
+     (RFC 9457).";
     info.description = Some(about.to_owned());
     let mut license = License::new("Apache-2.0");
     license.url = Some(LICENSE.to_owned());
@@ -93,7 +93,7 @@ fn tag(name: &str, meaning: &str) -> Tag {
 
 fn bearer() -> SecurityScheme {
     let about =
-        "A token of `bellwether token create`, or an ID token of the provider of OpenID Connect";
+        "A token from `bellwether token create`, or an ID token from the OpenID Connect provider";
     SecurityScheme::Http(
         HttpBuilder::new().scheme(HttpAuthScheme::Bearer).description(Some(about)).build(),
     )
@@ -114,14 +114,14 @@ fn close(components: &mut Components, name: &str) {
     }
 }
 
-/// What can be asked for at a path.
+/// Returns the operations of a path.
 pub(crate) fn operations(item: &mut PathItem) -> impl Iterator<Item = &mut Operation> {
     [&mut item.get, &mut item.put, &mut item.post, &mut item.delete]
         .into_iter()
         .filter_map(Option::as_mut)
 }
 
-/// A parameter that may be absent is no null when it is there.
+/// Removes `null` from a parameter's type: an optional parameter can be absent, but not null.
 fn never_null(parameter: &mut RefOr<Parameter>) {
     if let RefOr::T(Parameter { schema: Some(RefOr::T(Schema::Object(schema))), .. }) = parameter
         && let SchemaType::Array(types) = &mut schema.schema_type
@@ -136,7 +136,7 @@ fn never_null(parameter: &mut RefOr<Parameter>) {
 fn add_error(operation: &mut Operation) {
     let problem = Content::new(Some(Ref::from_schema_name(ProblemView::name())));
     let response: Response = ResponseBuilder::new()
-        .description("What is wrong, and what to do")
+        .description("An error, with its cause and how to fix it")
         .content("application/problem+json", problem)
         .build();
     operation.responses.responses.insert("default".to_owned(), RefOr::T(response));

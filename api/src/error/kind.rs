@@ -1,57 +1,57 @@
-//! The kinds of problem that clients can tell apart by `type` and status.
+//! The kinds of error that clients can distinguish by `type` and status.
 
 use axum::http::StatusCode;
 
-/// What kind of problem it is.
+/// The kind of an API error.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Kind {
-    /// The request is wrong; change it.
+    /// The request is invalid.
     Invalid,
-    /// The resource, window or cluster is not there.
+    /// The resource, window or cluster does not exist.
     NotFound,
-    /// The path is none of the API's.
+    /// No route matches the path.
     UnknownPath,
-    /// The path takes other methods.
+    /// The route does not support the method.
     MethodNotAllowed,
     /// The body did not arrive in time.
     SlowRequest,
-    /// The state forbids it.
+    /// The request conflicts with the current state.
     Conflict,
-    /// Somebody else declared the resource.
+    /// The resource has another owner.
     Owned,
-    /// It is not known who asks.
+    /// The caller is not authenticated.
     Unknown,
-    /// Who asks may not.
+    /// The caller is not authorized.
     Forbidden,
-    /// A page of another site had a browser ask for it.
+    /// A browser sent a cross-site request.
     ForeignSite,
-    /// The name that was asked for is none of this node's.
+    /// The `Host` header is not a name of this node.
     UnknownHost,
-    /// The cursor is of no use any more; list again.
+    /// The cursor is no longer valid; the client must list again.
     Gone,
-    /// The resource is not as `If-Match` or `If-None-Match` expects.
+    /// `If-Match` or `If-None-Match` is not satisfied.
     Precondition,
-    /// The body is too long.
+    /// The body is too large.
     TooLarge,
     /// The body is not JSON.
     MediaType,
-    /// The request is well formed and cannot be right.
+    /// The request is well-formed but semantically invalid.
     Unprocessable,
-    /// Another request came under the same idempotency key.
+    /// The idempotency key was used for a different request.
     KeyReused,
-    /// Too much at once; come back later.
+    /// A rate or concurrency limit is exceeded; retry later.
     TooMany,
     /// A limit of the cluster is reached.
     Full,
     /// The node's disk is full.
     DiskFull,
-    /// Memory is short; reads that take much of it come back later.
+    /// Memory-intensive reads are rejected under memory pressure; retry later.
     ShortOfMemory,
-    /// A fault of ours.
+    /// A server-side bug or failure.
     Internal,
-    /// Nothing was done; come back later.
+    /// Nothing was changed; retry later.
     Unavailable,
-    /// It may have been done; repeat it with the same key.
+    /// The write may have been applied; retry with the same idempotency key.
     OutcomeUnknown,
 }
 
@@ -66,7 +66,7 @@ impl Kind {
         format!("urn:bellwether:problem:{}", self.parts().1)
     }
 
-    /// The same as a reason of `google.rpc.ErrorInfo`.
+    /// The `type` as a reason for `google.rpc.ErrorInfo`.
     pub(crate) fn reason(self) -> String {
         self.parts().1.to_ascii_uppercase().replace('-', "_")
     }
@@ -76,7 +76,7 @@ impl Kind {
         self.parts().2
     }
 
-    /// After how many seconds to come back, where that helps.
+    /// Seconds after which to retry, if the error is retryable.
     pub(crate) const fn retry_after(self) -> Option<u64> {
         match self {
             Self::TooMany | Self::Unavailable | Self::OutcomeUnknown => Some(1),
@@ -85,7 +85,7 @@ impl Kind {
         }
     }
 
-    /// The kind of an answer that did not come from our handlers.
+    /// Returns the kind for an error response that did not come from a handler.
     pub(crate) fn of_status(status: StatusCode) -> Self {
         match status {
             StatusCode::NOT_FOUND => Self::UnknownPath,
@@ -107,12 +107,12 @@ impl Kind {
             }
             Self::SlowRequest => (StatusCode::REQUEST_TIMEOUT, "slow-request", "slow request"),
             Self::Conflict => (StatusCode::CONFLICT, "conflict", "conflict"),
-            Self::Owned => (StatusCode::CONFLICT, "owned-by-another", "owned by somebody else"),
-            Self::Unknown => (StatusCode::UNAUTHORIZED, "unauthorized", "not known who asks"),
+            Self::Owned => (StatusCode::CONFLICT, "owned-by-another", "resource has another owner"),
+            Self::Unknown => (StatusCode::UNAUTHORIZED, "unauthorized", "not authenticated"),
             Self::Forbidden => (StatusCode::FORBIDDEN, "forbidden", "not allowed"),
-            Self::ForeignSite => (StatusCode::FORBIDDEN, "foreign-site", "asked by another site"),
+            Self::ForeignSite => (StatusCode::FORBIDDEN, "foreign-site", "cross-site request"),
             Self::UnknownHost => {
-                (StatusCode::MISDIRECTED_REQUEST, "unknown-host", "not a name of this node")
+                (StatusCode::MISDIRECTED_REQUEST, "unknown-host", "unknown host name")
             }
             Self::Gone => (StatusCode::GONE, "cursor-gone", "cursor gone"),
             Self::Precondition => {

@@ -1,4 +1,4 @@
-//! The one mapping of what the shards answer to what clients see.
+//! Maps errors from the shards to API errors.
 
 use std::fmt::Display;
 
@@ -19,11 +19,11 @@ impl From<ProposeError> for ApiError {
         };
         let detail = match &error {
             ProposeError::Unknown(shard) => format!(
-                "outcome unknown on shard {shard}; it is safe to repeat the request with the \
-                 Idempotency-Key of this answer"
+                "outcome unknown on shard {shard}; it is safe to retry the request with the Idempotency-Key of \
+                 this response"
             ),
             ProposeError::DiskFull { .. } => format!("{error}; nothing was changed"),
-            other => format!("{other}; nothing was changed, try again"),
+            other => format!("{other}; nothing was changed, retry"),
         };
         Self::new(kind, detail)
     }
@@ -37,19 +37,19 @@ impl From<ReadError> for ApiError {
                 Self::new(Kind::Gone, format!("{error}; start without a cursor"))
             }
             ReadError::Corrupt(_) => {
-                tracing::error!(%error, "a stored record is damaged");
+                tracing::error!(%error, "a stored record is corrupt");
                 Self::new(Kind::Internal, error.to_string())
             }
         }
     }
 }
 
-/// What a group refused to do to a resource or a window.
+/// Converts a Raft group's rejection of a change to `name` into an API error with a remedy.
 pub(crate) fn refusal(refusal: &Refusal, name: &dyn Display) -> ApiError {
     let (kind, remedy) = match refusal {
         Refusal::OwnedBy(_) => (Kind::Owned, "change it where it is declared"),
         Refusal::Precondition(_) => {
-            (Kind::Precondition, "read it again, then repeat the change if it is still right")
+            (Kind::Precondition, "read it again, then retry the change if it still applies")
         }
         Refusal::NotFound => (Kind::NotFound, "check the name"),
         Refusal::NotPush => (Kind::Conflict, "declare it with `check: { push: { ttl: 1m } }`"),
@@ -59,8 +59,8 @@ pub(crate) fn refusal(refusal: &Refusal, name: &dyn Display) -> ApiError {
             (Kind::Conflict, "read it again")
         }
         Refusal::OutOfReach(_) => (Kind::Forbidden, "nothing was changed"),
-        // No client feeds a shard.
-        Refusal::WrongGroup | Refusal::SourceReplaced => (Kind::Unavailable, "try again"),
+        // Neither is caused by the client's request.
+        Refusal::WrongGroup | Refusal::SourceReplaced => (Kind::Unavailable, "retry the request"),
         Refusal::NodeName(..)
         | Refusal::NodeKey(..)
         | Refusal::NodeRemoved(_)
@@ -71,7 +71,7 @@ pub(crate) fn refusal(refusal: &Refusal, name: &dyn Display) -> ApiError {
         | Refusal::NodesChanged => (Kind::Conflict, "see `bellwether cluster status`"),
         Refusal::NoSuchNode(_) => (Kind::NotFound, "see `bellwether cluster status`"),
         Refusal::KeyReused => {
-            (Kind::KeyReused, "nothing was done; send a new key with each new request")
+            (Kind::KeyReused, "nothing was changed; use a new key for each new request")
         }
         Refusal::Full(_) => (Kind::Full, "remove what is no longer needed"),
     };
@@ -81,7 +81,7 @@ pub(crate) fn refusal(refusal: &Refusal, name: &dyn Display) -> ApiError {
 fn no_answer(shards: &[ShardId]) -> String {
     let named: Vec<String> = shards.iter().map(ToString::to_string).collect();
     let (noun, verb) = if shards.len() == 1 { ("shard", "does") } else { ("shards", "do") };
-    format!("{noun} {} {verb} not answer; try again", named.join(", "))
+    format!("{noun} {} {verb} not respond; retry the request", named.join(", "))
 }
 
 impl From<history::Unavailable> for ApiError {
@@ -143,7 +143,7 @@ mod tests {
     fn a_lost_shard_is_named_and_a_lost_cursor_is_gone() {
         let error = ApiError::from(ReadError::Unavailable(vec![ShardId(3), ShardId(7)]));
         assert_eq!(error.status(), StatusCode::SERVICE_UNAVAILABLE);
-        assert_eq!(error.0.detail, "shards 3, 7 do not answer; try again");
+        assert_eq!(error.0.detail, "shards 3, 7 do not respond; retry the request");
         for error in [ReadError::Gone, ReadError::ForeignCursor] {
             assert_eq!(ApiError::from(error).status(), StatusCode::GONE);
         }

@@ -1,4 +1,4 @@
-//! The body of an error.
+//! The body of an error response.
 
 use axum::{
     Json,
@@ -12,44 +12,44 @@ use super::{ApiError, Kind};
 
 const CONTENT: HeaderValue = HeaderValue::from_static("application/problem+json");
 
-/// A problem (RFC 9457).
+/// Problem details (RFC 9457).
 #[derive(Debug, Default, Serialize, Deserialize, ToSchema)]
 #[schema(as = Problem)]
 pub struct ProblemView {
-    /// Which kind of problem: a URN that programs can compare.
+    /// Machine-readable kind of the error, as a URN.
     #[schema(examples("urn:bellwether:problem:not-found"))]
     pub r#type: String,
-    /// The kind, for people.
+    /// Human-readable summary of the kind.
     pub title: String,
     /// The HTTP status.
     #[schema(examples(404))]
     pub status: u16,
-    /// What is wrong here, and what to do.
+    /// Explanation of this error and how to fix it.
     pub detail: String,
     /// The id of the request, as in `X-Request-Id`.
     pub request_id: String,
-    /// Every bad field of the request.
+    /// The invalid fields of the request.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub errors: Vec<FieldView>,
 }
 
-/// One bad field.
+/// An invalid field.
 #[derive(Debug, Serialize, Deserialize, ToSchema)]
 #[schema(as = FieldProblem)]
 pub struct FieldView {
-    /// Where: a JSON pointer (RFC 6901) into the body, `?NAME` for a query parameter, `{NAME}`
-    /// for a part of the path, or the name of a header.
+    /// Location of the field: a JSON pointer (RFC 6901) into the body, `?NAME` for a query parameter, `{NAME}` for a
+    /// path parameter, or the name of a header.
     #[schema(examples("/check/http/url"))]
     pub pointer: String,
-    /// What is wrong and what is allowed.
+    /// Explanation of the error and of the allowed values.
     pub detail: String,
 }
 
-/// Marks an error whose body another protocol prescribes.
+/// Marks an error response whose body format is defined by another protocol and must not be replaced.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct OwnBody;
 
-/// Writes the body of an error; other answers pass unchanged.
+/// Writes the body of an error response. Other responses pass through unchanged.
 pub(crate) fn render(mut response: Response, request_id: &str) -> Response {
     if let Some(error) = response.extensions_mut().remove::<ApiError>() {
         return with_body(response, &error, request_id);
@@ -85,11 +85,11 @@ fn with_body(response: Response, error: &ApiError, request_id: &str) -> Response
 
 fn foreign_detail(kind: Kind) -> &'static str {
     match kind {
-        Kind::UnknownPath => "there is nothing at this path; /docs lists what there is",
+        Kind::UnknownPath => "there is no endpoint at this path; see /docs",
         Kind::MethodNotAllowed => {
             "this path does not support the method; `Allow` lists those that it supports"
         }
-        Kind::Internal => "the node failed to answer; its log has more under the request id",
+        Kind::Internal => "internal error; search the node's log for the request id",
         _ => "the request cannot be read",
     }
 }
@@ -125,7 +125,7 @@ mod tests {
             body(response).await,
             json!({
                 "type": "urn:bellwether:problem:invalid-request", "title": "invalid request",
-                "status": 400, "detail": "2 fields are wrong; `errors` lists them",
+                "status": 400, "detail": "2 fields are invalid; `errors` lists them",
                 "request_id": "r1", "errors": [
                     {"pointer": "/a", "detail": "is bad"}, {"pointer": "/b", "detail": "is bad"}]
             })
@@ -138,7 +138,7 @@ mod tests {
         let error = ApiError::invalid((0..100_000).map(field).collect());
         let problem = body(render(error.into_response(), "r1")).await;
         assert_eq!(problem["errors"].as_array().map(Vec::len), Some(100));
-        assert_eq!(problem["detail"], "100000 fields are wrong; `errors` lists the first 100");
+        assert_eq!(problem["detail"], "100000 fields are invalid; `errors` lists the first 100");
     }
 
     #[tokio::test]

@@ -1,4 +1,4 @@
-//! Events as the OpenAPI document describes them and clients decode them. The model writes them.
+//! The event schema, for the OpenAPI document and for clients. Events are serialized by the `model` crate.
 
 use serde::Deserialize;
 use serde_json::Value;
@@ -6,53 +6,53 @@ use utoipa::ToSchema;
 
 use crate::view::{previous_health, shown_health, shown_type};
 
-/// A CloudEvent 1.0 in JSON format. Consumers know a repeat by its `id`.
+/// A CloudEvent 1.0 in JSON format. Use `id` to detect duplicates.
 #[derive(Deserialize, ToSchema)]
 #[schema(as = Event)]
 pub struct EventView {
     /// The version of CloudEvents: `1.0`.
     pub specversion: String,
-    /// The same for the same event, whoever tells it.
+    /// Event id. It is the same on every node and in every delivery.
     #[schema(format = "uuid")]
     pub id: String,
-    /// The cluster and the shard that decided it.
+    /// The cluster and shard that produced the event.
     #[schema(examples("//home/shard/3"))]
     pub source: String,
-    /// What it tells: `io.bellwether.infrastructure.` and `resource.declared.v1`, `status.updated.v1`,
-    /// `resource.changed.v1` (declared otherwise than before) or `resource.removed.v1`. Later versions may have more.
+    /// Event type: `io.bellwether.infrastructure.` followed by `resource.declared.v1`, `status.updated.v1`,
+    /// `resource.changed.v1` (the declaration changed) or `resource.removed.v1`. Later versions may add types.
     pub r#type: String,
-    /// The resource.
+    /// Resource id.
     pub subject: String,
-    /// When, by the leader's clock.
+    /// Time of the event, by the leader's clock.
     #[schema(format = DateTime)]
     pub time: String,
-    /// The form of `data`.
+    /// Media type of `data`.
     pub datacontenttype: String,
-    /// Its place among the resource's events: a whole number from 1, as text.
+    /// Position among the resource's events, starting at 1. An integer, as a string.
     pub sequence: String,
-    /// Which life of the resource's id.
+    /// Distinguishes the resource from earlier ones with the same id.
     pub incarnation: String,
     /// The cluster's id.
     #[schema(format = "uuid")]
     pub clusterid: String,
-    /// The cluster's life: a whole number, as text.
+    /// The cluster's incarnation. An integer, as a string.
     pub clusterincarnation: String,
-    /// The shard that decided it.
+    /// The shard that produced the event.
     pub shard: u32,
-    /// Its place among the shard's events: a whole number, as text.
+    /// Position among the shard's events. An integer, as a string.
     pub offset: String,
-    /// The shard's term: a whole number, as text.
+    /// The shard's Raft term. An integer, as a string.
     pub term: String,
-    /// The shard's revision: a whole number, as text.
+    /// The shard's revision. An integer, as a string.
     pub revision: String,
-    /// The resource on whose account nobody is paged for this one; absent if there is none.
+    /// The dependency that suppresses notifications for this resource; absent if there is none.
     #[schema(nullable = false)]
     pub suppressedby: Option<String>,
-    /// What it tells.
+    /// Event payload.
     pub data: EventDataView,
 }
 
-/// What an event tells.
+/// The payload of an event.
 #[derive(Deserialize, ToSchema)]
 #[schema(as = EventData)]
 pub struct EventDataView {
@@ -61,47 +61,47 @@ pub struct EventDataView {
     /// The event's `time`.
     #[schema(format = DateTime)]
     pub timestamp: String,
-    /// How the resource is from then on.
+    /// Status of the resource after the event.
     pub infrastructure_status: EventStatusView,
-    /// What it was decided from, where that is asked for.
+    /// Inputs of the decision, if requested.
     #[schema(value_type = Option<Object>, nullable = false)]
     pub decided_from: Option<Value>,
-    /// The resource's `managed_by`, if known; only in the list of all resources' events.
+    /// The resource's `managed_by`, if known. Present only when listing the events of all resources.
     #[schema(nullable = false)]
     pub managed_by: Option<String>,
 }
 
-/// How a resource is from an event on.
+/// Status of a resource after an event.
 #[derive(Deserialize, ToSchema)]
 #[schema(as = EventStatus)]
 pub struct EventStatusView {
-    /// The resource.
+    /// Resource id.
     pub resource_id: String,
-    /// What kind of thing it is.
+    /// Resource type.
     #[schema(schema_with = shown_type)]
     pub resource_type: String,
-    /// Its health from then on.
+    /// New health status.
     #[schema(schema_with = shown_health)]
     pub health_status: String,
-    /// Its health before; null where there was none.
+    /// Previous health status; null if there was none.
     #[schema(required, schema_with = previous_health)]
     pub previous_status: Option<String>,
-    /// Why.
+    /// Reason for the health status.
     pub reason: String,
-    /// What it was decided with.
+    /// Metrics at the time of the event.
     pub metrics: EventMetricsView,
 }
 
-/// The measurements that an event tells.
+/// The metrics in an event.
 #[derive(Deserialize, ToSchema)]
 #[schema(as = EventMetrics)]
 pub struct EventMetricsView {
-    /// Share of the processors' time in use; null where it was not measured.
+    /// CPU usage in percent; null if not measured.
     #[schema(required)]
     pub cpu_usage_percent: Option<f64>,
-    /// Share of the memory in use; null where it was not measured.
+    /// Memory usage in percent; null if not measured.
     #[schema(required)]
     pub memory_usage_percent: Option<f64>,
-    /// Pods that run there; 0 where they were not counted.
+    /// Number of running pods; 0 if not measured.
     pub pod_count: u64,
 }

@@ -1,4 +1,4 @@
-//! How much a document may ask.
+//! Size and complexity limits for GraphQL documents.
 
 use async_graphql::{
     Positioned, Request, ServerError,
@@ -7,43 +7,43 @@ use async_graphql::{
 
 use super::introspection;
 
-/// As deep as the usual question for the schema goes.
+/// Deep enough for the standard introspection query.
 pub(super) const DEPTH: usize = 16;
-/// A field costs 1, and a list what is asked of it times its `first`.
+/// Maximum complexity. A field costs 1; a list costs its selection times its `first`.
 pub(super) const COST: usize = 50_000;
-/// What a field costs that reads from disk for one resource, and for all of them.
+/// Cost of a field that reads from disk: for one resource, and for all.
 pub(super) const READ: usize = 100;
 pub(super) const SCAN: usize = 10_000;
 
 const BYTES: usize = 32 * 1024;
-/// The parser calls itself for each that is open.
+/// The parser recurses for each opening bracket.
 const BRACKETS: usize = 256;
-/// With every fragment written out.
+/// Maximum number of fields after expanding fragments.
 const SELECTIONS: usize = 4_000;
 /// An alias is repeated in the response for each item of a list.
 const ALIAS_BYTES: usize = 128;
-/// The library counts no cost for `__typename`: here it counts for so many fields.
+/// The library assigns no cost to `__typename`, so count it as this many fields.
 const TYPENAME: usize = 60;
 
-/// The cost of a list. No sum of such costs overflows.
+/// Returns the cost of a list, capped so that sums of costs cannot overflow.
 pub(super) fn list(first: i32, each: usize) -> usize {
     usize::try_from(first).unwrap_or(0).saturating_mul(each).saturating_add(1).min(COST + 1)
 }
 
-/// The cost of a field whose result has lists without a `first`, of about `items` in all. Usual selections cost
-/// `base`; those that multiply the result with aliases cost more.
+/// Returns the cost of a field whose result contains unpaginated lists of about `items` entries in total. Typical
+/// selections cost `base`; those that multiply the result with aliases cost more.
 pub(super) fn report(base: usize, items: usize, each: usize) -> usize {
     items.saturating_mul(each).clamp(base, COST + 1)
 }
 
-/// Refuses what would take long to find out the cost of. Says whether the request is a subscription.
+/// Rejects documents whose cost would be expensive to compute. Returns true if the request is a subscription.
 pub(super) fn check(request: &mut Request) -> Result<bool, ServerError> {
-    let refused = |why: String| ServerError::new(format!("{why}; ask for less at once"), None);
+    let refused = |why: String| ServerError::new(format!("{why}; split the query"), None);
     if request.query.len() > BYTES {
-        return Err(refused(format!("a document has at most {BYTES} bytes")));
+        return Err(refused(format!("a document may have at most {BYTES} bytes")));
     }
     if request.query.matches(['{', '[', '(']).count() > BRACKETS {
-        return Err(refused(format!("a document opens at most {BRACKETS} brackets")));
+        return Err(refused(format!("a document may have at most {BRACKETS} opening brackets")));
     }
     let wanted = request.operation_name.clone();
     let document = request.parsed_query()?;
@@ -60,12 +60,12 @@ pub(super) fn check(request: &mut Request) -> Result<bool, ServerError> {
     match subscription.map(|(_, one)| &one.node.selection_set.node.items[..]) {
         None => Ok(false),
         Some([Positioned { node: Selection::Field(_), .. }]) => Ok(true),
-        // The library would pass a fragment over, and end as if there were nothing to tell.
-        Some(_) => Err(ServerError::new("a subscription begins with exactly one field", None)),
+        // The library would ignore a fragment here and silently end the subscription.
+        Some(_) => Err(ServerError::new("a subscription must select exactly one field", None)),
     }
 }
 
-/// Thirty fragments that each name the next twice are a thousand million fields.
+/// Limits the expanded size: 30 fragments that each use the next one twice expand to a billion fields.
 fn check_size(document: &ExecutableDocument) -> Result<(), String> {
     let operations = document.operations.iter().map(|(_, one)| &one.node.selection_set);
     let fragments = document.fragments.values().map(|one| &one.node.selection_set);
@@ -80,12 +80,12 @@ fn check_size(document: &ExecutableDocument) -> Result<(), String> {
         count += set.node.items.iter().map(weight).sum::<usize>();
         if count > SELECTIONS {
             return Err(format!(
-                "with its fragments written out, a document has at most {SELECTIONS} fields"
+                "a document may have at most {SELECTIONS} fields after expanding its fragments"
             ));
         }
         let has_long_alias = |item: &Positioned<Selection>| matches!(&item.node, Selection::Field(field) if field.node.response_key().node.len() > ALIAS_BYTES);
         if set.node.items.iter().any(has_long_alias) {
-            return Err(format!("an alias has at most {ALIAS_BYTES} bytes"));
+            return Err(format!("an alias may have at most {ALIAS_BYTES} bytes"));
         }
         open.extend(set.node.items.iter().filter_map(|item| match &item.node {
             Selection::Field(field) => Some(&field.node.selection_set),

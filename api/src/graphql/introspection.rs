@@ -14,10 +14,11 @@ use super::{
     bounds::{COST, READ},
 };
 
-/// The cost of one field or list item of the response. It is more than 1 since many are long descriptions.
+/// Cost of one field or list item in the response. It is above 1 because many are long descriptions.
 const VALUE: usize = 3;
 
-/// Every list and every reference to a type. Only types have a `name` here, by which references are followed.
+/// Fetches every list and type reference of the schema. Only types have a `name` here, which is used to follow
+/// references.
 const SHAPE_QUERY: &str = "{ __schema {
     queryType { name } mutationType { name } subscriptionType { name }
     directives { locations args(includeDeprecated: true) { ...Typed } }
@@ -50,7 +51,7 @@ static SHAPE: LazyLock<Shape> = LazyLock::new(|| {
     Shape { types: types.collect(), schema }
 });
 
-/// Checks that the introspection fields of a document stay within the cost limit. Its fragments must have no cycle.
+/// Returns true if a document's introspection fields are within the cost limit. Its fragments must have no cycle.
 pub(super) fn is_affordable(document: &ExecutableDocument) -> bool {
     let mut budget = Budget { document, left: COST };
     let mut operations = document.operations.iter();
@@ -58,7 +59,7 @@ pub(super) fn is_affordable(document: &ExecutableDocument) -> bool {
         .all(|(_, operation)| budget.select(&operation.node.selection_set.node, None).is_some())
 }
 
-/// Its methods return `None` once the budget is spent.
+/// The remaining cost budget. Its methods return `None` once it is exhausted.
 struct Budget<'a> {
     document: &'a ExecutableDocument,
     left: usize,
@@ -105,7 +106,7 @@ impl Budget<'_> {
             ("__type", _) => &SHAPE.schema["types"],
             _ => return Some(()),
         };
-        // The library visits the whole schema for each of them.
+        // The library traverses the whole schema for each root introspection field.
         self.spend(READ)?;
         self.value(field, value)
     }

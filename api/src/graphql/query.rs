@@ -1,4 +1,4 @@
-//! What can be asked.
+//! The GraphQL query root.
 
 use async_graphql::{Context, InputObject, Object, Result, SimpleObject};
 use model::HealthStatus;
@@ -21,10 +21,10 @@ use crate::{
     view::Health,
 };
 
-/// Which resources. All conditions must hold; of a list, one value.
+/// Selects resources. All conditions must match; a list matches if any of its values does.
 #[derive(Default, InputObject)]
 pub(super) struct ResourceFilter {
-    /// Types, such as `HOST`.
+    /// Resource types, such as `HOST`.
     resource_type: Option<Vec<String>>,
     health_status: Option<Vec<Health>>,
     namespace: Option<Vec<String>>,
@@ -34,12 +34,12 @@ pub(super) struct ResourceFilter {
     managed_by: Option<Vec<String>>,
     /// A selector in Kubernetes syntax, such as `team=shop,!test`.
     labels: Option<String>,
-    /// How the name begins.
+    /// Name prefix.
     name: Option<String>,
 }
 
 impl ResourceFilter {
-    /// As the parameters of REST.
+    /// Converts the filter to REST query parameters.
     pub(super) fn pairs(self) -> impl Iterator<Item = (&'static str, String)> {
         let name = |health: Health| HealthStatus::from(health).as_str().to_owned();
         let all = [
@@ -57,13 +57,13 @@ impl ResourceFilter {
     }
 }
 
-/// Some resources, ordered by id.
+/// A page of resources, sorted by id.
 #[derive(SimpleObject)]
 struct ResourcePage {
     nodes: Vec<Resource>,
-    /// `after` of the next page; null of the last. A short page can have one.
+    /// Value of `after` for the next page; null on the last page. A short page is not necessarily the last.
     next: Option<String>,
-    /// Where a watch begins that completes the list: take that of the last page.
+    /// Cursor from which to watch for changes after the list. Use the one from the last page.
     cursor: String,
 }
 
@@ -71,13 +71,13 @@ pub(super) struct Query;
 
 #[Object]
 impl Query {
-    /// One resource; null if there is none.
+    /// The resource with this id; null if it does not exist.
     #[graphql(complexity = "READ + child_complexity")]
     async fn resource(
         &self,
         context: &Context<'_>,
         id: String,
-        #[graphql(default, desc = "Take what this node has, even without a majority.")] stale: bool,
+        #[graphql(default, desc = "Read from this node's replica, which also works without a quorum.")] stale: bool,
     ) -> Result<Option<Resource>> {
         let api = asked(context, Call::GetResource)?;
         let consistency = if stale { Consistency::Stale } else { Consistency::Linearizable };
@@ -96,7 +96,7 @@ impl Query {
         filter: Option<ResourceFilter>,
         #[graphql(default = 100, validator(minimum = 1, maximum = 5_000))] first: i32,
         after: Option<String>,
-        #[graphql(default, desc = "Take what this node has, even without a majority.")] stale: bool,
+        #[graphql(default, desc = "Read from this node's replica, which also works without a quorum.")] stale: bool,
     ) -> Result<ResourcePage> {
         let page = [
             ("limit", first.to_string()),
@@ -112,13 +112,13 @@ impl Query {
         })
     }
 
-    /// What is wrong, by cause.
+    /// Current problems, grouped by root cause.
     #[graphql(complexity = "report(SCAN, 100, child_complexity)")]
     async fn situation(&self, context: &Context<'_>) -> Result<SituationView> {
         Ok(situation::now(asked(context, Call::GetSituation)?).await?)
     }
 
-    /// How much of the schedule of all resources was kept.
+    /// Outcomes of the scheduled checks of all resources.
     #[graphql(complexity = "SCAN")]
     async fn coverage(
         &self,
@@ -136,19 +136,19 @@ impl Query {
         Ok(Some(all.into_iter().map(WindowView::of).collect()))
     }
 
-    /// Incidents, the latest first. It takes credentials without a selector.
+    /// Incidents, newest first. Requires credentials without a selector.
     #[graphql(complexity = "SCAN + list(first, child_complexity)")]
     async fn incidents(
         &self,
         context: &Context<'_>,
-        #[graphql(default, desc = "Only those that are not resolved.")] open: bool,
+        #[graphql(default, desc = "Return only unresolved incidents.")] open: bool,
         #[graphql(default = 100, validator(minimum = 1, maximum = 1_000))] first: i32,
     ) -> Result<Option<Vec<IncidentView>>> {
         let api = asked(context, Call::ListAlerts)?;
         Ok(Some(alerting::incidents(api, open, usize::try_from(first)?).await?))
     }
 
-    /// One incident, with its timeline. It takes credentials without a selector.
+    /// An incident with its timeline. Requires credentials without a selector.
     #[graphql(complexity = "report(SCAN, 100, child_complexity)")]
     async fn incident(&self, context: &Context<'_>, id: u64) -> Result<Option<IncidentView>> {
         let pager = alerting::pager(asked(context, Call::ListAlerts)?)?;

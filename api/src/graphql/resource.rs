@@ -1,4 +1,4 @@
-//! A resource, and what can be reached from it.
+//! The GraphQL `Resource` type and its relations.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -24,15 +24,15 @@ use crate::{
 
 pub(super) struct Resource(pub(super) Row);
 
-/// Something that has happened to a resource.
+/// An event of a resource.
 #[derive(SimpleObject)]
 #[graphql(name = "Event")]
 struct EventView {
-    /// The same for the same event, whoever tells it.
+    /// Event id. It is the same on every node and in every delivery.
     id: String,
     /// The type of the CloudEvent.
     r#type: &'static str,
-    /// Its place among the resource's events, from 1.
+    /// Position among the resource's events, starting at 1.
     sequence: u64,
     time: String,
     health_status: Health,
@@ -54,7 +54,7 @@ impl EventView {
     }
 }
 
-/// Those of these that are there for the caller, as this node has them.
+/// Looks up resources on this node's replicas, skipping those that are missing or out of the caller's scope.
 async fn related(api: &ApiState, ids: impl Iterator<Item = &ResourceId>) -> Vec<Resource> {
     let mut found = Vec::new();
     for id in ids {
@@ -71,14 +71,14 @@ impl Resource {
     }
 }
 
-/// Something that is watched. Times are RFC 3339.
+/// A monitored resource. Timestamps are in RFC 3339 format.
 #[Object]
 impl Resource {
     async fn id(&self) -> &str {
         self.0.resource.id().as_str()
     }
 
-    /// Such as `HOST`. Later versions may have more.
+    /// Resource type, such as `HOST`. Later versions may add types.
     async fn resource_type(&self) -> &str {
         self.0.resource.spec.resource_type.as_str()
     }
@@ -108,12 +108,12 @@ impl Resource {
         all.map(|(key, value)| (key.to_owned(), value.to_string())).collect()
     }
 
-    /// Who declared it: `config`, `api` or a source's id.
+    /// Owner of the declaration: `config`, `api` or the id of a source.
     async fn managed_by(&self) -> String {
         self.0.resource.identity.owner.to_string()
     }
 
-    /// What is checked, as over REST.
+    /// The check, in the same format as in the REST API.
     async fn check(&self, context: &Context<'_>) -> Result<Json<Value>> {
         Ok(Json(asked(context, Call::GetResource)?.kinds().shown(&self.0.resource.spec.check)))
     }
@@ -130,33 +130,33 @@ impl Resource {
         self.0.resource.state.health_since.to_string()
     }
 
-    /// When the accepted observation was made.
+    /// Time of the last accepted observation.
     async fn last_updated(&self) -> String {
         self.0.resource.state.last_updated.to_string()
     }
 
-    /// Since when its shard decides nothing any more; null while it does.
+    /// Set while the resource's shard is not making progress: the data is as of this time.
     async fn stale_since(&self) -> Option<String> {
         self.0.stale_since.map(|since| since.to_string())
     }
 
-    /// How many events it has had.
+    /// Number of events published for the resource.
     async fn sequence(&self) -> u64 {
         self.0.resource.state.sequence.0
     }
 
-    /// What was measured last.
+    /// Latest metrics.
     async fn metrics(&self) -> MetricsView {
         MetricsView::of(&self.0.resource.state.metrics)
     }
 
-    /// The resource from whose trouble its own follows.
+    /// The dependency that is the likely cause of this resource's problem.
     async fn suppressed_by(&self, context: &Context<'_>) -> Result<Option<Self>> {
         let cause = self.0.resource.state.suppressed_by.iter().map(|(id, _)| id);
         Ok(related(asked(context, Call::GetResource)?, cause).await.pop())
     }
 
-    /// What it cannot work without.
+    /// The resources that this one depends on.
     #[graphql(complexity = "list(first, child_complexity)")]
     async fn depends_on(
         &self,
@@ -167,7 +167,7 @@ impl Resource {
         Ok(related(asked(context, Call::GetResource)?, ids).await)
     }
 
-    /// What depends on it directly, the unwell first.
+    /// The resources that directly depend on this one, unhealthy ones first.
     #[graphql(complexity = "2 * READ + list(first, child_complexity)")]
     async fn dependents(
         &self,
@@ -187,13 +187,13 @@ impl Resource {
         Ok(related(api, ids.iter()).await)
     }
 
-    /// How many those are.
+    /// Number of resources that directly depend on this one.
     #[graphql(complexity = "2 * READ")]
     async fn dependent_count(&self, context: &Context<'_>) -> Result<usize> {
         Ok(self.children(asked(context, Call::ListResources)?).len())
     }
 
-    /// Its events with a sequence greater than `after`, the oldest first.
+    /// Events with a sequence number greater than `after`, oldest first.
     #[graphql(complexity = "READ + list(first, child_complexity)")]
     async fn events(
         &self,
@@ -207,7 +207,7 @@ impl Resource {
         Ok(Some(found.into_iter().map(|record| EventView::of(record.event, api)).collect()))
     }
 
-    /// How much of its schedule was kept.
+    /// Outcomes of the resource's scheduled checks.
     #[graphql(complexity = "report(READ, 1, child_complexity)")]
     async fn coverage(
         &self,
@@ -219,7 +219,7 @@ impl Resource {
         Ok(Some(CoverageView::of(sum_up(asked(context, Call::GetCoverage)?, question).await?.1)))
     }
 
-    /// What it went through.
+    /// Uptime and health timeline.
     #[graphql(complexity = "report(5 * READ, 10, child_complexity)")]
     async fn uptime(
         &self,
@@ -231,7 +231,7 @@ impl Resource {
         Ok(Some(uptime::timeline(api, self.0.resource.id(), question).await?.1))
     }
 
-    /// For each metric, pairs of seconds since 1970 and the value. The last hour, unless told.
+    /// Time series by metric, as pairs of Unix seconds and value. The default range is the last hour.
     #[graphql(complexity = "SCAN / 4")]
     async fn series(
         &self,
