@@ -1,7 +1,6 @@
-//! gRPC (`api/proto`): the same questions as over REST, answered by the same functions.
+//! The gRPC API (`api/proto`). It offers the same operations as REST, implemented by the same functions.
 //!
-//! Invariant: a service reads its request, calls what REST calls, and shows the outcome. Nothing is
-//! decided here.
+//! Invariant: a service only converts the request, calls the shared function and converts the result.
 
 mod cluster;
 mod count;
@@ -24,10 +23,10 @@ mod whole;
 pub use serve::serve_grpc;
 pub use watch::Message as WatchMessage;
 
-/// What is generated from `api/proto`.
+/// Code generated from `api/proto`.
 pub mod v1 {
     tonic::include_proto!("bellwether.v1");
 
-    /// The description of the services, for reflection.
+    /// The file descriptor set, for reflection.
     pub const DESCRIPTION: &[u8] = tonic::include_file_descriptor_set!("bellwether");
 }

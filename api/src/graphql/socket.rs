@@ -1,5 +1,5 @@
-//! The protocol `graphql-transport-ws`. The library's own loop bounds nothing, and closes with other codes than the
-//! protocol's, by which clients decide whether to come back.
+//! The `graphql-transport-ws` protocol. The library's own loop is not used because it enforces no limits and sends
+//! non-standard close codes, which clients use to decide whether to reconnect.
 
 use std::{collections::HashMap, sync::Arc, time::Duration};
 
@@ -38,12 +38,12 @@ use crate::{
 
 const PROTOCOL: &str = "graphql-transport-ws";
 const LARGEST: usize = 64 * 1024;
-/// Of one socket at once.
+/// Maximum number of concurrent operations per socket.
 const OPERATIONS: usize = 100;
-/// How long a client may take to say who it is.
+/// Time allowed for a client to authenticate.
 const GREETING: Duration = Duration::from_secs(5);
 
-/// What a client says.
+/// A message from the client.
 #[derive(Deserialize)]
 #[serde(tag = "type", rename_all = "snake_case")]
 enum Said {
@@ -62,20 +62,20 @@ enum Said {
     Pong,
 }
 
-/// Why a socket is closed: the protocol's code, and words.
+/// The close code and reason of a socket.
 struct Closed(u16, String);
 
 fn closed<T>(code: u16, why: &str) -> Result<T, Closed> {
     Err(Closed(code, why.to_owned()))
 }
 
-/// Opens a socket. Who asks for none gets the schema.
+/// Upgrades to a WebSocket. A plain GET returns the schema.
 pub(super) async fn open(Asked(api): Asked, call: Call) -> Result<Response, ApiError> {
     let (mut parts, _) = call.into_parts();
     if !parts.headers.contains_key(UPGRADE) {
         return Ok(SCHEMA.sdl().into_response());
     }
-    // A browser lets any page open a socket, and sends our cookie along.
+    // Browsers let any page open a WebSocket and send the session cookie with it, so check the origin.
     layer::check_site(&api.hooks().hosts, &parts.headers, &parts.uri)?;
     let upgrade = WebSocketUpgrade::from_request_parts(&mut parts, &()).await;
     let upgrade = upgrade.map_err(|why| ApiError::invalid_at("Upgrade", why.body_text()))?;
@@ -84,18 +84,18 @@ pub(super) async fn open(Asked(api): Asked, call: Call) -> Result<Response, ApiE
         return Err(ApiError::invalid_at("Sec-WebSocket-Protocol", format!("expected {PROTOCOL}")));
     }
     let busy = |_| {
-        ApiError::new(Kind::TooMany, "too many sockets have not said yet who they are; try again")
+        ApiError::new(Kind::TooMany, "too many WebSockets are waiting to authenticate; retry in a moment")
     };
     let door = Arc::clone(api.greetings()).try_acquire_owned().map_err(busy)?;
     Ok(upgrade.read_buffer_size(4 * 1024).on_upgrade(async move |mut socket| {
         let Err(Closed(code, why)) = serve(&mut socket, api, parts, door).await;
-        // A frame has room for 123 bytes of it.
+        // The reason in a close frame is limited to 123 bytes.
         let reason = why[..why.floor_char_boundary(123)].into();
         let _ = socket.send(Message::Close(Some(CloseFrame { code, reason }))).await;
     }))
 }
 
-/// What operations answer, each with its id and whether that is its last.
+/// Messages from all operations: the operation id, the message, and true if it is the operation's last.
 type Answers = SelectAll<BoxStream<'static, (String, Value, bool)>>;
 
 async fn serve(
@@ -106,7 +106,7 @@ async fn serve(
 ) -> Result<std::convert::Infallible, Closed> {
     let greeted = timeout(GREETING, greet(socket, &api, parts)).await;
     let api = greeted.unwrap_or_else(|_| closed(4408, "Connection initialisation timeout"))?;
-    // A socket is no connection any more, and so it counts as a watch.
+    // An upgraded socket no longer counts as a connection, so count it as a watch.
     let _room =
         crate::watch::admit(&api).map_err(|error| Closed(1013, error.detail().to_owned()))?;
     drop(door);
@@ -116,7 +116,7 @@ async fn serve(
     let mut beat = interval_at(Instant::now() + every, every);
     loop {
         tokio::select! {
-            () = api.shutdown().cancelled() => return closed(1001, "the node is stopping; ask another"),
+            () = api.shutdown().cancelled() => return closed(1001, "the node is stopping; connect to another node"),
             _ = beat.tick() => {
                 still_counts(&api)?;
                 send(socket, json!({"type": "ping"})).await?;
@@ -151,7 +151,7 @@ async fn serve(
     }
 }
 
-/// Finds out who the client is: by the headers of its request, or by `authorization` in its first message.
+/// Authenticates the client by the request's headers, or by `authorization` in its first message.
 async fn greet(
     socket: &mut WebSocket,
     api: &ApiState,
@@ -167,7 +167,7 @@ async fn greet(
     };
     if let Some(given) = payload["authorization"].as_str().or(payload["Authorization"].as_str()) {
         let given =
-            HeaderValue::from_str(given).or(closed(4400, "`authorization` is no header"))?;
+            HeaderValue::from_str(given).or(closed(4400, "`authorization` is not a valid header value"))?;
         parts.headers.insert(AUTHORIZATION, given);
     }
     let caller = access::admit(api, access::Call::AskGraphql, &parts.headers, &parts.extensions);
@@ -188,7 +188,7 @@ type Results = BoxStream<'static, async_graphql::Response>;
 fn begin(api: &ApiState, mut request: Request, open: usize) -> Result<Results, ServerError> {
     api.pace().asks(api.caller()).map_err(error)?;
     if open >= OPERATIONS {
-        let detail = format!("a socket has at most {OPERATIONS} operations; complete one");
+        let detail = format!("a socket may have at most {OPERATIONS} operations; complete one");
         return Err(error(ApiError::new(Kind::TooMany, detail)));
     }
     let is_subscription = bounds::check(&mut request)?;
@@ -197,22 +197,22 @@ fn begin(api: &ApiState, mut request: Request, open: usize) -> Result<Results, S
         layer::spared(&api, 0).map_err(error)?;
         return Ok(SCHEMA.execute_stream(request).boxed());
     }
-    // In a task of its own: it may hold what others wait for, while this socket waits for its client.
+    // Run in a separate task: the query may hold shared permits while this socket is blocked on its client.
     let asked = AbortOnDropHandle::new(tokio::spawn(async move { answer(&api, request).await }));
     let answer = async move {
-        let failed = |_| Err(ApiError::new(Kind::Internal, "the node failed to answer"));
+        let failed = |_| Err(ApiError::new(Kind::Internal, "internal error while executing the query"));
         let answer = asked.await.unwrap_or_else(failed);
         answer.unwrap_or_else(|why| async_graphql::Response::from_errors(vec![error(why)]))
     };
     Ok(stream::once(answer).boxed())
 }
 
-/// Answers a query within the bounds that it would have as a request.
+/// Executes a query under the same limits as an HTTP request.
 async fn answer(api: &ApiState, request: Request) -> Result<async_graphql::Response, ApiError> {
     let _room = (layer::admitted(api)?, api.pace().call(api.caller())?);
     let (_memory, limit) = (layer::spared(api, layer::AT_ONCE)?, api.limits().request_timeout);
     let late =
-        |_| ApiError::new(Kind::Unavailable, format!("no answer within {limit:?}; try again"));
+        |_| ApiError::new(Kind::Unavailable, format!("timed out after {limit:?}; retry the query"));
     timeout(limit, SCHEMA.execute(request)).await.map_err(late)
 }
 
@@ -221,7 +221,7 @@ fn error(error: ApiError) -> ServerError {
     ServerError { locations: Vec::new(), ..error }
 }
 
-/// Results as messages. One without data ends its operation.
+/// Converts results to protocol messages. A result without data ends its operation.
 fn told(id: String, results: Results) -> impl futures_util::Stream<Item = (String, Value, bool)> {
     stream::unfold(Some((id, results)), |open| async move {
         let (id, mut results) = open?;
@@ -247,7 +247,7 @@ async fn hear(socket: &mut WebSocket) -> Result<Said, Closed> {
             Some(Ok(Message::Text(text))) => serde_json::from_str(&text)
                 .map_err(|why| Closed(4400, format!("the message cannot be read: {why}"))),
             Some(Ok(Message::Binary(_))) => closed(4400, "expected text"),
-            Some(Err(_)) => closed(1009, &format!("a message has at most {LARGEST} bytes")),
+            Some(Err(_)) => closed(1009, &format!("a message may have at most {LARGEST} bytes")),
             Some(Ok(Message::Close(_))) | None => closed(1000, ""),
         };
     }

@@ -1,4 +1,4 @@
-//! What can be watched.
+//! The GraphQL subscription root.
 
 use async_graphql::{Context, Enum, Result, SimpleObject, Subscription as Subscriptions};
 use futures_util::{Stream, StreamExt, stream};
@@ -15,38 +15,38 @@ use crate::{
     watch::{self, End, TOO_SLOW, Told, UNKNOWN, WatchKind, Wire},
 };
 
-/// About as much as a resource is in JSON.
+/// Approximate size of a resource in JSON, in bytes.
 const MESSAGE: usize = 600;
 
-/// What a message of a watch tells.
+/// Type of a watch message.
 #[derive(Clone, Copy, PartialEq, Eq, Enum)]
 #[graphql(name = "WatchKind", remote = "crate::watch::WatchKind")]
-enum Tells {
-    /// A resource as it is, at the beginning of a watch without a cursor.
+enum GraphqlWatchKind {
+    /// A resource from the initial snapshot of a watch without a cursor.
     Snapshot,
-    /// That those were all.
+    /// The snapshot is complete.
     Synced,
     Declared,
     Updated,
     Transition,
-    /// It is gone, or has left the filter.
+    /// The resource was deleted, or no longer matches the filter.
     Removed,
-    /// Where the watch stands.
+    /// The current position of the watch.
     Bookmark,
-    /// The watch ends: come back with the last cursor.
+    /// The watch is ending. Resume from the last cursor.
     Overflow,
 }
 
 /// A message of a watch.
 #[derive(SimpleObject)]
 struct WatchEvent {
-    kind: Tells,
-    /// Of everything up to here, the same as over REST and gRPC; null in a snapshot.
+    kind: GraphqlWatchKind,
+    /// Position after this message, interchangeable with REST and gRPC cursors; null during the snapshot.
     cursor: Option<String>,
     resource: Option<Resource>,
-    /// Of a transition.
+    /// For a transition, the previous health status.
     previous_status: Option<Health>,
-    /// Of SYNCED and BOOKMARK: for how long the node may have missed changes.
+    /// For SYNCED and BOOKMARK: how stale the stream may be, in milliseconds.
     age_ms: Option<u64>,
 }
 
@@ -57,7 +57,7 @@ impl WatchEvent {
     }
 }
 
-/// Messages that wait to be handed over.
+/// Buffered messages that have not been sent yet.
 #[derive(Default)]
 struct Events(Vec<Result<WatchEvent>>);
 
@@ -86,7 +86,7 @@ impl Wire for Events {
         }));
     }
 
-    /// The socket has pings of its own.
+    /// Does nothing: the WebSocket has its own pings.
     fn alive(&mut self) {}
 
     fn take(&mut self) -> Self::Chunk {
@@ -113,8 +113,8 @@ pub(super) struct Subscription;
 
 #[Subscriptions]
 impl Subscription {
-    /// Changes of resources after a cursor; without one, all resources first. Nothing is missed or repeated.
-    /// Its fields count 500 times, and so none can be asked for that reads from disk.
+    /// Streams changes to resources after a cursor, without gaps or duplicates. Without a cursor, it starts with a
+    /// snapshot. The cost of the selection is multiplied by 500, which rules out fields that read from disk.
     #[graphql(complexity = "list(500, child_complexity)")]
     async fn watch(
         &self,
@@ -130,7 +130,7 @@ impl Subscription {
         Ok(watch::begin(api, cursor, filter, Events::default()).await?.1.flat_map(stream::iter))
     }
 
-    /// What is wrong, by cause, about once a second.
+    /// Streams the current problems, grouped by root cause, about once a second.
     async fn situation(
         &self,
         context: &Context<'_>,

@@ -19,7 +19,7 @@ use crate::{
     state::ApiState,
 };
 
-/// See the module.
+/// Implementation of `ClusterService`.
 pub(super) struct Clusters(pub(super) ApiState);
 
 fn own(api: &ApiState) -> Stamp {

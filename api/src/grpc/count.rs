@@ -1,4 +1,4 @@
-//! Counts and times each call by its method, up to the status that ends it.
+//! Records the count, duration and final status of gRPC calls by method.
 
 use std::{collections::BTreeSet, sync::LazyLock, time::Instant};
 
@@ -17,10 +17,10 @@ use tonic::{Code, Status};
 use super::v1;
 use crate::state::ApiState;
 
-/// All paths that are no method of ours are one.
+/// Label for all unknown paths, which keeps the cardinality bounded.
 const UNMATCHED: &str = "unmatched";
 
-/// `/package.Service/Method` of all that are described, and those that are streams, either way.
+/// The `/package.Service/Method` paths of the unary methods, and of the streaming ones.
 static METHODS: LazyLock<[BTreeSet<String>; 2]> = LazyLock::new(|| {
     let described = [v1::DESCRIPTION, tonic_health::pb::FILE_DESCRIPTOR_SET];
     let mut found = [BTreeSet::new(), BTreeSet::new()];
@@ -40,11 +40,11 @@ static METHODS: LazyLock<[BTreeSet<String>; 2]> = LazyLock::new(|| {
     found
 });
 
-/// A call under way. One whose client has gone is over when this is dropped.
+/// A call in progress. It is recorded on drop, which also covers client disconnects.
 struct Call {
     api: ApiState,
     method: &'static str,
-    /// Where its length says something.
+    /// Start time; `None` for streams, whose duration is not meaningful.
     began: Option<Instant>,
     code: Option<Code>,
 }
@@ -63,7 +63,7 @@ pub(super) async fn count(State(api): State<ApiState>, request: Request, next: N
     })
 }
 
-/// The name of the method, and whether it is a stream.
+/// Returns the method name, and true if it is a stream.
 fn method(path: &str) -> (&'static str, bool) {
     let [alone, streams] = &*METHODS;
     match (alone.get(path), streams.get(path)) {
@@ -78,7 +78,7 @@ fn code(headers: &HeaderMap) -> Option<Code> {
 }
 
 impl Call {
-    /// A method, so that a closure that calls it holds the whole call, and not its status alone.
+    /// Records the final status. A method, so that the calling closure captures the whole call, not only `code`.
     fn ends_with(&mut self, trailers: Option<&HeaderMap>) {
         self.code = trailers.and_then(code).or(self.code);
     }
@@ -103,7 +103,7 @@ mod tests {
         let watch = "/bellwether.v1.ResourceService/WatchResources";
         assert_eq!(method(watch), (&watch[1..], true));
         let push = "/bellwether.v1.ResourceService/PushObservations";
-        assert_eq!(method(push), (&push[1..], true), "how long it lasts is up to the client");
+        assert_eq!(method(push), (&push[1..], true), "the client decides how long it lasts");
         assert_eq!(method("/grpc.health.v1.Health/Watch"), ("grpc.health.v1.Health/Watch", true));
         assert_eq!(method("/bellwether.v1.ResourceService/Get"), (UNMATCHED, true));
     }

@@ -11,7 +11,7 @@ use super::{
 };
 use crate::{coverage, error::ApiError, query::Query, state::ApiState};
 
-/// See the module.
+/// Implementation of `CoverageService`.
 pub(super) struct Coverage(pub(super) ApiState);
 
 #[tonic::async_trait]
@@ -49,12 +49,12 @@ impl CoverageService for Coverage {
     }
 }
 
-/// As a parameter of REST.
+/// Formats a duration as a REST query parameter.
 fn span(span: prost_types::Duration) -> Result<String, ApiError> {
     let millis = u64::try_from(span.seconds).ok().and_then(|seconds| seconds.checked_mul(1_000));
     let rest = u64::try_from(span.nanos / 1_000_000).ok();
     let millis = millis.zip(rest).map(|(millis, rest)| Millis(millis.saturating_add(rest)));
-    let millis = millis.ok_or_else(|| ApiError::invalid_at("since", "is not to be negative"))?;
+    let millis = millis.ok_or_else(|| ApiError::invalid_at("since", "must not be negative"))?;
     Ok(millis.to_string())
 }
 

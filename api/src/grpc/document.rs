@@ -1,12 +1,12 @@
-//! JSON documents as `google.protobuf.Struct`, and back.
+//! Conversion between JSON and `google.protobuf.Struct`.
 
 use prost_types::{ListValue, Struct, Value as Field, value::Kind};
 use serde_json::{Number, Value};
 
-/// Beyond this, a double has no room for every whole number.
+/// Above this value (2^53), a double cannot represent every integer.
 const EXACT: f64 = 9_007_199_254_740_992.0;
 
-/// A document as REST would have got it.
+/// Converts a struct to the JSON that a REST request would contain.
 pub(super) fn to_json(document: Struct) -> Value {
     let fields = document.fields.into_iter().map(|(key, field)| (key, field_to_json(field)));
     Value::Object(fields.collect())
@@ -23,17 +23,17 @@ fn field_to_json(field: Field) -> Value {
     }
 }
 
-/// Whole numbers are written without a point, as a person would.
+/// Converts a number, using a JSON integer if it has no fractional part.
 fn number_to_json(number: f64) -> Value {
     if number.fract() == 0.0 && number.abs() <= EXACT {
-        #[expect(clippy::cast_possible_truncation, reason = "it is whole, and small enough")]
+        #[expect(clippy::cast_possible_truncation, reason = "the value is an integer and in range")]
         return Value::from(number as i64);
     }
-    // What JSON has not is refused by whoever wants a number, and not taken for nothing said.
+    // Convert NaN and infinity to strings, so that decoders reject them instead of treating them as absent.
     Number::from_f64(number).map_or_else(|| Value::from(number.to_string()), Value::Number)
 }
 
-/// A document that is an object.
+/// Converts a JSON object to a struct. Other values become an empty struct.
 pub(super) fn to_struct(document: Value) -> Struct {
     match document {
         Value::Object(fields) => Struct {

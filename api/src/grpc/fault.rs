@@ -1,4 +1,4 @@
-//! An error of the API as a status of gRPC, with the details of `google.rpc`.
+//! Converts API errors to gRPC statuses with `google.rpc` details.
 
 use std::time::Duration;
 
@@ -8,10 +8,10 @@ use tonic_types::{ErrorDetails, StatusExt};
 
 use crate::error::{ApiError, Kind};
 
-/// Who speaks, in the details of an error.
+/// The `domain` in error details.
 pub(super) const DOMAIN: &str = "bellwether";
-/// Clients take some KiB of metadata, and end the connection where there is more: characters of a
-/// fault's field and of its description, of all faults that are told, and of the message.
+/// Length limits, in characters: a violation's field, its description, all violations together, and the message.
+/// Clients accept only a few KiB of metadata and close the connection if there is more.
 const MOST_FIELD: usize = 200;
 const MOST_DESCRIPTION: usize = 600;
 const MOST_OF_ALL: usize = 2_500;
@@ -48,14 +48,14 @@ fn cut(text: &str, most: usize) -> String {
     }
 }
 
-/// The headers that are ours, as metadata. What HTTP says of itself has no place there.
+/// Selects Bellwether's own headers for use as metadata, dropping HTTP-specific ones.
 pub(super) fn of_ours(headers: &HeaderMap) -> HeaderMap {
     let is_ours = |name: &str| name.starts_with("bellwether-") || name == "idempotency-key";
     let ours = headers.iter().filter(|(name, _)| is_ours(name.as_str()));
     ours.map(|(name, value)| (name.clone(), value.clone())).collect()
 }
 
-/// An answer that carries headers of ours.
+/// Builds a response with Bellwether's headers as metadata.
 pub(super) fn with_headers<T>(answer: T, headers: &HeaderMap) -> tonic::Response<T> {
     let metadata = MetadataMap::from_headers(of_ours(headers));
     tonic::Response::from_parts(metadata, answer, tonic::Extensions::default())
@@ -72,13 +72,13 @@ const fn code(kind: Kind) -> Code {
         Kind::Conflict | Kind::Owned => Code::FailedPrecondition,
         Kind::Unknown => Code::Unauthenticated,
         Kind::Forbidden | Kind::ForeignSite | Kind::UnknownHost => Code::PermissionDenied,
-        // Somebody else was faster: read it again, and decide anew.
+        // A concurrent change: the client should read again and retry.
         Kind::Precondition => Code::Aborted,
-        // As etcd says of what is compacted.
+        // The code that etcd uses for compacted revisions.
         Kind::Gone => Code::OutOfRange,
         Kind::TooLarge | Kind::TooMany | Kind::Full | Kind::DiskFull => Code::ResourceExhausted,
         Kind::ShortOfMemory | Kind::Unavailable => Code::Unavailable,
-        // A client that tries "unavailable" again by itself would not send the key of this answer.
+        // Not UNAVAILABLE: a client that retries automatically would not send this response's idempotency key.
         Kind::OutcomeUnknown => Code::Unknown,
         Kind::Internal => Code::Internal,
     }

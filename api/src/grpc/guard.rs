@@ -1,5 +1,5 @@
-//! An answer where a call panics, and a refusal where memory is short. What is wrong before a call
-//! begins, or takes too long, is `surround`'s.
+//! Converts panics to errors, and rejects large calls under memory pressure. Authorization and timeouts are handled by
+//! the middleware.
 
 use std::panic::AssertUnwindSafe;
 
@@ -13,27 +13,27 @@ use crate::{
     state::ApiState,
 };
 
-/// The context of a call, in the name of its caller.
+/// Returns the API state bound to the request's caller.
 pub(super) fn by<T>(api: &ApiState, request: &Request<T>) -> ApiState {
     let caller = request.extensions().get::<Caller>().cloned();
-    api.asked_by(caller.expect("`surround` tells who calls, or refuses"))
+    api.asked_by(caller.expect("the middleware sets the caller or rejects the request"))
 }
 
-/// A call that takes bounded memory.
+/// Runs a call whose memory use is bounded.
 pub(super) async fn small<T>(
     work: BoxFuture<'_, Result<Response<T>, ApiError>>,
 ) -> Result<Response<T>, Status> {
     match AssertUnwindSafe(work).catch_unwind().await {
         Ok(answer) => answer.map_err(Status::from),
-        // The panic hook has logged it by then.
+        // The panic hook has already logged it.
         Err(_) => {
-            let detail = "the fault is on this side; the log has more";
+            let detail = "internal error; see the node's log";
             Err(ApiError::new(Kind::Internal, detail).into())
         }
     }
 }
 
-/// One whose memory grows with the fleet: refused while memory is short.
+/// Runs a call whose memory use grows with the number of resources. Rejected under memory pressure.
 pub(super) async fn large<T>(
     api: &ApiState,
     work: BoxFuture<'_, Result<Response<T>, ApiError>>,
@@ -50,7 +50,7 @@ mod tests {
 
     #[tokio::test]
     async fn a_panic_is_an_answer() {
-        let fails = Box::pin(async { panic!("a fault of ours") });
+        let fails = Box::pin(async { panic!("deliberate panic") });
         let failed = small::<()>(fails).await.unwrap_err();
         assert_eq!(failed.code(), Code::Internal, "{failed}");
     }

@@ -1,4 +1,4 @@
-//! `grpc.health.v1`: whether this node may be asked, of the node as a whole and of each service.
+//! `grpc.health.v1`: readiness of the node and of each service.
 
 use std::{convert::Infallible, future::pending, time::Duration};
 
@@ -9,7 +9,7 @@ use tonic::{Code, Request, Response, Status, codegen::BoxStream};
 use tonic_health::{
     ServingStatus,
     pb::{
-        HealthCheckRequest, HealthCheckResponse, health_check_response::ServingStatus as Told,
+        HealthCheckRequest, HealthCheckResponse, health_check_response::ServingStatus as WireStatus,
         health_server::Health,
     },
     server::{HealthReporter, HealthService},
@@ -17,10 +17,11 @@ use tonic_health::{
 
 use crate::{health::is_ready, state::ApiState};
 
-/// How often it is looked at.
+/// Interval at which readiness is polled.
 const LOOK: Duration = Duration::from_millis(500);
 
-/// The library's service, but for who watches a service that is not here: the protocol has it told so, and to wait.
+/// Wraps the library's service so that watching an unknown service returns `SERVICE_UNKNOWN` and stays open, as the
+/// protocol requires.
 pub(super) struct Watchable {
     service: HealthService,
     stops: CancellationToken,
@@ -50,7 +51,7 @@ impl Health for Watchable {
         match self.service.watch(request).await {
             Ok(known) => Ok(known.map(|told| told.boxed())),
             Err(status) if status.code() == Code::NotFound => {
-                let unknown = HealthCheckResponse { status: Told::ServiceUnknown.into() };
+                let unknown = HealthCheckResponse { status: WireStatus::ServiceUnknown.into() };
                 let stops = self.stops.clone().cancelled_owned();
                 let told = stream::iter([Ok(unknown)]).chain(stream::pending()).take_until(stops);
                 Ok(Response::new(told.boxed()))
@@ -60,7 +61,7 @@ impl Health for Watchable {
     }
 }
 
-/// Tells how the node is. `services` are full names; the node's own is empty.
+/// Publishes the node's readiness. `services` holds full service names; the empty name stands for the node.
 pub(super) struct Teller<'a> {
     pub(super) api: &'a ApiState,
     pub(super) reporter: HealthReporter,
@@ -68,7 +69,7 @@ pub(super) struct Teller<'a> {
 }
 
 impl Teller<'_> {
-    /// Tells it, and says what it told.
+    /// Publishes the current readiness and returns it.
     pub(super) async fn tell(&self) -> bool {
         let ready = is_ready(self.api);
         let status = if ready { ServingStatus::Serving } else { ServingStatus::NotServing };
@@ -78,8 +79,8 @@ impl Teller<'_> {
         ready
     }
 
-    /// Tells what changes, for as long as it is polled. Whoever watches is told once that the node stops,
-    /// and then let go.
+    /// Publishes readiness changes for as long as it is polled. On shutdown, watchers get one final status and their
+    /// streams end.
     pub(super) async fn go_on(&self, mut told: bool) -> Infallible {
         let (mut look, stops) = (interval(LOOK), self.api.shutdown().clone());
         while stops.run_until_cancelled(look.tick()).await.is_some() {

@@ -20,7 +20,7 @@ use crate::{
     state::ApiState,
 };
 
-/// See the module.
+/// Implementation of `MaintenanceService`.
 pub(super) struct Windows(pub(super) ApiState);
 
 #[tonic::async_trait]
@@ -89,8 +89,7 @@ impl MaintenanceService for Windows {
     }
 }
 
-/// The window as REST would have got it, so that it is read by the same rules.
-/// How many windows, and after which name.
+/// Returns the page size, and the window name after which the page starts.
 fn place(
     asked: &v1::ListMaintenanceRequest,
     limits: &Limits,
@@ -105,7 +104,7 @@ fn place(
         return Ok((limit, None));
     }
     let invalid = || {
-        let detail = "is no token of this list; send the `next_page_token` of the page before";
+        let detail = "is not a page token of this list; send the `next_page_token` of the previous page";
         ApiError::invalid_at("page_token", detail)
     };
     let bytes = URL_SAFE_NO_PAD.decode(&asked.page_token).map_err(|_| invalid())?;
@@ -114,7 +113,7 @@ fn place(
     Ok((limit, Some(after)))
 }
 
-/// They come by name.
+/// Builds one page from `windows`, which must be sorted by name.
 fn page(windows: Vec<Window>, limit: usize, after: Option<&str>) -> v1::ListMaintenanceResponse {
     let is_next =
         |window: &Window| after.is_none_or(|after| window.found.window.name.as_str() > after);

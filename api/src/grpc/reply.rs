@@ -1,5 +1,4 @@
-//! What of a request counts for all methods: its parameters, its key, and how fresh the answer is to
-//! be.
+//! Request and response conversions shared by all methods: parameters, idempotency keys and consistency.
 
 use axum::http::HeaderMap;
 use model::{HealthStatus, ResourceId, WallTime};
@@ -15,15 +14,15 @@ use crate::{
     path,
 };
 
-/// The last moment that a time in text can say.
+/// The last instant that RFC 3339 can represent, in milliseconds.
 const LAST: i64 = 253_402_300_799_999;
 
 const NANOS: i32 = 1_000_000_000;
 
-/// What most clients take at once is 4 MiB: a page has less.
+/// Maximum size of a page; below the 4 MiB that most clients accept.
 const PAGE_BYTES: usize = 3 << 20;
 
-/// As many as fit on a page, and at least one.
+/// Returns as many rows as fit on a page, and at least one.
 pub(super) fn fitting<M: Message>(rows: impl Iterator<Item = M>) -> Vec<M> {
     let mut bytes = 0;
     let mut page = Vec::new();
@@ -37,12 +36,12 @@ pub(super) fn fitting<M: Message>(rows: impl Iterator<Item = M>) -> Vec<M> {
     page
 }
 
-/// An answer that says where it stands.
+/// Builds a response with revision and consistency metadata.
 pub(super) fn stamped<T>(answer: T, stamp: &Stamp) -> tonic::Response<T> {
     super::fault::with_headers(answer, &stamp.headers())
 }
 
-/// The caller's key for a write, or one of ours.
+/// Returns the idempotency key of a write: the client's, or a generated one.
 pub(super) fn key(metadata: &MetadataMap) -> Result<IdempotencyKey, ApiError> {
     let headers: HeaderMap = metadata.clone().into_headers();
     let key = IdempotencyKey::read(&headers)?;
@@ -53,18 +52,18 @@ pub(super) fn resource_id(text: &str) -> Result<ResourceId, ApiError> {
     ResourceId::new(text).map_err(|error| ApiError::invalid_at("resource_id", error.to_string()))
 }
 
-/// The name of a node or a cluster.
+/// Validates the name of a node or cluster.
 pub(super) fn name<'a>(field: &str, text: &'a str) -> Result<&'a str, ApiError> {
     path::name(text, field)
 }
 
-/// The name of a maintenance window; it obeys the rules of ids.
+/// Validates the name of a maintenance window, which follows the rules for resource ids.
 pub(super) fn window(text: &str) -> Result<&str, ApiError> {
     ResourceId::new(text).map_err(|error| ApiError::invalid_at("name", error.to_string()))?;
     Ok(text)
 }
 
-/// To the millisecond.
+/// Converts a timestamp, with millisecond precision.
 pub(super) fn moment(field: &str, time: Timestamp) -> Result<WallTime, ApiError> {
     let millis = time.seconds.checked_mul(1_000).filter(|_| (0..NANOS).contains(&time.nanos));
     let millis = millis.and_then(|millis| millis.checked_add(i64::from(time.nanos) / 1_000_000));
@@ -82,7 +81,7 @@ pub(super) fn consistency(kind: i32) -> Result<Consistency, ApiError> {
     }
 }
 
-/// A value that this node knows. A newer client's is not taken for nothing said.
+/// Rejects an unknown enum value, so that a value from a newer client is not treated as unspecified.
 pub(super) fn known<T>(
     field: &str,
     value: Result<T, prost::UnknownEnumValue>,
@@ -90,7 +89,7 @@ pub(super) fn known<T>(
     value.map_err(|unknown| ApiError::invalid_at(field, format!("{unknown} here")))
 }
 
-/// As a parameter of REST.
+/// Converts a consistency level to a REST query parameter.
 pub(super) fn freshness(kind: i32) -> Result<(&'static str, String), ApiError> {
     let text = match consistency(kind)? {
         Consistency::Linearizable => "",
@@ -99,22 +98,22 @@ pub(super) fn freshness(kind: i32) -> Result<(&'static str, String), ApiError> {
     Ok(("consistency", text.to_owned()))
 }
 
-/// As a parameter of REST.
+/// Converts `allow_partial` to a REST query parameter.
 pub(super) fn partial(is_allowed: bool) -> (&'static str, String) {
     ("partial", if is_allowed { "allow" } else { "" }.to_owned())
 }
 
-/// As a parameter of REST.
+/// Converts a flag to a REST query parameter.
 pub(super) fn wanted(name: &'static str, is_wanted: bool) -> (&'static str, String) {
     (name, if is_wanted { "true" } else { "" }.to_owned())
 }
 
-/// As a parameter of REST; 0 is what is usual.
+/// Converts a number to a REST query parameter; 0 selects the default.
 pub(super) fn number(name: &'static str, number: u64) -> (&'static str, String) {
     (name, if number == 0 { String::new() } else { number.to_string() })
 }
 
-/// As parameters of REST.
+/// Converts a filter to REST query parameters.
 pub(super) fn filter(
     filter: Option<v1::ResourceFilter>,
 ) -> Result<Vec<(&'static str, String)>, ApiError> {
@@ -136,7 +135,7 @@ pub(super) fn filter(
     ])
 }
 
-/// What gRPC calls a parameter of a list.
+/// Maps a REST list parameter to its gRPC field name.
 pub(super) fn list_field(name: &str) -> String {
     match name {
         "?limit" => "page_size".to_owned(),
@@ -149,7 +148,7 @@ pub(super) fn list_field(name: &str) -> String {
     }
 }
 
-/// Where something stands in a document that is a field of a message.
+/// Converts a JSON pointer into the document in `field` to a field path.
 pub(super) fn within(field: &str, pointer: &str) -> String {
     match pointer.is_empty() {
         true => field.to_owned(),

@@ -14,7 +14,7 @@ use super::{
     reply::{self, stamped},
     show,
     v1::{
-        self, put_resource_request::Precondition as Asked, resource_service_server::ResourceService,
+        self, put_resource_request::Precondition as RequestPrecondition, resource_service_server::ResourceService,
     },
     watch::{HandedOver, Messages},
 };
@@ -29,7 +29,7 @@ use crate::{
     watch,
 };
 
-/// See the module.
+/// Implementation of `ResourceService`.
 pub(super) struct Resources(pub(super) ApiState);
 
 #[tonic::async_trait]
@@ -109,7 +109,7 @@ impl ResourceService for Resources {
         guard::small(Box::pin(async {
             let id = reply::resource_id(&asked.resource_id)?;
             let key = reply::key(&metadata)?;
-            let expected = precondition(asked.if_generation.map(Asked::IfGeneration)).into();
+            let expected = precondition(asked.if_generation.map(RequestPrecondition::IfGeneration)).into();
             let headers = resources::remove(api, &id, expected, &key).await?;
             Ok(with_headers(v1::DeleteResourceResponse {}, &headers))
         }))
@@ -201,7 +201,7 @@ impl ResourceService for Resources {
     }
 }
 
-/// As many rows as fit; the next page begins after them.
+/// Builds a page from as many rows as fit. The next page starts after them.
 fn page(listed: Listed, kinds: Kinds) -> v1::ListResourcesResponse {
     let Listed { rows, place: Place { cursor, mut next }, .. } = listed;
     let resources = reply::fitting(rows.iter().map(|row| show::resource(row, kinds)));
@@ -216,7 +216,7 @@ fn page(listed: Listed, kinds: Kinds) -> v1::ListResourcesResponse {
     }
 }
 
-/// As many events as fit; the next page begins after them.
+/// Builds a page from as many events as fit. The next page starts after them.
 fn history_page(history: &History, cluster: &ClusterIdentity) -> v1::ListEventsResponse {
     let shown = |record| document::to_struct(events::shown(record, cluster, history.with_inputs));
     let events = reply::fitting(history.events.iter().map(shown));
@@ -226,11 +226,11 @@ fn history_page(history: &History, cluster: &ClusterIdentity) -> v1::ListEventsR
     v1::ListEventsResponse { events, next_after }
 }
 
-fn precondition(asked: Option<Asked>) -> Precondition {
+fn precondition(asked: Option<RequestPrecondition>) -> Precondition {
     match asked {
         None => Precondition::None,
-        Some(Asked::IfGeneration(generation)) => Precondition::Generation(generation),
-        Some(Asked::IfAbsent(())) => Precondition::Absent,
-        Some(Asked::IfPresent(())) => Precondition::Exists,
+        Some(RequestPrecondition::IfGeneration(generation)) => Precondition::Generation(generation),
+        Some(RequestPrecondition::IfAbsent(())) => Precondition::Absent,
+        Some(RequestPrecondition::IfPresent(())) => Precondition::Exists,
     }
 }

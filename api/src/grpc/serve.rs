@@ -1,4 +1,4 @@
-//! Serves gRPC on a listener of its own.
+//! Serves gRPC on a dedicated listener.
 
 use std::{io, sync::Arc};
 
@@ -32,7 +32,7 @@ use crate::{
     state::ApiState,
 };
 
-/// A service with the node's limits.
+/// Builds a server with the node's message size limit and compression.
 macro_rules! limited {
     ($server:ident, $service:expr, $limits:expr) => {
         $server::new($service)
@@ -44,7 +44,7 @@ macro_rules! limited {
     };
 }
 
-/// The full names of the services; the empty one is the node's.
+/// Full names of the services. The empty name stands for the node.
 const SERVICES: [&str; 6] = [
     "",
     ResourceServiceServer::<Resources>::NAME,
@@ -54,10 +54,11 @@ const SERVICES: [&str; 6] = [
     MaintenanceServiceServer::<Windows>::NAME,
 ];
 
-/// Serves gRPC on a listener until `shutdown` is cancelled, as [`crate::serve`] does REST.
+/// Serves gRPC on a listener until `shutdown` is cancelled, as [`crate::serve`] does for REST.
 ///
 /// # Errors
-/// Where the listener is of no use any more, or the description of the services is damaged.
+///
+/// Fails if the listener breaks or the service descriptors are invalid.
 pub async fn serve_grpc(
     listener: TcpListener,
     state: ApiState,
@@ -102,7 +103,7 @@ fn add_services(mut routes: tonic::service::RoutesBuilder, state: &ApiState) -> 
             // So that tools can show the details of errors.
             .register_encoded_file_descriptor_set(tonic_types::pb::FILE_DESCRIPTOR_SET)
     };
-    // Tools ask for the one or the other.
+    // Tools use either version of the reflection protocol.
     let (latest, former) = (described().build_v1(), described().build_v1alpha());
     let most = limits.body_bytes;
     routes.add_service(latest.map_err(io::Error::other)?.max_decoding_message_size(most));

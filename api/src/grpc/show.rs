@@ -1,4 +1,4 @@
-//! What is stored, as messages.
+//! Converts stored state to protobuf messages.
 
 use std::collections::{BTreeMap, HashMap};
 

@@ -14,7 +14,7 @@ use crate::{
     state::ApiState,
 };
 
-/// See the module.
+/// Implementation of `SourceService`.
 pub(super) struct Sources(pub(super) ApiState);
 
 #[tonic::async_trait]

@@ -1,6 +1,6 @@
 //! `PushObservations`: many observations on one stream.
 //!
-//! Invariant: observations of one resource are taken in in the order in which they came.
+//! Invariant: observations of the same resource are ingested in arrival order.
 
 mod silent;
 
@@ -28,26 +28,26 @@ use silent::Silent;
 
 type Observation = v1::PushObservationsRequest;
 
-/// Observations of one stream that are worked on at once.
+/// Maximum number of observations processed concurrently per stream.
 const AT_ONCE: usize = 256;
-/// Bytes of them, beyond which no more are taken: compressed ones come at no cost to their sender.
+/// Maximum bytes per batch. Needed because compression makes large messages cheap to send.
 const BYTES_AT_ONCE: usize = 1 << 20;
-/// The refusals that are told one by one. Of those that are worth repeating each is told, and with so many of them the
-/// stream is answered.
+/// Limits on reported rejections. Non-retryable ones are reported up to the first limit. All retryable ones are
+/// reported, and reaching the second limit ends the stream.
 const TOLD: usize = 100;
 const REPEATABLE: usize = 1_000;
-/// So long after a refusal that is worth repeating the stream is answered at the latest. Sooner, one shard without a
-/// leader would cost all others their streams again and again.
+/// Maximum delay between a retryable rejection and the response. If it were shorter, one leaderless shard would keep
+/// ending streams that also serve the other shards.
 const TELL: Duration = Duration::from_secs(5);
-/// How often a stream that says nothing is asked whether its caller is still known.
+/// Interval at which the credentials of an idle stream are checked.
 const LOOK: Duration = Duration::from_secs(5);
-/// Characters of an id that is none, where it is told.
+/// Maximum length of an invalid id in a rejection, in characters.
 const SHOWN_ID: usize = 200;
-/// How many were taken in and refused, beside an error that ends the stream.
+/// Metadata keys for the accepted and rejected counts when the stream ends with an error.
 const ACCEPTED: &str = "bellwether-accepted";
 const REFUSED: &str = "bellwether-refused";
 
-/// Takes in what comes until the client has said all, or nothing more can be understood.
+/// Ingests observations until the client closes the stream or an error ends it.
 pub(super) async fn take_in(
     api: &ApiState,
     observations: Streaming<Observation>,
@@ -78,7 +78,7 @@ pub(super) async fn take_in(
     }
 }
 
-/// Waits until the caller's credentials count no more.
+/// Waits until the caller's credentials are no longer valid.
 async fn is_unknown(api: &ApiState) {
     while api.caller().still_counts(api.shards()) {
         sleep(LOOK).await;
@@ -90,11 +90,11 @@ fn unknown() -> Status {
 }
 
 fn stopping_now() -> Status {
-    let detail = "the node is stopping; send the rest to another";
+    let detail = "the node is stopping; send the rest to another node";
     ApiError::new(Kind::Unavailable, detail).into()
 }
 
-/// An error ends the stream without an answer: what became of what came before is told beside it.
+/// Adds the counts to an error's metadata, because an error ends the stream without a response message.
 fn with_counts(mut status: Status, taken: &v1::PushObservationsResponse) -> Status {
     let metadata = status.metadata_mut();
     metadata.insert(ACCEPTED, MetadataValue::from(taken.accepted));
@@ -102,17 +102,17 @@ fn with_counts(mut status: Status, taken: &v1::PushObservationsResponse) -> Stat
     status
 }
 
-/// What comes on the stream. After its first error nothing of it is to be believed.
+/// The incoming stream. It must not be read after its first error.
 struct Source<S> {
     observations: S,
     next: u64,
 }
 
-/// What came, each with its place in the stream; and the stream's end, where that came.
+/// A batch of observations with their stream positions, and the stream's result if it has ended.
 type Window = (Vec<(u64, Observation)>, Option<Result<(), Status>>);
 
 impl<S: Stream<Item = Result<Observation, Status>> + Unpin> Source<S> {
-    /// Waits for one, and takes what is there already.
+    /// Waits for one observation, then also takes those that are already buffered.
     async fn window(&mut self) -> Window {
         let (mut window, mut bytes) = (Vec::new(), 0);
         let mut next = self.observations.next().await;
@@ -139,7 +139,7 @@ impl<S: Stream<Item = Result<Observation, Status>> + Unpin> Source<S> {
 
 type Outcomes = Vec<(u64, String, Result<(), ApiError>)>;
 
-/// Different resources side by side, each one's own in order.
+/// Processes different resources concurrently, and each resource's observations in order.
 async fn work(api: &ApiState, silent: &Silent, window: Vec<(u64, Observation)>) -> Outcomes {
     let mut by_resource: BTreeMap<String, Vec<(u64, Observation)>> = BTreeMap::new();
     for (index, observation) in window {
@@ -163,23 +163,23 @@ async fn one(api: &ApiState, silent: &Silent, observation: Observation) -> Resul
     let id = reply::resource_id(&observation.resource_id)?;
     let (body, shard) = (body(&observation)?, api.shards().shard_of(&id));
     silent.check(shard, is_led(api, shard))?;
-    // Who sends more than is taken in waits, and with it its stream.
+    // Backpressure: a sender that exceeds the ingestion rate waits here, which stalls its stream.
     let _place = api.pushes().acquire().await;
     silent.ask(shard, resources::observe_by_time(api, &id, &body)).await
 }
 
-/// Whether anybody leads a shard, as far as this node knows.
+/// Returns true if this node knows of a leader for the shard.
 fn is_led(api: &ApiState, shard: ShardId) -> bool {
     !matches!(*api.shards().role(shard).borrow(), Role::Follower { leader: None })
 }
 
-/// What became of what came.
+/// Results of the observations processed so far.
 #[derive(Default)]
 struct Taken {
     answer: v1::PushObservationsResponse,
-    /// Refusals that are worth repeating.
+    /// Number of retryable rejections.
     repeatable: usize,
-    /// When the client is to know at the latest, where it can do something about it.
+    /// Deadline for responding, set by the first retryable rejection.
     tell: Option<Instant>,
 }
 
@@ -212,7 +212,7 @@ impl Taken {
     }
 }
 
-/// The observation as REST would have got it, so that it is read by the same rules.
+/// Converts an observation to its REST form, so that the same validation applies.
 fn body(observation: &v1::PushObservationsRequest) -> Result<Value, ApiError> {
     let mut body = Map::new();
     let outcome = reply::known("outcome", Outcome::try_from(observation.outcome))?;
@@ -239,7 +239,7 @@ fn body(observation: &v1::PushObservationsRequest) -> Result<Value, ApiError> {
 }
 
 fn measured(metrics: &v1::Metrics) -> Value {
-    // What is no number in JSON is refused by its text.
+    // Convert NaN and infinity to strings, which the decoder rejects.
     let number = |value: f64| match value.is_finite() {
         true => json!(value),
         false => json!(value.to_string()),
@@ -297,9 +297,9 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn only_what_is_worth_repeating_ends_a_stream() {
         let mut taken = Taken::default();
-        taken.tally(0, String::new(), Err(ApiError::new(Kind::NotFound, "there is none")));
+        taken.tally(0, String::new(), Err(ApiError::new(Kind::NotFound, "not found")));
         assert!(taken.is_to_be_told().now_or_never().is_none() && taken.tell.is_none());
-        taken.tally(1, String::new(), Err(ApiError::new(Kind::Unavailable, "nobody leads")));
+        taken.tally(1, String::new(), Err(ApiError::new(Kind::Unavailable, "no leader")));
         let began = Instant::now();
         taken.is_to_be_told().await;
         assert_eq!(began.elapsed(), TELL);

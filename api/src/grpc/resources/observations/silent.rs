@@ -1,7 +1,7 @@
-//! Shards that do not answer, as one stream has seen.
+//! Per-stream circuit breaker for unresponsive shards.
 //!
-//! A stream waits for all that it has under way: without this, one shard that nobody leads would hold up what
-//! is for all others.
+//! A stream waits for its whole batch, so without this, one leaderless shard would delay the observations for all
+//! others.
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -11,27 +11,27 @@ use tokio::time::Instant;
 
 use crate::error::{ApiError, Kind};
 
-/// For so long a shard that did not answer is not asked again. Who answers sooner than that is there, whatever it
-/// says.
+/// Time for which an unresponsive shard is skipped. A shard that responds faster than this counts as responsive, even
+/// with an error.
 const MOMENT: Duration = Duration::from_secs(1);
 
-/// See the module.
+/// The time of each unresponsive shard's last failure.
 #[derive(Debug, Default)]
 pub(super) struct Silent(Mutex<BTreeMap<ShardId, Instant>>);
 
 impl Silent {
-    /// Refuses what is for a shard that did not answer a moment ago, or that nobody leads since.
+    /// Fails fast if the shard was unresponsive a moment ago, or has had no leader since.
     pub(super) fn check(&self, shard: ShardId, is_led: bool) -> Result<(), ApiError> {
         let mut silent = self.0.lock();
         if silent.get(&shard).is_some_and(|since| !is_led || since.elapsed() < MOMENT) {
-            let detail = format!("shard {shard} does not answer; nothing was changed, try again");
+            let detail = format!("shard {shard} does not respond; nothing was changed, retry");
             return Err(ApiError::new(Kind::Unavailable, detail));
         }
         silent.remove(&shard);
         Ok(())
     }
 
-    /// Does what asks a shard, and remembers where there was no answer.
+    /// Runs a request to a shard, and records the shard if it was unresponsive.
     pub(super) async fn ask<T>(
         &self,
         shard: ShardId,
@@ -56,7 +56,7 @@ mod tests {
 
     const SHARD: ShardId = ShardId(3);
 
-    /// Asks a shard that says after a while that it does nothing.
+    /// Simulates a request that fails as unavailable after the given time.
     async fn refused_after(silent: &Silent, patience: Duration) {
         let refused = async {
             sleep(patience).await;
@@ -68,14 +68,14 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn a_shard_that_did_not_answer_is_not_waited_for_again_at_once() {
         let silent = Silent::default();
-        assert!(silent.check(SHARD, false).is_ok(), "it may be led soon");
+        assert!(silent.check(SHARD, false).is_ok(), "it may get a leader soon");
         refused_after(&silent, 2 * MOMENT).await;
         assert_eq!(silent.check(SHARD, true).unwrap_err().kind(), Kind::Unavailable);
-        assert!(silent.check(ShardId(4), false).is_ok(), "others are asked");
+        assert!(silent.check(ShardId(4), false).is_ok(), "other shards are not affected");
         sleep(MOMENT).await;
-        assert!(silent.check(SHARD, false).is_err(), "nobody leads it yet");
+        assert!(silent.check(SHARD, false).is_err(), "it still has no leader");
         assert!(silent.check(SHARD, true).is_ok());
-        assert!(silent.check(SHARD, false).is_ok(), "and it is waited for as before");
+        assert!(silent.check(SHARD, false).is_ok(), "the breaker is closed again");
     }
 
     #[tokio::test(start_paused = true)]
