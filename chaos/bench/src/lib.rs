@@ -1,29 +1,28 @@
-//! Benchmarks beside named peers, in the same run.
+//! Benchmarks that compare Bellwether with a named peer in the same run.
 //!
-//! No absolute time stands by itself on a shared machine: ours and the peer run in turn, in
-//! pairs, and the median of the pairs' ratios is reported with its spread, beside what the disk
-//! and the loopback did in the same run.
+//! Absolute times are not meaningful on a shared machine. Bellwether ("ours") and the peer therefore run alternately,
+//! in pairs. The report gives the median and the range of the pairs' ratios, along with a disk and loopback baseline
+//! from the same run.
 //!
 //! The modules, in reading order:
 //! - [`bench`](mod@bench): the list of benchmarks, one file each;
-//! - [`plan`]: what the user asked for, where scratch files go, and progress on standard error;
-//! - [`report`]: rows, targets, ratios; the table and the JSON;
-//! - [`baseline`]: fdatasync of the disk, round trip of the loopback;
-//! - [`load`]: closed and open loops, latency from the intended start;
-//! - [`process`]: programs that a benchmark starts: ready, cost, stop; [`ports`] for them;
-//! - [`packets`]: what processes send each other, as the kernel counts it;
-//! - [`component`]: programs that the project's scripts build;
-//! - [`peer`]: the peers, started and spoken to;
-//! - [`wire`]: the generated clients;
-//! - [`plot`](mod@plot): the growth plot from benchmark 5's JSON.
+//! - [`plan`]: run options, scratch directories, and progress on standard error;
+//! - [`report`]: rows, targets and ratios, as a table and as JSON;
+//! - [`baseline`]: fdatasync latency and loopback round-trip time;
+//! - [`load`]: closed and open loops, with latency from the scheduled start;
+//! - [`process`]: child processes (readiness, resource usage, shutdown), and [`ports`] for them;
+//! - [`packets`]: the kernel's packet counts between processes;
+//! - [`component`]: third-party binaries that the project's scripts build;
+//! - [`peer`]: launchers and clients for the peers;
+//! - [`wire`]: the generated gRPC clients;
+//! - [`plot`](mod@plot): SVG plots from a benchmark's JSON.
 //!
-//! How to add a benchmark: write `bench/NAME.rs` with
-//! `pub(super) const BENCH: Bench = Bench { number, name, about, run: |plan| run(plan).boxed_local() }`
-//! and `async fn run(plan: &Plan) -> anyhow::Result<Outcome>`; add it to `bench::all`. In `run`,
-//! measure ours and the peer in turn with `plan.pairs()`, which alternates who goes first; push one
-//! [`report::Row`] for each workload and metric with the samples of both, in the order of the
-//! pairs. A peer that this machine cannot have is [`report::Row::not_run`] with the reason, never
-//! an absent row. A wrong result is an error: a figure without it means nothing.
+//! To add a benchmark, create `bench/NAME.rs` with a `pub(super) const BENCH: Bench` and an
+//! `async fn run(plan: &Plan) -> anyhow::Result<Outcome>`, and add it to `bench::all`. In `run`, measure both sides
+//! with `plan.pairs()`, which alternates the side that goes first. Push one [`report::Row`] per workload and metric,
+//! with the samples of both sides in pair order. If the peer is unavailable on this machine, use
+//! [`report::Row::not_run`] with the reason; never omit the row. Return an error for an incorrect result, because it
+//! invalidates the measurement.
 
 pub mod baseline;
 pub mod bench;

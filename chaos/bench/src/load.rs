@@ -1,8 +1,8 @@
-//! Load: closed loops for throughput, open loops for latency.
+//! Load generator: closed loops for throughput, open loops for latency.
 //!
-//! Invariant: in an open loop the latency of an operation counts from the moment at which it was
-//! meant to start. A slow answer that delays the next operations is charged for all of them, as
-//! the clients of a real system would see it ("coordinated omission", G. Tene).
+//! Invariant: in an open loop, latency is measured from an operation's scheduled start. A slow response that delays
+//! later operations adds to all their latencies, as it would for the clients of a real system. This avoids coordinated
+//! omission (G. Tene).
 
 mod histogram;
 
@@ -16,39 +16,39 @@ use tokio::{
 
 pub use histogram::{Histogram, milliseconds};
 
-/// Until all clients are ready to begin together.
+/// Delay that lets all clients start together.
 const PREPARE: Duration = Duration::from_millis(50);
 
-/// One client: it has at most one operation in flight.
+/// A client with at most one operation in flight.
 pub trait Client: Send + 'static {
-    /// Does one operation and checks its result.
+    /// Performs one operation and validates its result.
     fn once(&mut self) -> impl Future<Output = Result<()>> + Send;
 }
 
-/// How hard the clients work.
+/// Closed or open loop.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub enum Pace {
-    /// Each begins the next operation when the last one is done.
+    /// Each client starts its next operation when the previous one completes.
     Closed,
-    /// So many operations a second begin, over all clients, whatever becomes of the former ones.
+    /// This many operations per second are scheduled across all clients, regardless of response times.
     Open(f64),
 }
 
-/// What clients saw.
+/// Results of a load run.
 #[derive(Debug, Clone)]
 pub struct Load {
-    /// Operations that were acknowledged within the span that was measured.
+    /// Operations acknowledged in the measurement window.
     pub done: u64,
-    /// How long was measured.
+    /// Length of the measurement window.
     pub span: Duration,
-    /// Their latencies; from the intended start in an open loop.
+    /// Latencies, from the scheduled start in an open loop.
     pub times: Histogram,
-    /// The share of the intended operations that began at all, 1 in a closed loop.
+    /// Fraction of the scheduled operations that were started; 1 in a closed loop.
     pub kept_up: f64,
 }
 
 impl Load {
-    /// Acknowledged operations a second.
+    /// Returns the acknowledged operations per second.
     #[must_use]
     #[expect(clippy::cast_precision_loss, reason = "counts are far below 2^53")]
     pub fn rate(&self) -> f64 {
@@ -64,18 +64,19 @@ impl Load {
 
 #[derive(Clone, Copy)]
 struct Schedule {
-    /// When the first operation of this client is meant to start.
+    /// Scheduled start of this client's first operation.
     first: Instant,
     warm: Instant,
     end: Instant,
-    /// Between two operations of one client; none in a closed loop.
+    /// Interval between this client's operations; `None` in a closed loop.
     step: Option<Duration>,
 }
 
-/// Lets the clients work for `warm_up`, which does not count, and then for `span`.
+/// Runs the clients for `warm_up`, which is not measured, and then for `span`.
 ///
 /// # Errors
-/// The first operation that failed: a figure with failures in it means nothing.
+///
+/// Returns the error of the first failed operation, because failures invalidate the results.
 pub async fn drive<C: Client>(
     clients: Vec<C>,
     pace: Pace,
@@ -105,7 +106,7 @@ fn share(done: u64, intended: u64) -> f64 {
 }
 
 impl Schedule {
-    /// Clients of an open loop begin evenly apart, so that they do not come in bursts.
+    /// Staggers the clients of an open loop evenly, to avoid bursts.
     #[expect(clippy::cast_precision_loss, reason = "clients are few")]
     fn new(
         began: Instant,
@@ -126,8 +127,8 @@ impl Schedule {
     }
 }
 
-/// What one client saw. Latencies lie in a list here, because a histogram for each of a thousand
-/// clients would crowd what is measured out of the processor's caches.
+/// Results of one client. Latencies are stored in a list, because one histogram for each of 1,000 clients would evict
+/// the system under test from the CPU caches.
 struct Part {
     times: Vec<Duration>,
     intended: u64,
@@ -140,8 +141,8 @@ async fn run<C: Client>(mut client: C, schedule: Schedule) -> Result<Part> {
     while intended < schedule.end {
         let counts = intended >= schedule.warm;
         part.intended += u64::from(counts);
-        // A client of an open loop that is hopelessly behind stops with the span: what it left
-        // out shows as operations that were intended and not done.
+        // An open-loop client that has fallen behind stops at the end of the window. Its skipped operations count as
+        // scheduled but not done.
         if schedule.step.is_none() || Instant::now() < schedule.end {
             client.once().await?;
             if counts {

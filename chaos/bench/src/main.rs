@@ -1,4 +1,4 @@
-//! `bellwether-bench`: lists and runs benchmarks; a table on standard output, JSON beside it.
+//! `bellwether-bench`: lists and runs benchmarks. Prints a table and writes JSON.
 
 use std::{
     io::{IsTerminal, Write},
@@ -18,11 +18,11 @@ use bellwether_bench::{
 use clap::{Args, Parser, Subcommand};
 use harness::stop::unless_stopped;
 
-// The node's own: a benchmark's server must not be slower for its allocator.
+// Use the node's allocator, so that the benchmark's server is not slower than a real node.
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
-/// Measures Bellwether beside its peers, in pairs, on one machine.
+/// Benchmark Bellwether against comparable systems, in paired runs on one machine
 #[derive(Debug, Parser)]
 #[command(name = "bellwether-bench", version, arg_required_else_help = true)]
 struct Cli {
@@ -36,12 +36,12 @@ enum Command {
     List,
     /// Run all benchmarks, or those named
     Run(RunArgs),
-    /// Draw what the JSON of benchmark 5, 9 or 15 holds
+    /// Plot the JSON results of benchmark 5, 9 or 15
     Plot(PlotArgs),
     /// Serve durable writes over gRPC, for benchmark 13
     #[command(hide = true)]
     ServeWrites(Serve),
-    /// Run one workload of benchmark 13, ours alone
+    /// Run one workload of benchmark 13 without the peer
     #[command(hide = true)]
     LoadWrites(Alone),
 }
@@ -51,19 +51,19 @@ enum Command {
     bellwether-bench run --only 13 --pairs 3 --quick\n  \
     bellwether-bench run --out results")]
 struct RunArgs {
-    /// Only these numbers or names
+    /// Run only the benchmarks with these numbers or names
     #[arg(long, value_name = "N,NAME", value_delimiter = ',')]
     only: Vec<String>,
-    /// How many pairs of ours and the peer
+    /// Number of paired runs of Bellwether and the peer
     #[arg(long, value_name = "N", default_value_t = 7, value_parser = clap::value_parser!(u16).range(1..=100))]
     pairs: u16,
-    /// Where the JSON goes
+    /// Directory for the JSON results
     #[arg(long, value_name = "DIRECTORY", default_value = "target/bench")]
     out: PathBuf,
-    /// Where both sides keep their data: the disk that is measured [default: the JSON's]
+    /// Data directory of both sides, on the disk to measure [default: scratch in the --out directory]
     #[arg(long, value_name = "DIRECTORY")]
     scratch: Option<PathBuf>,
-    /// Shorter and smaller: for a first look, not for a figure
+    /// Use shorter runs and smaller sizes; for a first look, not for publishing
     #[arg(long)]
     quick: bool,
 }
@@ -79,7 +79,7 @@ fn main() -> ExitCode {
     match result {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
-            // Without standard error there is nobody to tell.
+            // There is no way to report a failure to write to standard error.
             let _ = writeln!(std::io::stderr(), "error: {error:#}");
             ExitCode::FAILURE
         }
@@ -101,7 +101,7 @@ fn list() -> Result<()> {
     Ok(())
 }
 
-/// Targets that are missed are figures, not failures: only a benchmark that broke is one.
+/// Runs the selected benchmarks. Fails only if one cannot be measured; a missed target is just a result.
 async fn run(args: RunArgs) -> Result<()> {
     let chosen = choose(&args.only)?;
     let scratch = args.scratch.clone().unwrap_or_else(|| args.out.join("scratch"));
@@ -132,7 +132,7 @@ fn choose(only: &[String]) -> Result<Vec<Bench>> {
         bench.name == asked.as_str() || bench.number.to_string() == *asked
     };
     if let Some(unknown) = only.iter().find(|asked| !all.iter().any(|bench| is(bench, asked))) {
-        bail!("there is no benchmark {unknown}; `bellwether-bench list` shows those there are");
+        bail!("unknown benchmark {unknown}; run `bellwether-bench list` to list the benchmarks");
     }
     let wanted = |bench: &Bench| only.is_empty() || only.iter().any(|asked| is(bench, asked));
     Ok(all.into_iter().filter(wanted).collect())

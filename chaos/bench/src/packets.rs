@@ -1,5 +1,4 @@
-//! Packets and bytes between processes of this machine, as the kernel counts them by connection
-//! (`ss -i`, tcp(7)).
+//! Per-connection packet and byte counts between local processes, from the kernel (`ss -i`, tcp(7)).
 
 use std::{
     collections::BTreeMap,
@@ -8,16 +7,17 @@ use std::{
 
 use anyhow::{Context, Result, ensure};
 
-/// What the connections of some ports have sent so far. Over the loopback both ends of each are
-/// listed, so that a packet counts once, where it was sent.
+/// Packets and bytes sent so far on the connections of some ports. Both ends of a loopback connection are listed, so
+/// each packet is counted once, at its sender.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Sent(BTreeMap<String, (u64, u64)>);
 
 impl Sent {
-    /// Reads it now.
+    /// Reads the current counters.
     ///
     /// # Errors
-    /// Where there is no `ss`, or it may not look.
+    ///
+    /// Fails if `ss` is missing or not permitted.
     pub fn now(ports: &[u16]) -> Result<Self> {
         let either = |port| [format!("sport = :{port}"), format!("dport = :{port}")];
         let filter = ports.iter().flat_map(either).collect::<Vec<_>>().join(" or ");
@@ -41,8 +41,7 @@ impl Sent {
         Self(connections.collect())
     }
 
-    /// Packets and bytes that were sent since an earlier reading. What connections have sent that
-    /// ended in between is not known.
+    /// Returns the packets and bytes sent since `earlier`. Connections that closed in between are not counted.
     #[must_use]
     pub fn since(&self, earlier: &Self) -> (u64, u64) {
         let of = |(ends, (packets, bytes)): (&String, &(u64, u64))| {

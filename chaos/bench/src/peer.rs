@@ -1,7 +1,7 @@
-//! The peers that we are compared with, started and spoken to.
+//! Launchers and clients for the peers, the systems that Bellwether is compared with.
 //!
-//! Invariant: a peer keeps its own defaults wherever its documentation does not advise otherwise;
-//! what is set differently is said beside the figures.
+//! Invariant: a peer runs with its defaults unless its documentation advises otherwise. Any other setting is stated in
+//! the benchmark's notes.
 
 pub mod etcd;
 pub mod pulsar;

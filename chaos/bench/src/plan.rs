@@ -1,4 +1,4 @@
-//! What the user asked for, where scratch files go, and progress on standard error.
+//! Run options, scratch directories, and progress on standard error.
 
 use std::{
     io::{IsTerminal, Write},
@@ -11,33 +11,33 @@ use anyhow::{Context, Result};
 /// How to run benchmarks.
 #[derive(Debug, Clone)]
 pub struct Plan {
-    /// How many pairs of ours and the peer.
+    /// Number of paired runs of Bellwether and the peer.
     pub pair_count: usize,
-    /// Shorter spans and smaller sizes: for a first look, not for a figure.
+    /// True for shorter windows and smaller sizes, which are for a first look and not for publishing.
     pub quick: bool,
-    /// Where ours and the peer keep their data: one directory, so one disk.
+    /// Data directory of both sides, so that they use the same disk.
     pub scratch: PathBuf,
     began: Instant,
 }
 
-/// Who runs.
+/// One side of a comparison.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Side {
     /// Bellwether.
     Ours,
-    /// What it is compared with.
+    /// The system that Bellwether is compared with.
     Peer,
 }
 
 impl Plan {
-    /// A plan that begins now.
+    /// Creates a plan and starts its progress clock.
     #[must_use]
     pub fn new(pair_count: usize, quick: bool, scratch: PathBuf) -> Self {
         Self { pair_count, quick, scratch, began: Instant::now() }
     }
 
-    /// The pairs with the order of each: the one that begins changes, so that a machine that
-    /// warms up or slows down favours nobody.
+    /// Returns the pairs with their run order. The order alternates, so that a machine that warms up or slows down
+    /// favours neither side.
     pub fn pairs(&self) -> impl Iterator<Item = (usize, [Side; 2])> + use<> {
         (0..self.pair_count).map(|pair| {
             let order =
@@ -46,27 +46,28 @@ impl Plan {
         })
     }
 
-    /// A span of measuring: a quarter of it in a quick run.
+    /// Returns the length of a measurement window: `full`, or a quarter of it in a quick run.
     #[must_use]
     pub fn span(&self, full: Duration) -> Duration {
         if self.quick { full / 4 } else { full }
     }
 
-    /// A fresh directory on the disk that is measured; it goes when the value is dropped.
+    /// Creates a temporary directory on the disk under test, which is deleted when dropped.
     ///
     /// # Errors
-    /// Where the scratch directory cannot be written.
+    ///
+    /// Fails if the scratch directory is not writable.
     pub fn directory(&self, name: &str) -> Result<tempfile::TempDir> {
         std::fs::create_dir_all(&self.scratch)
             .and_then(|()| tempfile::Builder::new().prefix(name).tempdir_in(&self.scratch))
-            .with_context(|| format!("cannot make a directory in {}", self.scratch.display()))
+            .with_context(|| format!("cannot create a directory in {}", self.scratch.display()))
     }
 
-    /// Says on standard error what happens now: on a terminal in one line that is overwritten.
+    /// Prints progress to standard error. On a terminal, it overwrites the previous line.
     pub fn progress(&self, what: &str) {
         let mut out = std::io::stderr().lock();
         let seconds = self.began.elapsed().as_secs();
-        // Progress that nobody can read is no reason to stop.
+        // A failure to print progress does not stop the run.
         let _ = if out.is_terminal() {
             write!(out, "\r\x1b[2K[{seconds:>4} s] {what}").and_then(|()| out.flush())
         } else {
@@ -74,7 +75,7 @@ impl Plan {
         };
     }
 
-    /// Ends the line of progress.
+    /// Clears the progress line.
     pub fn progress_done(&self) {
         let mut out = std::io::stderr().lock();
         if out.is_terminal() {
@@ -82,7 +83,7 @@ impl Plan {
         }
     }
 
-    /// Where scratch files go.
+    /// Returns the scratch directory.
     #[must_use]
     pub fn scratch(&self) -> &Path {
         &self.scratch

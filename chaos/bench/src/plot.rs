@@ -1,5 +1,5 @@
-//! Drawings of what a benchmark's JSON holds, as an SVG (W3C, SVG 1.1): the growth from 1,000 to
-//! 100,000 resources, the windows of failovers, the cost of idle groups.
+//! SVG 1.1 plots of a benchmark's JSON results: growth from 1,000 to 100,000 resources, write outages during failover,
+//! and the cost of idle groups.
 
 mod panel;
 mod panels;
@@ -12,32 +12,33 @@ use serde_json::Value;
 
 use panel::Panel;
 
-/// What benchmark 5 found of one node.
+/// Benchmark 5's measurement of one node.
 #[derive(Debug, Clone, Copy, Serialize, Deserialize)]
 pub struct Point {
-    /// How many resources it had.
+    /// Number of resources.
     pub resources: u32,
-    /// Its memory, the proportional share.
+    /// Memory (PSS).
     pub pss_bytes: u64,
-    /// From its start until each resource was checked once.
+    /// Time from startup until each resource was checked once.
     pub checked_after_seconds: f64,
 }
 
-/// Which JSON, and where the drawing goes.
+/// Input and output files.
 #[derive(Debug, Clone, clap::Args)]
 pub struct PlotArgs {
-    /// What benchmark 5, 9 or 15 wrote: memory, failover or idle
+    /// JSON results of benchmark 5, 9 or 15 (memory, failover or idle)
     #[arg(long, value_name = "FILE", default_value = "target/bench/5-memory.json")]
     from: PathBuf,
-    /// The drawing
+    /// SVG file to write
     #[arg(long, value_name = "FILE", default_value = "docs/growth.svg")]
     to: PathBuf,
 }
 
-/// Draws what the benchmark is about.
+/// Plots a benchmark's results.
 ///
 /// # Errors
-/// Where the JSON is missing or holds no points.
+///
+/// Fails if the JSON file is missing or has no points.
 pub fn plot(args: &PlotArgs) -> Result<()> {
     let text = std::fs::read_to_string(&args.from)
         .with_context(|| format!("cannot read {}; run: make bench", args.from.display()))?;
@@ -83,7 +84,7 @@ fn growth(report: &Value) -> Result<[Panel; 2]> {
         limit: Some(("12 KiB per resource", 12.0 / 1024.0)),
     };
     let start = Panel {
-        title: "From the start until each was checked once",
+        title: "Time until each resource was checked once",
         unit: "s",
         across: "resources",
         points: series(|point| point.checked_after_seconds),

@@ -1,4 +1,4 @@
-//! What a benchmark found: rows with samples of both sides, targets, and what to know beside them.
+//! Benchmark results: rows with the samples of both sides, targets, and notes.
 
 mod json;
 mod stats;
@@ -12,89 +12,89 @@ pub use json::to_json;
 pub use stats::{Summary, median, summary};
 pub use table::render;
 
-/// What a target is held against.
+/// A performance target.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub enum Target {
-    /// The median of the pairs' ratios, ours to the peer's, at least.
+    /// Lower bound on the median of the pairs' ratios (ours / peer).
     RatioAtLeast(f64),
-    /// The median of the pairs' ratios, at most.
+    /// Upper bound on the median of the pairs' ratios.
     RatioAtMost(f64),
-    /// The median of ours, at least.
+    /// Lower bound on Bellwether's median.
     AtLeast(f64),
-    /// The median of ours, at most.
+    /// Upper bound on Bellwether's median.
     AtMost(f64),
 }
 
 /// One workload and metric.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Row {
-    /// What was done: `unary, 1,000 clients, 16 groups`.
+    /// The workload, such as `unary, 1,000 clients, 16 groups`.
     pub workload: String,
-    /// What was measured, with its unit: `writes/s`, `p99 ms`.
+    /// The metric with its unit, such as `writes/s` or `p99 ms`.
     pub metric: String,
-    /// Ours, one sample a pair.
+    /// Bellwether's samples, one per pair.
     pub ours: Vec<f64>,
-    /// The peer's, one sample a pair; empty where there is none by nature.
+    /// The peer's samples, one per pair. Empty if the metric does not apply to the peer.
     pub peer: Vec<f64>,
-    /// What it should reach.
+    /// The target, if any.
     pub target: Option<Target>,
-    /// Why it, or its peer, was not run.
+    /// The reason the workload or its peer was not run.
     pub not_run: Option<String>,
 }
 
-/// Whether a target is met.
+/// Result of comparing a row with its target.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Verdict {
-    /// It is.
+    /// The target is met.
     Met,
-    /// It is not.
+    /// The target is missed.
     Missed,
-    /// There is none.
+    /// The row has no target.
     NoTarget,
-    /// It cannot be told, and why.
+    /// The target cannot be evaluated, for this reason.
     NotRun(String),
 }
 
-/// What one side does before it acknowledges, in words and as counted in this run.
+/// Describes each side's durability guarantee for an acknowledged write, with sync counts from this run.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct Durability {
-    /// Ours.
+    /// Bellwether's guarantee.
     pub ours: String,
-    /// The peer's.
+    /// The peer's guarantee.
     pub peer: String,
 }
 
-/// What a benchmark's `run` returns.
+/// The result of a benchmark's `run`.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct Outcome {
-    /// The figures.
+    /// The measurements.
     pub rows: Vec<Row>,
     /// Both sides' durability, where it matters.
     pub durability: Option<Durability>,
-    /// What a reader must know to judge the figures: connections, versions, what was checked.
+    /// Context for interpreting the results: connections, versions, correctness checks.
     pub notes: Vec<String>,
-    /// What is kept in the JSON alone: points of a plot, per size.
+    /// Data that is only in the JSON, such as the points of a plot.
     pub extra: Option<serde_json::Value>,
 }
 
-/// An outcome with what surrounds it.
+/// An outcome with the metadata of its run.
 #[derive(Debug, Clone)]
 pub struct Report {
     /// The benchmark's number.
     pub number: u32,
     /// Its name.
     pub name: &'static str,
-    /// What it found, or why it could not run.
+    /// The results, or the reason the benchmark failed.
     pub outcome: Result<Outcome, String>,
-    /// What the disk and the loopback did before it.
+    /// Disk and loopback baseline before the run.
     pub before: Baseline,
-    /// And after it.
+    /// Disk and loopback baseline after the run.
     pub after: Baseline,
-    /// How long it took.
+    /// Duration of the run.
     pub took: Duration,
-    /// How many pairs it was asked for.
+    /// Requested number of pairs.
     pub pairs: usize,
-    /// Whether it was a quick run.
+    /// True for a quick run.
     pub quick: bool,
 }
 
@@ -112,35 +112,36 @@ impl Row {
         }
     }
 
-    /// With a target.
+    /// Sets the target.
     #[must_use]
     pub fn target(mut self, target: Target) -> Self {
         self.target = Some(target);
         self
     }
 
-    /// With samples.
+    /// Sets the samples.
     #[must_use]
     pub fn samples(mut self, ours: Vec<f64>, peer: Vec<f64>) -> Self {
         (self.ours, self.peer) = (ours, peer);
         self
     }
 
-    /// Says why this was not run, or why its peer was not: the samples that exist stay.
+    /// Records why the workload or its peer was not run. Existing samples are retained.
     #[must_use]
     pub fn not_run(mut self, why: impl Into<String>) -> Self {
         self.not_run = Some(why.into());
         self
     }
 
-    /// Ours to the peer's, pair by pair; empty without a peer. Beside nothing there is no ratio.
+    /// Returns the ratio ours / peer of each pair. Empty without a peer; pairs where the peer's value is zero are
+    /// skipped.
     #[must_use]
     pub fn ratios(&self) -> Vec<f64> {
         let ratios = self.ours.iter().zip(&self.peer).map(|(ours, peer)| ours / peer);
         ratios.filter(|ratio| ratio.is_finite()).collect()
     }
 
-    /// Whether the target is met. Without the samples that it needs this is `NotRun`, never `Met`.
+    /// Evaluates the target. Without the required samples the result is `NotRun`, never `Met`.
     #[must_use]
     pub fn verdict(&self) -> Verdict {
         let Some(target) = self.target else {
@@ -163,7 +164,7 @@ impl Row {
 }
 
 impl Target {
-    /// The figure to reach.
+    /// Returns the target value.
     #[must_use]
     pub fn goal(self) -> f64 {
         match self {

@@ -1,12 +1,12 @@
 //! The generated clients and services of `proto/`.
 
-/// Benchmark 13's own wire.
+/// The protocol of benchmark 13.
 #[allow(missing_docs, unreachable_pub, clippy::all, clippy::pedantic, reason = "generated")]
 pub mod writes {
     tonic::include_proto!("bellwether.bench.v1");
 }
 
-/// etcd's, as far as it is used.
+/// The subset of etcd's API that the benchmarks use.
 #[allow(missing_docs, unreachable_pub, clippy::all, clippy::pedantic, reason = "generated")]
 pub mod etcd {
     tonic::include_proto!("etcdserverpb");

@@ -1,4 +1,4 @@
-//! Our side: the real binary as a process of its own, on the disk that is measured.
+//! Bellwether's side: the real binary in its own process, with its data on the disk under test.
 
 pub(super) mod cluster;
 
@@ -19,16 +19,16 @@ use crate::{
     process::{Process, below},
 };
 
-/// How long a node with 100,000 resources may take, the first time.
+/// Time limit for the first start of a node with 100,000 resources.
 const START: Duration = Duration::from_secs(120);
-/// Until 100,000 resources were checked for the first time.
+/// Time limit for the first check of 100,000 resources.
 const SETTLE: Duration = Duration::from_secs(120);
-/// The libraries below say nothing; each shard says when its resources are scheduled, and when its
-/// lead is handed over and begins.
+/// Log filter. Silences the libraries, and makes each shard log when its resources are scheduled and when its
+/// leadership is transferred or begins.
 const LOG: &str =
     "info,openraft=error,ractor=warn,bellwether_actors::shard=debug,bellwether_raft=debug";
 
-/// A node. It is killed, and its data go, when the value is dropped.
+/// A running node. Dropping it kills the process and deletes its data.
 pub(super) struct Ours {
     /// The process.
     pub(super) process: Process,
@@ -43,7 +43,7 @@ impl Ours {
         Self::start_with(plan, config, &[]).await
     }
 
-    /// The same with variables in its environment.
+    /// Like [`Self::start`], with extra environment variables.
     pub(super) async fn start_with(
         plan: &Plan,
         config: &Config,
@@ -57,7 +57,7 @@ impl Ours {
         Ok(node)
     }
 
-    /// Starts a fresh node on a port and does not wait for it.
+    /// Starts a fresh node on `port` without waiting for it.
     fn launch(plan: &Plan, config: &Config, port: u16, below: &[String]) -> Result<Self> {
         let (binary, directory) = (binary::path()?, plan.directory("bellwether-")?);
         let base = fs::canonicalize(directory.path())?;
@@ -67,15 +67,15 @@ impl Ours {
         Ok(Self { process, binary, directory, port })
     }
 
-    /// Waits until the node takes requests.
+    /// Waits until the node accepts requests.
     pub(super) async fn ready(&mut self) -> Result<()> {
         let client = self.client();
         let ready = self.process.until_ready(START, async || client.is_ready().await).await;
         ready.map(drop).with_context(|| format!("the log ends with:\n{}", self.log_tail()))
     }
 
-    /// Ends the process as a power cut would end it and starts it again at once, without waiting.
-    /// Returns when.
+    /// Kills the process with SIGKILL and restarts it at once, without waiting for it to be ready. Returns the time of
+    /// the restart.
     pub(super) fn kill_and_restart(&mut self) -> Result<Instant> {
         self.process.kill()?;
         let began = Instant::now();
@@ -83,13 +83,13 @@ impl Ours {
         Ok(began)
     }
 
-    /// Starts the process again that has ended, below a tracer where its words are given.
+    /// Restarts the exited process, under the command prefix `tracer` if that is not empty.
     pub(super) fn restart(&mut self, tracer: &[String]) -> Result<()> {
         self.process = spawn(tracer, &self.binary, &self.directory)?;
         Ok(())
     }
 
-    /// Where everything of the node lies.
+    /// Returns the directory with the node's configuration, data and log.
     pub(super) fn directory(&self) -> &Path {
         self.directory.path()
     }
@@ -104,7 +104,7 @@ impl Ours {
         Client::new(&format!("http://{}", self.address()))
     }
 
-    /// What the process has said since it was started.
+    /// Returns the log of the process since it started.
     pub(super) fn log(&self) -> String {
         fs::read_to_string(self.directory.path().join("node.log")).unwrap_or_default()
     }
@@ -114,7 +114,7 @@ impl Ours {
         Ok(Metrics(self.client().get("/metrics").await?.success()?.text))
     }
 
-    /// Waits until there are so many resources, and each was checked once.
+    /// Waits until there are `count` resources and each has been checked once.
     pub(super) async fn has_checked(&self, count: usize) -> Result<()> {
         let of = |metrics: &Metrics, labels: &str| metrics.sum("bellwether_resources", labels);
         let began = Instant::now();
@@ -131,7 +131,7 @@ impl Ours {
         }
     }
 
-    /// What became of all slots, once the equation of the ledger holds.
+    /// Returns the coverage ledger, after verifying that it balances.
     pub(super) async fn ledger(&self) -> Result<oracle::Ledger> {
         oracle::adds_up(&self.client().coverage(None).await?)
     }
@@ -155,16 +155,16 @@ fn spawn(tracer: &[String], binary: &Path, directory: &TempDir) -> Result<Proces
     Process::start("bellwether", &mut command, &directory.path().join("node.log"))
 }
 
-/// Metrics in the text format of OpenMetrics.
+/// Metrics in OpenMetrics text format.
 pub(super) struct Metrics(String);
 
 impl Metrics {
-    /// The sum of a metric over all label sets that contain `labels`; 0 where there is none.
+    /// Returns the sum of a metric over all label sets that contain `labels`, or 0 if there are none.
     pub(super) fn sum(&self, name: &str, labels: &str) -> f64 {
         self.samples(name).filter(|(of, _)| of.contains(labels)).map(|(_, value)| value).sum()
     }
 
-    /// The cumulative buckets of a histogram without labels of its own: upper bound and count.
+    /// Returns the cumulative buckets of an unlabelled histogram as (upper bound, count).
     pub(super) fn buckets(&self, name: &str) -> Vec<(f64, f64)> {
         let bound = |labels: &str| {
             let (_, rest) = labels.split_once("le=\"")?;
@@ -189,8 +189,8 @@ impl Metrics {
     }
 }
 
-/// A TCP check of nothing in particular once an hour: a resource that costs memory and no time.
-/// A hundred resources share each value of the label `team`.
+/// Returns a configuration of `count` resources with an hourly TCP check, which cost memory but almost no CPU. Each
+/// value of the label `team` is shared by 100 resources.
 pub(super) fn synthetic(count: usize, address: &str) -> Config {
     (0..count).fold(Config::new().timing("1h", "3s"), |config, n| {
         config.resource(serde_json::json!({
@@ -205,7 +205,7 @@ pub(super) fn name(n: usize) -> String {
     format!("s{n:06}")
 }
 
-/// The field of a line of the log, where it has it.
+/// Returns a field of a JSON log line, if present.
 pub(super) fn field(line: &str, name: &str) -> Option<Value> {
     let line: Value = serde_json::from_str(line).ok()?;
     line.get(name).cloned()

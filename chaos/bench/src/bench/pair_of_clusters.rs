@@ -1,4 +1,4 @@
-//! The peer's cluster, with certificates of the same kind as ours.
+//! Starts the peer's cluster with the same kind of certificates as Bellwether's.
 
 use std::path::Path;
 
@@ -10,7 +10,7 @@ use crate::{
     plan::Plan,
 };
 
-/// Three fresh members.
+/// Starts three fresh etcd members.
 pub(super) async fn etcd(plan: &Plan, program: &Path) -> Result<Cluster> {
     Cluster::start(plan, program, certificates(plan, &[HOST])?).await
 }

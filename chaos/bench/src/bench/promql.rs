@@ -1,5 +1,6 @@
-//! 3 and 7: a day of 20,000 series, what it takes on disk, and twelve queries over it under ingest; beside Prometheus and
-//! VictoriaMetrics. They are one benchmark because loading the day takes most of the time.
+//! Benchmarks 3 and 7: disk usage of one day of 20,000 series, and the latency of twelve queries over it during
+//! ingestion, compared with Prometheus and VictoriaMetrics. They run together because loading the data takes most of
+//! the time.
 
 use std::{fs, time::Instant};
 
@@ -25,15 +26,16 @@ use crate::{
 pub(super) const BENCH: Bench = Bench {
     number: 3,
     name: "promql",
-    about: "with 7: bytes a sample for a day of 20,000 series, and 12 queries under ingest; beside Prometheus and VictoriaMetrics",
+    about: "with 7: bytes per sample for a day of 20,000 series, and 12 queries during ingestion; vs. Prometheus and \
+     VictoriaMetrics",
     run: |plan| run(plan).boxed_local(),
 };
 
 const HOUR: i64 = 3_600_000;
-/// Samples a second while queries run.
+/// Samples per second ingested while the queries run.
 const MEANWHILE: usize = 20_000;
 
-/// Each with the hours that it draws; none for an instant query.
+/// Each query with its range in hours; 0 for an instant query.
 const QUERIES: [(&str, i64); 12] = [
     ("node_load1", 0),
     ("count by (job) (node_cpu_seconds_total)", 0),
@@ -55,7 +57,7 @@ const QUERIES: [(&str, i64); 12] = [
     ("max_over_time(sum by (zone) (rate(node_network_transmit_bytes_total[5m]))[1h:1m])", 24),
 ];
 
-/// The milliseconds until the whole answer is there, and the answer.
+/// Runs a query. Returns the milliseconds until the complete response was read, and the response.
 async fn ask(api: &Api, (query, hours): (&str, i64), end: i64) -> Result<(f64, String)> {
     let [start, end, step] = [end - hours * HOUR, end, hours * HOUR / 240].map(seconds);
     let began = Instant::now();
@@ -72,7 +74,7 @@ async fn ask(api: &Api, (query, hours): (&str, i64), end: i64) -> Result<(f64, S
     Ok((began.elapsed().as_secs_f64() * 1_000.0, answer.success()?.text))
 }
 
-/// The median of three, for each query.
+/// Returns the median latency of three runs of each query.
 async fn all(api: &Api, end: i64) -> Result<Vec<f64>> {
     let mut medians = Vec::new();
     for query in QUERIES {
@@ -86,14 +88,14 @@ async fn all(api: &Api, end: i64) -> Result<Vec<f64>> {
     Ok(medians)
 }
 
-/// Of its blocks; its head has none yet.
+/// Returns the bytes per sample in Prometheus's blocks. The head is not counted.
 fn bytes_a_sample(prometheus: &Prometheus) -> Result<f64> {
     let (mut bytes, mut samples) = (0, 0.0);
     for block in fs::read_dir(prometheus.data())?.flatten().map(|entry| entry.path()) {
         if let Ok(about) = fs::read(block.join("meta.json")) {
             samples += serde_json::from_slice::<Value>(&about)?["stats"]["numSamples"]
                 .as_f64()
-                .context("no count")?;
+                .context("meta.json has no numSamples")?;
             bytes += bytes_below(&block);
         }
     }
@@ -105,7 +107,7 @@ async fn run(plan: &Plan) -> Result<Outcome> {
     let (prometheus, victoria) = (stores::prometheus().await?, Victoria::start(plan).await?);
     let apis = [Api::at(&node.address()), prometheus.api.clone(), victoria.api.clone()];
     let hosts = if plan.quick { 20 } else { 200 };
-    // What is sent while queries run needs room before now.
+    // Start early enough that the samples sent during the queries are still in the past.
     let mut fleet = Fleet::new(hosts, now() - 30 * HOUR);
     for half_hour in 0..48 {
         plan.progress(&format!("3 promql: loading hour {} of 24", half_hour / 2 + 1));
@@ -116,7 +118,7 @@ async fn run(plan: &Plan) -> Result<Outcome> {
     apis[0].ask("admin/tsdb/compact", &[]).await?.success()?;
     let stored = apis[0].get("status/tsdb", &[]).await?.json()["data"]["storage"]["diskBytes"]
         .as_f64()
-        .context("no size")?;
+        .context("the TSDB status has no diskBytes")?;
     let sizes = [
         stored / samples,
         victoria.merged_bytes().await? as f64 / samples,
@@ -155,28 +157,30 @@ fn outcome([ours, victoria, prometheus]: [f64; 3], took: &[Vec<Vec<f64>>; 3]) ->
         .map(|(one, other)| one.iter().zip(other).map(|(one, other)| one.min(*other)).collect())
         .collect();
     let size = |peer: &str, theirs: f64| {
-        Row::new(format!("a day, beside {peer}"), "bytes a sample")
+        Row::new(format!("one day, vs. {peer}"), "bytes per sample")
             .samples(vec![ours], vec![theirs])
     };
     let time = |peer: &str, theirs: &[Vec<f64>]| {
-        Row::new(format!("12 queries, beside {peer}"), "geometric mean, ms")
+        Row::new(format!("12 queries, vs. {peer}"), "geometric mean, ms")
             .samples(means(&took[0]), means(theirs))
     };
     let mut rows = vec![
         size("VictoriaMetrics", victoria).target(Target::RatioAtMost(0.9)),
         size("Prometheus", prometheus),
-        time("the better for each", &best).target(Target::RatioAtMost(0.7)),
+        time("the faster peer per query", &best).target(Target::RatioAtMost(0.7)),
         time("Prometheus", &took[1]),
         time("VictoriaMetrics", &took[2]),
     ];
     rows.extend(QUERIES.iter().enumerate().map(|(place, (query, hours))| {
         let of = |side: &[Vec<f64>]| side.iter().map(|medians| medians[place]).collect();
-        Row::new(format!("{query:.36} {hours}h"), "ms, beside the better")
+        Row::new(format!("{query:.36} {hours}h"), "ms, vs. the faster peer")
             .samples(of(&took[0]), of(&best))
     }));
     let notes = vec![
-        "made-up hosts: 46 of their 100 series are constant; sizes include the index, and are taken once, after merging".to_owned(),
-        "the twelve answers equal those of Prometheus; VictoriaMetrics computes rates otherwise, and runs without its cache of results".to_owned(),
+        "synthetic hosts: 46 of their 100 series are constant; sizes include the index and are measured once, \
+         after compaction".to_owned(),
+        "the twelve results equal those of Prometheus; VictoriaMetrics computes rates differently, and runs with \
+         its result cache disabled".to_owned(),
     ];
     Outcome { rows, notes, ..Outcome::default() }
 }

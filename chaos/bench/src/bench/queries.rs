@@ -1,8 +1,7 @@
-//! 6: reading one of 100,000 resources and a filtered page of them, beside etcd's range.
+//! Benchmark 6: reading one of 100,000 resources, and a filtered page of them, compared with etcd's range.
 //!
-//! Both sides hold as many keys, with values of the size that ours answers. A closed loop of 64
-//! connections shows what they can do; an open loop at a rate that both keep up with shows how
-//! long an answer takes.
+//! Both sides hold the same number of keys, and etcd's values have the size of Bellwether's response. A closed loop of
+//! 64 connections measures throughput. An open loop, at a rate that both sides sustain, measures latency.
 
 mod clients;
 mod table;
@@ -32,7 +31,7 @@ use clients::{EtcdReader, OurReader, Question};
 pub(super) const BENCH: Bench = Bench {
     number: 6,
     name: "queries",
-    about: "100,000 resources: get by id and a filtered list at 64 connections; beside etcd range",
+    about: "100,000 resources: get by id and a filtered list at 64 connections; vs. etcd range",
     run: |plan| run(plan).boxed_local(),
 };
 
@@ -41,14 +40,14 @@ const CONNECTIONS: usize = 64;
 const WARM: Duration = Duration::from_millis(500);
 const SPAN: Duration = Duration::from_secs(3);
 
-/// What ours is asked over. etcd knows gRPC alone.
+/// Protocol used for Bellwether. etcd always uses gRPC.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Wire {
     Rest,
     Grpc,
 }
 
-/// One kind of question, how fresh its answer must be, and over what it is asked.
+/// One workload: the kind of read, its consistency and its protocol.
 #[derive(Debug, Clone, Copy)]
 struct Cell {
     question: Question,
@@ -65,7 +64,7 @@ const CELLS: [Cell; 6] = [
     Cell { question: Question::List, stale: false, wire: Wire::Grpc },
 ];
 
-/// What one side did in one cell of one pair.
+/// Results of one side for one workload in one pair.
 #[derive(Debug, Clone, Copy)]
 struct Figures {
     rate: f64,
@@ -75,7 +74,7 @@ struct Figures {
     per_cpu_second: f64,
 }
 
-/// By cell, then by pair.
+/// Results by workload, then by pair.
 type Samples = Vec<Vec<Figures>>;
 
 async fn run(plan: &Plan) -> Result<Outcome> {
@@ -132,21 +131,21 @@ async fn fill(plan: &Plan, program: &Path, keys: usize, value: usize) -> Result<
     Ok(etcd)
 }
 
-/// Both servers, which stay up for the whole of it: at rest they cost next to nothing.
+/// Both servers. They stay up for the whole benchmark, because their idle cost is negligible.
 struct Sides {
     ours: Ours,
-    /// Where ours serves gRPC.
+    /// Bellwether's gRPC URL.
     grpc: String,
     peer: Option<Etcd>,
     resources: usize,
 }
 
 impl Sides {
-    /// Half of what the slower side can do: the rates of the open loops, by cell.
+    /// Returns the open-loop rate for each workload: half the throughput of the slower side.
     async fn calibrate(&self, plan: &Plan) -> Result<[f64; CELLS.len()]> {
         let mut rates = [0.0; CELLS.len()];
         for (cell, rate) in CELLS.into_iter().zip(&mut rates) {
-            plan.progress(&format!("6 queries: finding the rate of {cell:?}"));
+            plan.progress(&format!("6 queries: calibrating the rate of {cell:?}"));
             *rate = closed(plan, self.our_readers(cell).await?).await?.rate() / 2.0;
             if self.peer.is_some() {
                 let peer = closed(plan, self.peer_readers(cell)?).await?.rate() / 2.0;
@@ -206,7 +205,7 @@ async fn figures<C: Client>(
         closed_p99_ms: closed.quantile_ms(0.99),
         open_p99_ms: open.quantile_ms(0.99),
         kept_up: open.kept_up,
-        // The processor's time includes the warm-up, in which the same is done.
+        // The CPU time includes the warm-up, which runs the same workload.
         per_cpu_second: closed.rate() * whole.as_secs_f64() / cpu,
     })
 }

@@ -1,7 +1,7 @@
-//! 10: kill -9 and restart with 100,000 resources.
+//! Benchmark 10: kill -9 and restart with 100,000 resources.
 //!
-//! Two moments count, from the start of the process: the first linearizable read over all shards
-//! is answered, and every resource is scheduled. The phases before them come from the node's log.
+//! Measures the time from process start until the first linearizable read across all shards succeeds, and until every
+//! resource is scheduled. The earlier phases are taken from the node's log.
 
 use std::time::{Duration, Instant};
 
@@ -30,11 +30,11 @@ pub(super) const BENCH: Bench = Bench {
 
 const RESOURCES: usize = 100_000;
 const LIMIT: Duration = Duration::from_secs(60);
-/// Between two looks: what a moment is told too late at most.
+/// Poll interval, and so the maximum overstatement of a time.
 const LOOK: Duration = Duration::from_millis(10);
-/// Between two rounds, so that each kill meets a node at rest.
+/// Pause between rounds, so that the node is idle when it is killed.
 const REST: Duration = Duration::from_secs(5);
-/// Needs all shards, and little of each.
+/// A read that touches every shard but little data.
 const READ: &str =
     "/api/v1/infrastructure/resources?limit=1&labels=team%3Dt0&consistency=linearizable";
 
@@ -55,7 +55,7 @@ async fn run(plan: &Plan) -> Result<Outcome> {
     Ok(outcome(resources, &rounds))
 }
 
-/// Seconds from the start of the process.
+/// Timings of one restart, in seconds from process start.
 struct Round {
     read: f64,
     scheduled: f64,
@@ -76,30 +76,30 @@ async fn first_read(address: &str, began: Instant) -> Result<Duration> {
     loop {
         let answered = async { Connection::open(address).await?.get(READ).await.map(<[u8]>::len) };
         if let Ok(Ok(length)) = tokio::time::timeout(LIMIT, answered).await {
-            ensure!(length > 2, "the first read finds no resource");
+            ensure!(length > 2, "the first read returned no resource");
             return Ok(began.elapsed());
         }
-        ensure!(began.elapsed() < LIMIT, "no read is answered within {LIMIT:?}");
+        ensure!(began.elapsed() < LIMIT, "no read succeeded within {LIMIT:?}");
         tokio::time::sleep(LOOK).await;
     }
 }
 
 async fn all_scheduled(node: &Ours, resources: usize, began: Instant) -> Result<Duration> {
     while scheduled(&node.log()) < resources {
-        ensure!(began.elapsed() < LIMIT, "not all are scheduled within {LIMIT:?}");
+        ensure!(began.elapsed() < LIMIT, "not all resources were scheduled within {LIMIT:?}");
         tokio::time::sleep(LOOK).await;
     }
     Ok(began.elapsed())
 }
 
-/// Each shard says once how many resources it monitors, when all of them are scheduled.
+/// Returns the number of scheduled resources. Each shard logs its count once, when all of its resources are scheduled.
 fn scheduled(log: &str) -> usize {
     let monitoring = log.lines().filter(|line| line.contains("\"monitoring\""));
     let counts = monitoring.filter_map(|line| field(line, "resources")?.as_u64());
     counts.map(|count| usize::try_from(count).unwrap_or(0)).sum()
 }
 
-/// When the node said so, in seconds from its start; none where it said nothing.
+/// Times of the startup log messages, in seconds from process start; `None` if not logged.
 #[derive(Debug, Clone, Copy, PartialEq)]
 struct Phases {
     loaded: Option<f64>,
@@ -135,8 +135,10 @@ fn outcome(resources: usize, rounds: &[Round]) -> Outcome {
         row("s: the API listens", each(&|r| r.phases.ready)),
     ];
     let notes = [
-        "from the start of the process after kill -9, with the page cache warm; what the kernel takes to free the memory of the killed one comes before",
-        "the read is a filtered list of limit 1, which asks all shards; the resources are declared by the configuration file, whose reading is within the figure",
+        "measured from process start after kill -9, with a warm page cache; the time for the kernel to free the \
+         killed process's memory is excluded",
+        "the read is a filtered list with limit 1, which queries all shards; the resources are declared in the \
+         configuration file, whose parsing is included",
         "scheduled: every shard has started its actors and armed its timers",
     ];
     let phases: Vec<_> = rounds

@@ -1,4 +1,5 @@
-//! 16: 1,000 rules over 20,000 series, by what each server says that their evaluation takes; beside Prometheus.
+//! Benchmark 16: evaluation time of 1,000 rules over 20,000 series, as each server reports it, compared with
+//! Prometheus.
 
 use std::time::Duration;
 
@@ -24,7 +25,7 @@ use crate::{
 pub(super) const BENCH: Bench = Bench {
     number: 16,
     name: "rules",
-    about: "the evaluation of 1,000 rules over 20,000 series; beside Prometheus",
+    about: "the evaluation of 1,000 rules over 20,000 series; vs. Prometheus",
     run: |plan| run(plan).boxed_local(),
 };
 
@@ -55,14 +56,14 @@ fn rules() -> Value {
     json!({"groups": [{"name": "all", "interval": "10s", "rules": (0..1_000).map(rule).collect::<Value>()}]})
 }
 
-/// The milliseconds of the next evaluation, in which 200 alerts fire.
+/// Waits for the next evaluation in which 200 alerts fire, and returns its duration in milliseconds.
 async fn next(api: &Api) -> Result<f64> {
     let group = async || {
         anyhow::Ok(api.get("rules", &[]).await?.success()?.json()["data"]["groups"][0].take())
     };
     let former = group().await?["lastEvaluation"].take();
     eventually("the rules are evaluated", Duration::from_secs(120), async || {
-        // Asking takes a processor, too.
+        // Poll rarely, because polling also uses CPU.
         tokio::time::sleep(Duration::from_secs(3)).await;
         let found = group().await?;
         let rules = || found["rules"].as_array().into_iter().flatten();
@@ -72,7 +73,7 @@ async fn next(api: &Api) -> Result<f64> {
         );
         ensure!(
             rules().filter(|rule| rule["state"] == "firing").count() == 200,
-            "others fire than should"
+            "expected 200 firing rules"
         );
         Ok(found["evaluationTime"].as_f64().unwrap_or(f64::NAN) * 1_000.0)
     })
@@ -110,10 +111,10 @@ async fn run(plan: &Plan) -> Result<Outcome> {
     }
     let [ours, theirs] = took;
     let notes = vec![
-        "200 rules record, and 200 of the 800 that alert fire; each server runs alone".to_owned(),
+        "200 recording rules and 800 alerting rules, of which 200 fire; each server runs alone".to_owned(),
     ];
     Ok(Outcome {
-        rows: vec![Row::new("1,000 rules, beside Prometheus", "ms for all").samples(ours, theirs)],
+        rows: vec![Row::new("1,000 rules, vs. Prometheus", "ms per group evaluation").samples(ours, theirs)],
         notes,
         ..Outcome::default()
     })

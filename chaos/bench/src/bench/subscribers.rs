@@ -1,7 +1,7 @@
-//! 8: many watches over three nodes, some of whose clients have stopped reading; beside etcd.
+//! Benchmark 8: many watches on three nodes, some with clients that have stopped reading, compared with etcd.
 //!
-//! Changes are due in an open loop. The clock of each starts when it is due and stops when a
-//! client has read it, so that its commit is within the figure on both sides.
+//! Changes are scheduled in an open loop. Latency runs from a change's scheduled time until a client has read it, so it
+//! includes the commit on both sides.
 
 mod changes;
 mod messages;
@@ -32,36 +32,35 @@ use changes::{Changes, Reader};
 pub(super) const BENCH: Bench = Bench {
     number: 8,
     name: "watchers",
-    about: "1,000 watches over three nodes, 100 changes/s, 1 % stalled; beside etcd watch",
+    about: "1,000 watches on three nodes, 100 changes/s, 1 % stalled; vs. etcd watch",
     run: |plan| run(plan).boxed_local(),
 };
 
-/// The number that is asked for comes last; fewer show what a machine can do that has not the
-/// processors for it.
+/// Numbers of watches. The target comes last; the smaller number is for machines with too few CPUs for it.
 const WATCHERS: [usize; 2] = [200, 1_000];
-/// One of so many has stopped reading.
+/// One in this many watchers has stopped reading.
 const STALLED: usize = 100;
 const CHANGES_A_SECOND: u32 = 100;
 const WARM: Duration = Duration::from_secs(3);
 const SPAN: Duration = Duration::from_secs(10);
-/// After the last change: whoever has not got it by then has lost it.
+/// Time limit after the last change. A change not received by then counts as lost.
 const DRAIN: Duration = Duration::from_secs(60);
-/// A side that is further behind at the end did not keep up.
+/// A side that lags more than this at the end did not keep up.
 const BEHIND: Duration = Duration::from_secs(2);
 const LOOK: Duration = Duration::from_millis(50);
 
-/// What one side did in one pair.
+/// Results of one side in one pair.
 #[derive(Debug, Clone, Copy)]
 struct Figures {
     p50_ms: f64,
     p99_ms: f64,
     deliveries_per_second: f64,
     cpu_micros_per_delivery: f64,
-    /// From the end of the span until everybody had what was made in it.
+    /// Time from the end of the measurement window until every reader had all its changes.
     behind: Duration,
 }
 
-/// What ours is watched over. etcd knows gRPC alone.
+/// Protocol used for Bellwether's watches. etcd always uses gRPC.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 enum Wire {
     #[default]
@@ -69,14 +68,14 @@ enum Wire {
     Grpc,
 }
 
-/// What was measured with so many watches, pair by pair.
+/// Results for one number of watches, for each pair.
 #[derive(Debug, Default)]
 struct Size {
     watchers: usize,
     wire: Wire,
     ours: Vec<Figures>,
     peers: Vec<Figures>,
-    /// What went wrong: then there are no figures of this size.
+    /// The error that invalidated the results for this size, if any.
     failed: Option<String>,
 }
 
@@ -180,7 +179,7 @@ fn is_stalled(watcher: usize) -> bool {
     watcher.is_multiple_of(STALLED)
 }
 
-/// Lets the readers read while changes are made, and tells how late they had them.
+/// Runs the readers while changes are made, and measures delivery latency.
 async fn measure<R: Reader>(
     plan: &Plan,
     readers: Vec<R>,
@@ -197,7 +196,7 @@ async fn measure<R: Reader>(
     let (first, used, began) = (changes.made(), cpu()?, Instant::now());
     tokio::time::sleep(plan.span(SPAN)).await;
     let (last, used, span) = (changes.made(), cpu()? - used, began.elapsed());
-    changes.end().await.context("a change was not made")?;
+    changes.end().await.context("a change failed")?;
     changes::until_all_have(&books, last, DRAIN, LOOK).await?;
     let behind = began.elapsed() - span;
     if let Some(ended) = reading.try_join_next() {
@@ -208,7 +207,7 @@ async fn measure<R: Reader>(
         changes::locked(book).of(first..last).for_each(|time| times.record(time));
     }
     let expected = (last - first) as u64 * count as u64;
-    ensure!(times.count() == expected, "{} of {expected} deliveries came", times.count());
+    ensure!(times.count() == expected, "{} of {expected} deliveries arrived", times.count());
     #[expect(clippy::cast_precision_loss, reason = "counts are far below 2^53")]
     let deliveries = expected as f64;
     Ok(Figures {

@@ -1,5 +1,5 @@
-//! Reads a topic as others do: the crate `pulsar`, which is not what the node publishes with, on a
-//! subscription of its own.
+//! An independent consumer of a topic. It has its own subscription and uses the `pulsar` crate, which the node does not
+//! publish with.
 
 use std::{
     collections::BTreeMap,
@@ -17,50 +17,50 @@ use tokio::task::JoinHandle;
 
 use crate::peer::pulsar::Sample;
 
-/// Those that a cluster is founded with by default, and so the partitions of a topic.
+/// Default number of shards of a cluster, and so of partitions of its topic.
 pub(super) const SHARDS: u64 = 16;
-/// Until a node has made its topic.
+/// Time limit for a node to create its topic.
 const MADE: Duration = Duration::from_secs(60);
-/// Messages of a partition that one acknowledgement is for: one for each would cost as much as they.
+/// Messages per cumulative acknowledgement in a partition. Acknowledging each message would cost as much as reading it.
 const ACKNOWLEDGE: u32 = 200;
 const NAMESPACE: &str = "public/default";
 
 type Reader = Consumer<Vec<u8>, TokioExecutor>;
 
-/// A message as it came.
+/// A received message.
 pub(super) struct Arrival {
     message: Message<Vec<u8>>,
     /// When it was read.
     pub(super) at: Instant,
 }
 
-/// A topic that is being read. That ends when this is dropped.
+/// A running consumer. Stops when dropped.
 pub(super) struct Topic {
     reading: JoinHandle<()>,
     fault: Arc<Mutex<Option<String>>>,
 }
 
-/// Its full name.
+/// Returns the fully qualified name of a topic.
 pub(super) fn full(name: &str) -> String {
     format!("persistent://{NAMESPACE}/{name}")
 }
 
-/// The sink that publishes into it, as a node's configuration names it.
+/// Returns the node's sink configuration for a topic.
 pub(super) fn sink(broker: &Broker, name: &str) -> String {
     let (url, admin, topic) = (broker.url(), broker.admin_url(), full(name));
     format!("pulsar: {{ url: \"{url}\", admin_url: \"{admin}\", topic: \"{topic}\" }}")
 }
 
-/// Makes a topic with as many partitions as a node's has.
+/// Creates a topic with as many partitions as a node's topic has.
 pub(super) async fn create(broker: &Broker, name: &str) -> Result<()> {
     let partitions = u32::try_from(SHARDS)?;
     broker.create(&format!("{NAMESPACE}/{name}"), partitions).await
 }
 
-/// Waits until a node has made its topic.
+/// Waits until a node has created its topic.
 pub(super) async fn made(broker: &Broker, name: &str) -> Result<()> {
     let path = format!("{NAMESPACE}/{name}");
-    eventually("the node makes the topic", MADE, || async {
+    eventually("the node creates the topic", MADE, || async {
         let partitions = broker.partitions(&path).await?;
         ensure!(partitions == SHARDS, "it has {partitions} partitions");
         Ok(())
@@ -69,7 +69,7 @@ pub(super) async fn made(broker: &Broker, name: &str) -> Result<()> {
 }
 
 impl Topic {
-    /// Reads a topic from where its subscription is, or from the oldest message on.
+    /// Consumes a topic from the subscription's position, or from the earliest message.
     pub(super) async fn follow(
         broker: &Broker,
         name: &str,
@@ -87,10 +87,11 @@ impl Topic {
     }
 
     /// # Errors
-    /// What was wrong with the topic so far.
+    ///
+    /// Returns the error that stopped the consumer, if any.
     pub(super) fn check(&self) -> Result<()> {
         match self.fault.lock().unwrap_or_else(PoisonError::into_inner).take() {
-            Some(fault) => bail!("the topic: {fault}"),
+            Some(fault) => bail!("the consumer failed: {fault}"),
             None => Ok(()),
         }
     }
@@ -127,7 +128,7 @@ async fn read(mut reader: Reader, mut take: impl FnMut(&Arrival) -> Result<()>) 
 }
 
 impl Arrival {
-    /// A property that every event has.
+    /// Returns a property that every event must have.
     pub(super) fn property(&self, name: &str) -> Result<&str> {
         let properties = &self.message.metadata().properties;
         let found = properties.iter().find(|property| property.key == name);
@@ -139,33 +140,33 @@ impl Arrival {
         &self.message.payload.data
     }
 
-    /// When it was handed to the connection, in milliseconds since 1970 by its sender's clock.
+    /// Returns the publish time by the producer's clock, in Unix milliseconds.
     pub(super) fn sent_ms(&self) -> u64 {
         self.message.metadata().publish_time
     }
 
-    /// When it was due, in microseconds since 1970, where its sender says so.
+    /// Returns the scheduled time that the producer attached, in Unix microseconds.
     pub(super) fn due_us(&self) -> Result<u64> {
-        self.message.metadata().event_time.context("a message without its time")
+        self.message.metadata().event_time.context("a message without an event time")
     }
 
-    /// Where it is in the topic.
+    /// Returns the message id: ledger, entry and partition.
     pub(super) fn place(&self) -> (u64, u64, i32) {
         let id = self.message.message_id();
         (id.ledger_id, id.entry_id, id.partition.unwrap_or_default())
     }
 
-    /// A message of the same size for others to send.
+    /// Returns a message of the same size for the peer to send.
     pub(super) fn sample(&self) -> Sample {
         let metadata = self.message.metadata();
         let own = metadata.properties.iter().map(|p| (p.key.clone(), p.value.clone()));
-        // Other senders choose the partition otherwise: the key goes along as one more property.
+        // The peer partitions differently, so the key becomes an extra property to keep the size equal.
         let key = metadata.partition_key.iter().map(|key| ("key".to_owned(), key.clone()));
         Sample { body: self.body().to_vec(), properties: own.chain(key).collect() }
     }
 }
 
-/// Tells what the clock on the wall shows at a moment.
+/// Converts monotonic instants to wall-clock time.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Clock {
     at: Instant,
@@ -173,12 +174,12 @@ pub(super) struct Clock {
 }
 
 impl Clock {
-    /// As both are now. They may drift apart later, if somebody sets the clock.
+    /// Reads both clocks. They may diverge later if the wall clock is set.
     pub(super) fn now() -> Result<Self> {
         Ok(Self { at: Instant::now(), shown: SystemTime::now().duration_since(UNIX_EPOCH)? })
     }
 
-    /// In microseconds since 1970.
+    /// Converts an instant to Unix microseconds.
     pub(super) fn micros(&self, moment: Instant) -> u64 {
         let later = moment.saturating_duration_since(self.at);
         let earlier = self.at.saturating_duration_since(moment);

@@ -1,8 +1,7 @@
-//! 13: durable writes with one voter, beside one member of etcd, over the same kind of wire.
+//! Benchmark 13: durable writes with one voter, compared with one etcd member, both over gRPC.
 //!
-//! What is written is a `Push`, a client's report for a resource: 256 bytes besides the id, by
-//! the path that the node itself takes, batcher, log, sync and apply included. Ours is served by
-//! a process of its own ([`serve`](mod@serve)), as etcd is.
+//! Each write is a `Push` (a client's report for a resource) of 256 bytes plus the id. It takes the node's real write
+//! path: batcher, log, sync and apply. Like etcd, the server is a separate process ([`serve`](mod@serve)).
 
 pub(super) mod alone;
 mod cells;
@@ -31,7 +30,7 @@ use server::Ours;
 pub(super) const BENCH: Bench = Bench {
     number: 13,
     name: "writes",
-    about: "durable writes of 256 B, 1, 64 and 1,000 clients, 1, 16 and 64 groups; beside etcd",
+    about: "durable writes of 256 B, 1, 64 and 1,000 clients, 1, 16 and 64 groups; vs. etcd",
     run: |plan| run(plan).boxed_local(),
 };
 
@@ -63,7 +62,7 @@ async fn run(plan: &Plan) -> Result<Outcome> {
 }
 
 async fn calibrate(plan: &Plan, program: Option<&PathBuf>) -> Result<Rates> {
-    plan.progress("13 writes: finding the rates of the open loops");
+    plan.progress("13 writes: calibrating the open-loop rates");
     let server = Ours::start(&[], USUAL, plan.directory("ours")?).await?;
     let ours = cells::closed_unary(&server, plan).await?;
     drop(server);

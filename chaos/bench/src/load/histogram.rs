@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
-/// The longest latency that is told apart; longer ones count as this.
+/// Maximum trackable latency. Larger values are clamped to it.
 const LONGEST_MICROS: u64 = 60_000_000;
 
-/// See the module.
+/// An HDR histogram of latencies.
 #[derive(Debug, Clone)]
 pub struct Histogram(hdrhistogram::Histogram<u64>);
 
@@ -16,9 +16,10 @@ impl Default for Histogram {
 }
 
 impl Histogram {
-    /// Without a latency.
+    /// Creates an empty histogram.
     ///
     /// # Panics
+    ///
     /// Never: the bounds are valid.
     #[must_use]
     pub fn new() -> Self {
@@ -26,34 +27,35 @@ impl Histogram {
         Self(inner.expect("the bounds are constant and valid"))
     }
 
-    /// Counts a latency.
+    /// Records a latency.
     pub fn record(&mut self, latency: Duration) {
         let micros = u64::try_from(latency.as_micros()).unwrap_or(LONGEST_MICROS);
         self.0.saturating_record(micros.max(1));
     }
 
-    /// Adds what another one counted.
+    /// Adds the values of another histogram.
     ///
     /// # Panics
-    /// Never: all have the same bounds.
+    ///
+    /// Never: all histograms have the same bounds.
     pub fn merge(&mut self, other: &Self) {
         self.0.add(&other.0).expect("all histograms have the same bounds");
     }
 
-    /// How many were counted.
+    /// Returns the number of recorded values.
     #[must_use]
     pub fn count(&self) -> u64 {
         self.0.len()
     }
 
-    /// The latency below which this share of all lies, 0 to 1; zero where none was counted.
+    /// Returns the latency at a quantile from 0 to 1, or zero if the histogram is empty.
     #[must_use]
     pub fn quantile(&self, quantile: f64) -> Duration {
         Duration::from_micros(self.0.value_at_quantile(quantile))
     }
 }
 
-/// A length of time as milliseconds with fractions.
+/// Converts a duration to fractional milliseconds.
 #[must_use]
 pub fn milliseconds(time: Duration) -> f64 {
     time.as_secs_f64() * 1e3

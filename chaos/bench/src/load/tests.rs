@@ -1,8 +1,8 @@
-//! What a load must show of a server that stalls.
+//! Tests of the load generator, including against a server that stalls.
 
 use super::*;
 
-/// Answers at once, but for one operation that takes long.
+/// A client whose operations complete at once, except for one slow operation.
 struct Stalls {
     done: u32,
     at: u32,
@@ -23,7 +23,7 @@ struct Fails;
 
 impl Client for Fails {
     async fn once(&mut self) -> Result<()> {
-        anyhow::bail!("wrong answer")
+        anyhow::bail!("wrong response")
     }
 }
 
@@ -32,13 +32,13 @@ async fn a_stall_is_charged_to_all_operations_that_it_delayed() {
     let client = Stalls { done: 0, at: 10, pause: Duration::from_millis(200) };
     let pace = Pace::Open(200.0);
     let load = drive(vec![client], pace, Duration::ZERO, Duration::from_millis(500)).await.unwrap();
-    // 40 operations were due during the stall: half of them waited for more than 100 ms, which
-    // is more than the tenth of all operations that begins at the 90th percentile.
+    // 40 operations were due during the stall and half of them waited more than 100 ms. That is more than 10% of all
+    // operations, so it shows in the 90th percentile.
     assert!(load.quantile_ms(0.9) > 100.0, "{}", load.quantile_ms(0.9));
     assert!(load.done > 80, "{}", load.done);
 }
 
-/// Takes as long for each operation as the clock says.
+/// A client whose operations take a fixed time.
 struct Takes(Duration);
 
 impl Client for Takes {
@@ -61,5 +61,5 @@ async fn a_closed_loop_counts_what_began_after_the_warm_up() {
 #[tokio::test]
 async fn one_wrong_answer_fails_the_load() {
     let failed = drive(vec![Fails], Pace::Closed, Duration::ZERO, Duration::from_secs(5)).await;
-    assert_eq!(failed.unwrap_err().to_string(), "wrong answer");
+    assert_eq!(failed.unwrap_err().to_string(), "wrong response");
 }

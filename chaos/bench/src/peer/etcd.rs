@@ -1,4 +1,4 @@
-//! etcd: one member or three, on the disk that is measured, at its defaults.
+//! etcd with one or three members, at its defaults, on the disk under test.
 
 pub mod cluster;
 pub mod watch;
@@ -25,33 +25,36 @@ const START: Duration = Duration::from_secs(30);
 pub struct Etcd {
     /// The process.
     pub process: Process,
-    /// Its program and arguments.
+    /// The binary and its arguments.
     line: Vec<String>,
     url: String,
     data: tempfile::TempDir,
 }
 
-/// Whether etcd is to be had here; builds it once.
+/// Returns the path of the etcd binary, building it on first use.
 ///
 /// # Errors
-/// Why not.
+///
+/// Returns the reason it is unavailable.
 pub async fn available() -> Result<std::path::PathBuf, Missing> {
     component::find("etcd").await
 }
 
 impl Etcd {
-    /// Starts a member with its data in `data` and waits until it answers.
+    /// Starts a member with its data in `data` and waits until it responds.
     ///
     /// # Errors
-    /// Where it cannot be started.
+    ///
+    /// Fails if it cannot be started.
     pub async fn start(program: &Path, data: tempfile::TempDir) -> Result<Self> {
         Self::start_under(&[], program, data).await
     }
 
-    /// The same below a tracer: its command line up to the program.
+    /// Like [`Self::start`], under the command prefix `tracer`.
     ///
     /// # Errors
-    /// Where it cannot be started.
+    ///
+    /// Fails if the member cannot be started.
     pub async fn start_under(
         tracer: &[String],
         program: &Path,
@@ -67,7 +70,7 @@ impl Etcd {
         Ok(etcd)
     }
 
-    /// Starts a member with what `more` adds, and does not wait for it.
+    /// Starts a member with the extra arguments that `more` adds, without waiting for it.
     fn launch(
         tracer: &[String],
         program: &Path,
@@ -85,45 +88,50 @@ impl Etcd {
         Ok(Self { process, line, url, data })
     }
 
-    /// Starts the process again that has ended, below a tracer where its words are given.
+    /// Restarts the exited process, under the command prefix `tracer` if that is not empty.
     ///
     /// # Errors
-    /// Where it cannot be started.
+    ///
+    /// Fails if it cannot be started.
     pub fn restart(&mut self, tracer: &[String]) -> Result<()> {
         self.process = spawn(tracer, &self.line, &self.data)?;
         Ok(())
     }
 
-    /// Waits until it answers.
+    /// Waits until the member responds.
     ///
     /// # Errors
-    /// Where it ends before, or takes too long.
+    ///
+    /// Fails if it exits or the wait times out.
     pub async fn ready(&mut self) -> Result<()> {
         let client = self.client()?;
         let ready = async || get(&mut client.clone(), b"ready", false).await.is_ok();
         self.process.until_ready(START, ready).await.map(drop)
     }
 
-    /// A connection of its own.
+    /// Returns a KV client with a new connection.
     ///
     /// # Errors
-    /// Never for the URLs that this module makes.
+    ///
+    /// Never fails for the URLs that this module generates.
     pub fn client(&self) -> Result<KvClient<Channel>> {
         Ok(KvClient::new(self.connection()?))
     }
 
-    /// A connection of its own for watches.
+    /// Returns a watch client with a new connection.
     ///
     /// # Errors
-    /// Never for the URLs that this module makes.
+    ///
+    /// Never fails for the URLs that this module generates.
     pub fn watcher(&self) -> Result<WatchClient<Channel>> {
         Ok(WatchClient::new(self.connection()?))
     }
 
-    /// What it says of itself and its leader.
+    /// Returns the member's status, including its leader.
     ///
     /// # Errors
-    /// Where it does not answer.
+    ///
+    /// Fails if the member does not respond.
     pub async fn status(&self) -> Result<StatusResponse> {
         Ok(self.maintenance()?.status(StatusRequest {}).await?.into_inner())
     }
@@ -136,21 +144,23 @@ impl Etcd {
         Ok(Endpoint::from_shared(self.url.clone())?.connect_lazy())
     }
 
-    /// How many fsyncs of its log there were, by its own metric.
+    /// Returns the number of WAL fsyncs, from etcd's metrics.
     ///
     /// # Errors
-    /// Where it does not answer.
+    ///
+    /// Fails if the member does not respond.
     pub async fn log_syncs(&self) -> Result<u64> {
         self.count("etcd_disk_wal_fsync_duration_seconds_count").await
     }
 
-    /// One of its own metrics that counts something, over all labels.
+    /// Returns one of etcd's counters, summed over all labels.
     ///
     /// # Errors
-    /// Where it does not answer, or has no such metric.
+    ///
+    /// Fails if the member does not respond or has no such metric.
     pub async fn count(&self, name: &str) -> Result<u64> {
         let text = reqwest::get(format!("{}/metrics", self.url)).await?.text().await?;
-        count(&text, name).with_context(|| format!("etcd shows no {name}"))
+        count(&text, name).with_context(|| format!("etcd has no metric {name}"))
     }
 }
 
@@ -160,7 +170,7 @@ fn spawn(tracer: &[String], line: &[String], data: &tempfile::TempDir) -> Result
     Process::start("etcd", &mut command, &data.path().join("etcd.log"))
 }
 
-#[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "counts are whole")]
+#[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "counters are integers")]
 fn count(metrics: &str, name: &str) -> Option<u64> {
     let values = metrics.lines().filter_map(|line| {
         let rest = line.strip_prefix(name)?;
@@ -170,20 +180,22 @@ fn count(metrics: &str, name: &str) -> Option<u64> {
     values.map(|value| value as u64).reduce(|a, b| a + b)
 }
 
-/// Puts a value and returns the revision that it got.
+/// Puts a value and returns its revision.
 ///
 /// # Errors
-/// What etcd answers.
+///
+/// Returns etcd's error.
 pub async fn put(client: &mut KvClient<Channel>, key: &[u8], value: Vec<u8>) -> Result<i64> {
     let request = PutRequest { key: key.to_vec(), value };
     let reply = client.put(request).await?.into_inner();
-    Ok(reply.header.context("etcd's answer has no header")?.revision)
+    Ok(reply.header.context("etcd's response has no header")?.revision)
 }
 
-/// Reads one key; linearizably, or from the member's own state.
+/// Reads one key, linearizably or, if `serializable`, from the member's local state.
 ///
 /// # Errors
-/// What etcd answers.
+///
+/// Returns etcd's error.
 pub async fn get(
     client: &mut KvClient<Channel>,
     key: &[u8],

@@ -1,7 +1,7 @@
-//! Apache Pulsar's own client for Java as a producer, driven as `pulsar-perf produce` drives it.
+//! Apache Pulsar's official Java client as a producer, driven the same way as by `pulsar-perf produce`.
 //!
-//! The class of `pulsar-perf` lies in a library that the broker does without. `Produce.java` sets what
-//! it sets and sends as it sends; the client below it is the broker's own version.
+//! The broker build does not include the library with `pulsar-perf`. `Produce.java` replicates its settings and send
+//! loop, using the client of the broker's version.
 
 use std::{
     path::Path,
@@ -14,7 +14,7 @@ use serde::Deserialize;
 
 const PROGRAM: &str = include_str!("pulsar/Produce.java");
 
-/// What every message is.
+/// The message to send.
 #[derive(Debug, Clone)]
 pub struct Sample {
     /// Its body.
@@ -23,36 +23,36 @@ pub struct Sample {
     pub properties: Vec<(String, String)>,
 }
 
-/// How hard to send, and for how long.
+/// Rate and duration of the load.
 #[derive(Debug, Clone, Copy)]
 pub struct Drive {
-    /// Messages a second; as many as go where 0.
+    /// Messages per second; 0 means unlimited.
     pub rate: f64,
-    /// What does not count.
+    /// Warm-up, which is not measured.
     pub warm: Duration,
-    /// What does.
+    /// Measurement window.
     pub span: Duration,
 }
 
-/// What the producer says.
+/// The producer's report.
 #[derive(Debug, Clone, Copy, Deserialize)]
 pub struct Produced {
-    /// Messages that were sent, those that do not count included.
+    /// Messages sent, including during the warm-up.
     pub sent: u64,
-    /// Those that the broker acknowledged.
+    /// Messages that the broker acknowledged.
     pub acknowledged: u64,
-    /// The first moment that counts, in microseconds since 1970.
+    /// Start of the measurement window, in Unix microseconds.
     pub begin: u64,
-    /// The moment after the last that counts.
+    /// End of the measurement window (exclusive).
     pub end: u64,
-    /// From due to acknowledged, the median.
+    /// Median latency from the scheduled time to the acknowledgement.
     pub p50_us: u64,
-    /// The same, the 99th percentile.
+    /// 99th percentile of the same latency.
     pub p99_us: u64,
 }
 
 impl Sample {
-    /// Body and properties, in bytes.
+    /// Returns the size of the body and the properties, in bytes.
     #[must_use]
     pub fn bytes(&self) -> usize {
         let properties = self.properties.iter().map(|(key, value)| key.len() + value.len());
@@ -66,10 +66,11 @@ impl Sample {
     }
 }
 
-/// Whether this machine can compile and run the producer.
+/// Checks that this machine can compile and run the producer.
 ///
 /// # Errors
-/// Why not.
+///
+/// Returns the reason it cannot.
 pub fn available() -> Result<()> {
     let modules = Command::new("java").arg("--list-modules").stdin(Stdio::null()).output();
     let modules = modules.context("needs Java: install the package default-jdk-headless")?;
@@ -78,10 +79,11 @@ pub fn available() -> Result<()> {
     Ok(())
 }
 
-/// Sends one message again and again to a topic of the broker that `broker` is the program of.
+/// Sends the same message repeatedly to a topic. `broker` is the path of the broker's executable.
 ///
 /// # Errors
-/// Where it cannot be run, or the broker did not keep a message.
+///
+/// Fails if the producer cannot be run or a message is not acknowledged.
 pub async fn produce(
     broker: &Path,
     (url, topic): (&str, &str),
@@ -92,7 +94,7 @@ pub async fn produce(
     sample.write(directory.path())?;
     let program = directory.path().join("Produce.java");
     std::fs::write(&program, PROGRAM)?;
-    let libraries = broker.parent().context("the broker lies nowhere")?.join("lib/*");
+    let libraries = broker.parent().context("the broker's path has no parent directory")?.join("lib/*");
     let mut command = Command::new("java");
     command.args(["-Xmx512m", "-cp"]).arg(libraries).arg(&program).args([url, topic]);
     command.arg(drive.rate.to_string());
@@ -104,7 +106,7 @@ pub async fn produce(
         (String::from_utf8_lossy(&ran.stdout), String::from_utf8_lossy(&ran.stderr));
     ensure!(ran.status.success(), "the producer failed: {errors}");
     let line = out.lines().find(|line| line.starts_with('{'));
-    let produced: Produced = serde_json::from_str(line.context("the producer says nothing")?)?;
-    ensure!(produced.sent == produced.acknowledged, "not all was acknowledged: {produced:?}");
+    let produced: Produced = serde_json::from_str(line.context("the producer printed no report")?)?;
+    ensure!(produced.sent == produced.acknowledged, "not all messages were acknowledged: {produced:?}");
     Ok(produced)
 }

@@ -1,4 +1,4 @@
-//! Prometheus and VictoriaMetrics as stores of samples.
+//! Prometheus and VictoriaMetrics as time series databases.
 
 use std::{fs, path::Path, process::Command, time::Duration};
 
@@ -20,7 +20,7 @@ pub(crate) struct Victoria {
 }
 
 impl Victoria {
-    /// Without its cache of results, which would answer a repeated query without running it.
+    /// Starts VictoriaMetrics with its result cache disabled, so that repeated queries are executed.
     pub(crate) async fn start(plan: &Plan) -> Result<Self> {
         let (directory, address) =
             (plan.directory("victoria-")?, format!("127.0.0.1:{}", free_port()?));
@@ -36,12 +36,12 @@ impl Victoria {
         Ok(Self { api, process, directory })
     }
 
-    /// Has it write out what it holds in memory.
+    /// Flushes the in-memory data to disk.
     pub(crate) async fn flush(&self) -> Result<()> {
         self.api.post("/internal/force_flush", &[], Vec::new()).await?.success().map(drop)
     }
 
-    /// Its samples and its index, once it has merged them.
+    /// Forces a merge and returns the size of the samples and the index.
     pub(crate) async fn merged_bytes(&self) -> Result<u64> {
         self.flush().await?;
         self.api.post("/internal/force_merge", &[], Vec::new()).await?.success()?;
@@ -61,7 +61,7 @@ impl Victoria {
     }
 }
 
-/// The bytes of all files in a directory and below it.
+/// Returns the total size of the files under a directory.
 pub(crate) fn bytes_below(path: &Path) -> u64 {
     match fs::read_dir(path) {
         Ok(entries) => entries.flatten().map(|entry| bytes_below(&entry.path())).sum(),

@@ -1,9 +1,8 @@
-//! One drawing with axes from zero: equal steps are equally far apart, so that linear growth is a
-//! straight line.
+//! One chart with linear axes that start at zero, so that linear growth is a straight line.
 
 use std::fmt::Write;
 
-/// Of one panel, in the SVG's units.
+/// Width of a panel, in SVG units.
 pub(super) const WIDTH: f64 = 440.0;
 pub(super) const HEIGHT: f64 = 300.0;
 
@@ -13,22 +12,22 @@ const TOP: f64 = 36.0;
 const BOTTOM: f64 = 44.0;
 const STEPS: u32 = 5;
 
-/// What is drawn.
+/// The contents of a chart.
 pub(super) struct Panel {
     pub(super) title: &'static str,
     pub(super) unit: &'static str,
-    /// What grows to the right.
+    /// Label of the x axis.
     pub(super) across: &'static str,
-    /// Where to the right, and the value.
+    /// The (x, y) data points.
     pub(super) points: Vec<(f64, f64)>,
-    /// The same of the peer, with its name.
+    /// The peer's name and data points.
     pub(super) beside: Option<(&'static str, Vec<(f64, f64)>)>,
-    /// A bound on the growth above the first point, per step to the right.
+    /// Label and slope of a limit line that starts at the first point.
     pub(super) limit: Option<(&'static str, f64)>,
 }
 
 impl Panel {
-    /// The panel with its left edge at `x`.
+    /// Renders the panel with its left edge at `x`.
     pub(super) fn draw(&self, x: f64) -> String {
         let (widest, highest) = (self.widest(), self.highest());
         let place = |(resources, value): (f64, f64)| {
@@ -45,7 +44,7 @@ impl Panel {
             let end = (widest, first + slope * widest);
             line(&mut svg, &[place((0.0, first)), place(end)], "#b33", "6 4");
             let at = place(end);
-            // Below the line, since what is drawn may lie on it.
+            // Put the label below the line, because the data may lie on it.
             text(&mut svg, (at.0, at.1 + 72.0), "end", name);
         }
         if let Some((name, points)) = &self.beside {
@@ -94,7 +93,7 @@ impl Panel {
     }
 }
 
-/// The next of 1, 2, 2.5, 5, 10 at the value's magnitude.
+/// Rounds up to 1, 1.5, 2, 2.5, 5 or 10 times a power of ten.
 fn round_up(value: f64) -> f64 {
     let magnitude = 10_f64.powf(value.log10().floor());
     let steps = [1.0, 1.5, 2.0, 2.5, 5.0, 10.0].map(|step| step * magnitude);

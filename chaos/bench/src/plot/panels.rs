@@ -1,4 +1,4 @@
-//! What is drawn of the benchmarks of a cluster.
+//! Charts of the cluster benchmarks.
 
 use anyhow::{Context, Result, ensure};
 use serde_json::Value;
@@ -7,32 +7,32 @@ use super::panel::Panel;
 
 const PEER: &str = "etcd";
 
-/// The windows without writes of each kill and each planned transfer, the shortest first.
+/// Plots the write outage of each kill and each planned transfer, shortest first.
 pub(super) fn failover(report: &Value) -> Result<[Panel; 2]> {
     let extra = &report["extra"];
     let panel = |of: &str, title| {
         Ok::<_, anyhow::Error>(Panel {
             title,
             unit: "ms",
-            across: "the shortest first",
+            across: "sorted, shortest first",
             points: sorted(&extra["ours"][of])?,
             beside: sorted(&extra["peer"][of]).ok().map(|points| (PEER, points)),
             limit: None,
         })
     };
-    let kills = panel("kills", "Window without writes, kill -9 of the leader")?;
-    Ok([kills, panel("transfers", "Window without writes, planned transfer")?])
+    let kills = panel("kills", "Write outage, kill -9 of the leader")?;
+    Ok([kills, panel("transfers", "Write outage, planned transfer")?])
 }
 
 fn sorted(windows: &Value) -> Result<Vec<(f64, f64)>> {
-    let windows = windows.as_array().context("the JSON has no windows of benchmark 9")?;
+    let windows = windows.as_array().context("the JSON has no write outages of benchmark 9")?;
     let mut windows: Vec<f64> = windows.iter().filter_map(Value::as_f64).collect();
-    ensure!(!windows.is_empty(), "the JSON has no windows of benchmark 9");
+    ensure!(!windows.is_empty(), "the JSON has no write outages of benchmark 9");
     windows.sort_by(f64::total_cmp);
     Ok((1..).map(f64::from).zip(windows).collect())
 }
 
-/// What idle nodes cost by the number of their shards.
+/// Plots the cost of idle nodes by shard count.
 pub(super) fn idle(report: &Value) -> Result<[Panel; 2]> {
     let points = report["extra"]["points"].as_array().context("no points of benchmark 15")?;
     let panel = |of: &str, title, unit| {
@@ -46,7 +46,7 @@ pub(super) fn idle(report: &Value) -> Result<[Panel; 2]> {
             limit: None,
         }
     };
-    let cpu = panel("cpu_ms", "Processor time of three idle nodes", "ms/s");
+    let cpu = panel("cpu_ms", "CPU time of three idle nodes", "ms/s");
     Ok([cpu, panel("packets", "Packets between three idle nodes", "/s")])
 }
 

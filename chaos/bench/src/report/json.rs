@@ -1,11 +1,11 @@
-//! The report for programs.
+//! Machine-readable report.
 
 use serde_json::{Value, json};
 
 use super::{Report, Row, Target, Verdict, summary};
 use crate::baseline::Baseline;
 
-/// The report as JSON: every sample, so that others can compute their own ratios.
+/// Returns the report as JSON. It includes every sample, so that readers can compute their own ratios.
 #[must_use]
 pub fn to_json(report: &Report) -> Value {
     let mut value = json!({

@@ -1,6 +1,6 @@
-//! Medians and spreads of few samples.
+//! Median and range of small samples.
 
-/// The middle of some samples, and how far they lie apart.
+/// Median and range of a set of samples.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub struct Summary {
     /// The median.
@@ -24,7 +24,7 @@ pub fn median(samples: &[f64]) -> Option<f64> {
     }
 }
 
-/// Median and spread. None without samples.
+/// Returns the median and range, or `None` without samples.
 #[must_use]
 pub fn summary(samples: &[f64]) -> Option<Summary> {
     let median = median(samples)?;

@@ -1,4 +1,4 @@
-//! The table for people.
+//! Human-readable report.
 
 use comfy_table::{ContentArrangement, Table, presets::NOTHING};
 
@@ -7,7 +7,7 @@ use super::{Outcome, Report, Row, Summary, Target, Verdict, summary};
 const HEADINGS: [&str; 8] =
     ["WORKLOAD", "METRIC", "OURS", "PEER", "RATIO", "SPREAD", "TARGET", "VERDICT"];
 
-/// The report as text: a heading, the rows, and what to know beside them.
+/// Renders the report as text: a heading, the rows and the notes.
 #[must_use]
 pub fn render(report: &Report) -> String {
     let mut text = format!("{} {}: {}\n", report.number, report.name, scope(report));
@@ -45,7 +45,7 @@ fn body(outcome: &Outcome) -> String {
 
 fn cells(row: &Row) -> Vec<String> {
     let ratios = summary(&row.ratios());
-    // A figure without a peer has a spread of its own.
+    // Without a peer, show the range of Bellwether's own samples.
     let spread = ratios.or_else(|| summary(&row.ours));
     vec![
         row.workload.clone(),
@@ -85,7 +85,7 @@ fn verdict(verdict: &Verdict) -> String {
     }
 }
 
-/// Three significant digits, and thousands apart where there are more.
+/// Formats a number with three significant digits, or with thousands separators from 1,000 up.
 pub(super) fn number(value: f64) -> String {
     let size = value.abs();
     if size < 1_000.0 {

@@ -1,4 +1,4 @@
-//! The readers of both sides. Each has a connection of its own and checks every answer.
+//! Read clients for both sides. Each has its own connection and validates every response.
 
 use anyhow::{Context, Result, ensure};
 use api::v1::{self, resource_service_client::ResourceServiceClient};
@@ -16,19 +16,19 @@ use crate::{
     wire::etcd::{RangeRequest, kv_client::KvClient},
 };
 
-/// Resources that share a value of the label `team`, and the most of a page.
+/// Page size, and the number of resources that share a value of the label `team`.
 const PAGE: usize = 100;
 
-/// What is asked.
+/// The kind of read.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Question {
     /// One resource by its id.
     Get,
-    /// The hundred of a label.
+    /// The 100 resources with one label value.
     List,
 }
 
-/// Asks our API, over HTTP/1.1 or gRPC.
+/// A client of Bellwether's API, over HTTP/1.1 or gRPC.
 pub(super) struct OurReader {
     connection: Way,
     cell: Cell,
@@ -84,7 +84,7 @@ async fn over_grpc(
             let asked = v1::GetResourceRequest { resource_id: resource_id.clone(), consistency };
             let answer = client.get_resource(asked).await?.into_inner().resource;
             let is_it = answer.is_some_and(|resource| resource.resource_id == resource_id);
-            ensure!(is_it, "the answer is not {resource_id}");
+            ensure!(is_it, "the response is not resource {resource_id}");
         }
         Question::List => {
             let team = random.random_range(0..resources / PAGE);
@@ -100,8 +100,8 @@ async fn over_grpc(
             let rows = client.list_resources(asked).await?.into_inner().resources;
             let first = rows.first().map(|row| row.resource_id.clone());
             let wanted = format!("service:{}", name(team * PAGE));
-            ensure!(first == Some(wanted), "the page is not that of t{team}");
-            ensure!(rows.len() == PAGE, "the page of t{team} is not whole");
+            ensure!(first == Some(wanted), "wrong page for team t{team}");
+            ensure!(rows.len() == PAGE, "incomplete page for team t{team}");
         }
     }
     Ok(())
@@ -120,7 +120,7 @@ async fn over_rest(
             let path = format!("{RESOURCES}/service:{name}?consistency={consistency}");
             let body = connection.get(&path).await?;
             let begins = format!("{{\"resource_id\":\"service:{name}\"");
-            ensure!(body.starts_with(begins.as_bytes()), "the answer is not {name}");
+            ensure!(body.starts_with(begins.as_bytes()), "the response is not resource {name}");
         }
         Question::List => {
             let team = random.random_range(0..resources / PAGE);
@@ -128,9 +128,9 @@ async fn over_rest(
                 format!("{RESOURCES}?labels=team%3Dt{team}&limit={PAGE}&consistency={consistency}");
             let body = connection.get(&path).await?;
             let begins = format!("[{{\"resource_id\":\"service:{}\"", name(team * PAGE));
-            ensure!(body.starts_with(begins.as_bytes()), "the page is not that of t{team}");
+            ensure!(body.starts_with(begins.as_bytes()), "wrong page for team t{team}");
             let last = format!("\"resource_id\":\"service:{}\"", name(team * PAGE + PAGE - 1));
-            ensure!(holds_late(body, last.as_bytes()), "the page of t{team} is not whole");
+            ensure!(holds_late(body, last.as_bytes()), "incomplete page for team t{team}");
         }
     }
     Ok(())
@@ -138,19 +138,19 @@ async fn over_rest(
 
 const RESOURCES: &str = "/api/v1/infrastructure/resources";
 
-/// Looks in the last 2 KiB, where the last row of a page begins.
+/// Returns true if `what` is in the last 2 KiB of the body, where the last row of a page begins.
 fn holds_late(body: &[u8], what: &[u8]) -> bool {
     let late = &body[body.len().saturating_sub(2_048)..];
     late.windows(what.len()).any(|window| window == what)
 }
 
-/// How many bytes our answer for one resource has.
+/// Returns the size in bytes of Bellwether's response for one resource.
 pub(super) async fn value_size(address: &str) -> Result<usize> {
     let mut connection = Connection::open(address).await?;
     Ok(connection.get(&format!("{RESOURCES}/service:{}", name(0))).await?.len())
 }
 
-/// Asks etcd over gRPC.
+/// A gRPC client of etcd.
 pub(super) struct EtcdReader {
     client: KvClient<Channel>,
     cell: Cell,
@@ -186,12 +186,12 @@ impl Client for EtcdReader {
         let first = request.key.clone();
         let answer = self.client.range(request).await?.into_inner();
         let begins = answer.kvs.first().is_some_and(|kv| kv.key == first);
-        ensure!(begins && answer.kvs.len() == count, "etcd's answer is not what was asked for");
+        ensure!(begins && answer.kvs.len() == count, "etcd's response does not match the request");
         Ok(())
     }
 }
 
-/// Puts as many keys as we have resources, with values of the same size.
+/// Loads etcd with one key per resource, with values of the same size.
 pub(super) async fn fill(etcd: &Etcd, keys: usize, value: usize, tasks: usize) -> Result<()> {
     let mut filling = JoinSet::new();
     for task in 0..tasks {
@@ -204,7 +204,7 @@ pub(super) async fn fill(etcd: &Etcd, keys: usize, value: usize, tasks: usize) -
         });
     }
     while let Some(filled) = filling.join_next().await {
-        filled?.context("etcd cannot be filled")?;
+        filled?.context("cannot load keys into etcd")?;
     }
     Ok(())
 }

@@ -1,9 +1,9 @@
-//! Rows from what was measured.
+//! Result rows and notes of benchmark 6.
 
 use super::{CELLS, Cell, Figures, Samples, Wire, clients::Question};
 use crate::report::{Outcome, Row, Target};
 
-/// Everything that was measured.
+/// All results of the benchmark.
 pub(super) struct Measured {
     pub(super) ours: Samples,
     pub(super) peers: Samples,
@@ -13,7 +13,7 @@ pub(super) struct Measured {
     pub(super) missing: Option<String>,
 }
 
-/// A metric, what it takes of the figures, and whether it has a target there.
+/// A metric's name, its accessor, and its target for a workload, if any.
 type Column = (&'static str, fn(&Figures) -> f64, fn(Cell) -> Option<Target>);
 
 const COLUMNS: [Column; 5] = [
@@ -21,7 +21,7 @@ const COLUMNS: [Column; 5] = [
     ("p99 ms, closed", |f| f.closed_p99_ms, |_| None),
     ("p99 ms, open", |f| f.open_p99_ms, |cell| is_get(cell).then_some(Target::RatioAtMost(0.5))),
     ("requests per CPU-second of the server", |f| f.per_cpu_second, |_| None),
-    ("kept up, open", |f| f.kept_up, |_| None),
+    ("completed fraction, open", |f| f.kept_up, |_| None),
 ];
 
 fn is_get(cell: Cell) -> bool {
@@ -62,12 +62,14 @@ fn notes(measured: &Measured) -> Vec<String> {
     let rates = measured.rates.map(|rate| format!("{rate:.0}")).join(", ");
     vec![
         format!(
-            "{} resources; etcd has as many keys with values of {} bytes, our answer's size",
+            "{} resources; etcd has as many keys, with values of {} bytes, the size of our response",
             measured.resources, measured.value
         ),
-        "64 connections on both sides: HTTP/1.1 kept alive and JSON for ours where nothing else is said, gRPC for etcd; the client shares the processors with the server, and ours over HTTP is the lighter one: compare the requests per CPU-second of the servers, too".to_owned(),
-        "our list goes by a label over all shards; etcd's is a range of neighbouring keys".to_owned(),
-        format!("open loops at half of what the slower side reaches, by workload: {rates} a second"),
-        "every answer is checked: the right resource, or the first and the last of the page".to_owned(),
+        "64 connections on both sides: ours uses HTTP/1.1 keep-alive and JSON unless stated, etcd uses gRPC; the \
+         client shares the CPUs with the server and our HTTP client is lighter, so also compare the servers' \
+         requests per CPU-second".to_owned(),
+        "our list filters by a label across all shards; etcd's is a range of adjacent keys".to_owned(),
+        format!("open loops run at half the throughput of the slower side, by workload: {rates} per second"),
+        "every response is validated: the right resource, or the first and last row of the page".to_owned(),
     ]
 }

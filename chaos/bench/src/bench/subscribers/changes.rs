@@ -1,4 +1,4 @@
-//! Changes in an open loop, when each was due, and when a reader had it.
+//! Open-loop workload of changes, with the scheduled time and delivery latency of each.
 
 use std::{
     ops::Range,
@@ -14,22 +14,22 @@ use tokio::task::{JoinHandle, JoinSet};
 
 use super::CHANGES_A_SECOND;
 
-/// Resources, or keys, that are changed in turn.
+/// Number of resources (or etcd keys), which are changed round-robin.
 pub(super) const CHANGED: usize = 100;
 
 /// Makes a change.
 pub(super) trait Writer: Clone + Send + Sync + 'static {
-    /// Makes the change of this number.
+    /// Makes the change with this sequence number.
     fn change(&self, number: usize) -> impl Future<Output = Result<()>> + Send;
 }
 
-/// Reads changes as they come.
+/// Reads changes as they arrive.
 pub(super) trait Reader: Send + 'static {
-    /// The numbers of the changes that came next.
+    /// Waits for more changes and appends their sequence numbers to `numbers`.
     fn next(&mut self, numbers: &mut Vec<usize>) -> impl Future<Output = Result<()>> + Send;
 }
 
-/// Changes that are being made.
+/// The running workload.
 pub(super) struct Changes {
     times: Times,
     made: Arc<AtomicUsize>,
@@ -37,7 +37,7 @@ pub(super) struct Changes {
     stop: Arc<std::sync::atomic::AtomicBool>,
 }
 
-/// When each change is due.
+/// The schedule of the changes.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Times(Instant);
 
@@ -60,15 +60,16 @@ impl Changes {
         self.times
     }
 
-    /// How many were begun: the number of the next one.
+    /// Returns the number of changes started, which is the next sequence number.
     pub(super) fn made(&self) -> usize {
         self.made.load(Ordering::SeqCst)
     }
 
-    /// Makes no more, and waits for those under way.
+    /// Stops the workload and waits for the changes in flight.
     ///
     /// # Errors
-    /// One was not made.
+    ///
+    /// Fails if a change failed.
     pub(super) async fn end(&mut self) -> Result<()> {
         self.stop.store(true, Ordering::SeqCst);
         match self.making.take() {
@@ -109,7 +110,7 @@ async fn make(
     Ok(())
 }
 
-/// How late one reader had each change.
+/// Delivery latency of each change for one reader.
 #[derive(Debug, Default)]
 pub(super) struct Book(Vec<Option<Duration>>);
 
@@ -143,7 +144,7 @@ pub(super) async fn read<R: Reader>(
     }
 }
 
-/// Waits until every reader has every change below `last` that came after its first.
+/// Waits until every reader has received change `last - 1`.
 pub(super) async fn until_all_have(
     books: &[Arc<Mutex<Book>>],
     last: usize,
@@ -157,7 +158,7 @@ pub(super) async fn until_all_have(
         if lacking == 0 {
             return Ok(());
         }
-        ensure!(began.elapsed() < limit, "{lacking} watches lack the last change");
+        ensure!(began.elapsed() < limit, "{lacking} watches are missing the last change");
         tokio::time::sleep(look).await;
     }
 }

@@ -1,7 +1,7 @@
-//! Ours over gRPC: watches on all nodes, several on one connection, as etcd's are.
+//! Bellwether over gRPC: watches on all nodes, multiplexed over shared connections like etcd's.
 //!
-//! What a message says is looked for in its bytes: a thousand full clients would take more of the
-//! shared processors than the servers.
+//! Messages are searched as bytes instead of decoded, because 1,000 full clients would use more of the shared CPUs than
+//! the servers.
 
 use anyhow::{Context, Result};
 use api::v1::{self, WatchKind, resource_service_client::ResourceServiceClient};
@@ -11,11 +11,11 @@ use super::changes::Reader;
 
 /// Connections to each node.
 const EACH: usize = 8;
-/// The key of the measurement that carries a change's number, as an entry of a map on the wire: its
-/// length, itself, and the tag of a double.
+/// Protobuf encoding of the map key of the metric that carries a change's number: its length, the key, and the tag of a
+/// double.
 const NUMBER: &[u8] = b"\x06change\x11";
 
-/// Connections that watches share; those that are stalled have their own.
+/// Connections shared by the watches. Stalled watches have their own.
 pub(super) struct Connections(Vec<Channel>);
 
 impl Connections {

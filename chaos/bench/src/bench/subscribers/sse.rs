@@ -1,6 +1,6 @@
-//! Ours: reports over REST, and server-sent events over bare connections.
+//! Bellwether over HTTP: reports over REST, and server-sent events over raw TCP connections.
 //!
-//! A thousand full clients would take more of the shared processors than the servers.
+//! 1,000 full clients would use more of the shared CPUs than the servers.
 
 use anyhow::{Result, ensure};
 use harness::Client;
@@ -14,7 +14,7 @@ use super::changes::{CHANGED, Reader, Writer};
 
 const READ: usize = 64 * 1024;
 const SYNCED: &[u8] = b"event: synced";
-/// The name of the measurement that carries a change's number, as an event writes it.
+/// JSON key of the metric that carries a change's number.
 const NUMBER: &[u8] = b"\"change\":";
 
 fn id(number: usize) -> String {
@@ -27,7 +27,7 @@ pub(super) fn declarations() -> Vec<(String, Value)> {
     (0..CHANGED).map(|n| (id(n), body(n))).collect()
 }
 
-/// Reports to the nodes in turn. Each changes the health of its resource.
+/// Sends reports to the nodes round-robin. Each report changes the health of its resource.
 #[derive(Clone)]
 pub(super) struct Reports(Vec<Client>);
 
@@ -83,7 +83,7 @@ impl Reader for Watch {
     }
 }
 
-/// The numbers of the events that are whole, and where the rest begins.
+/// Appends the change numbers of all complete events to `numbers`, and returns the offset of the remainder.
 fn take_numbers(bytes: &[u8], numbers: &mut Vec<usize>) -> usize {
     let mut at = 0;
     while let Some(end) = find(&bytes[at..], b"\n\n") {

@@ -1,4 +1,4 @@
-//! etcd: puts at the leader, and watches on all members, several on one connection.
+//! etcd's side: puts on the leader, and watches on all members, multiplexed over shared connections.
 
 use anyhow::{Context, Result};
 use tonic::transport::Channel;
@@ -10,13 +10,13 @@ use crate::{
 };
 
 const PREFIX: &str = "watched:";
-/// About what an event of ours has.
+/// Value size in bytes, about that of a Bellwether event.
 const VALUE: usize = 600;
 /// Connections to each member.
 const EACH: usize = 8;
 
-/// Connections that watches share. One whose client does not read must not be among them: it
-/// would use up the room of the connection for the others.
+/// Connections shared by the watches. A stalled watch must not use them, because it would exhaust the connection's
+/// flow-control window.
 pub(super) struct Connections(Vec<WatchClient<Channel>>);
 
 impl Connections {

@@ -1,4 +1,4 @@
-//! Rows from what was measured.
+//! Result rows and notes of benchmark 8.
 
 use super::{BEHIND, CHANGES_A_SECOND, Figures, STALLED, Size, Wire};
 use crate::report::{Outcome, Row, Target};
@@ -9,15 +9,18 @@ const COLUMNS: [Column; 4] = [
     ("change → client p50 ms", |f| f.p50_ms, None),
     ("change → client p99 ms", |f| f.p99_ms, Some(Target::RatioAtMost(0.5))),
     ("deliveries/s", |f| f.deliveries_per_second, None),
-    ("CPU µs of the servers for each delivery", |f| f.cpu_micros_per_delivery, None),
+    ("server CPU µs per delivery", |f| f.cpu_micros_per_delivery, None),
 ];
 
 pub(super) fn outcome(measured: &[Size], missing: Option<&str>) -> Outcome {
     let rows = measured.iter().flat_map(|size| rows(size, missing)).collect();
     let notes = [
-        "from the moment that a change is due to the moment that a client has read it: its commit is within the figure on both sides",
-        "ours: reports that change a resource's health, at the three nodes in turn, and a bare connection for each watch, or over gRPC watches that share 24 connections; etcd: puts of 600 bytes at its leader, and watches that share 24 connections, those that are stalled apart",
-        "every watch that reads had every change, or the run fails; clients share the processors with the servers",
+        "latency is from a change's scheduled time until a client has read it, so it includes the commit on both \
+         sides",
+        "ours: reports that change a resource's health, sent round-robin to the three nodes, with one raw \
+         connection per SSE watch or 24 connections shared by the gRPC watches; etcd: puts of 600 bytes on its \
+         leader, with 24 connections shared by the watches; stalled watches have their own connections",
+        "the run fails unless every reading watch receives every change; clients share the CPUs with the servers",
     ];
     Outcome { rows, notes: notes.map(str::to_owned).to_vec(), ..Outcome::default() }
 }
@@ -45,7 +48,7 @@ fn rows(size: &Size, missing: Option<&str>) -> Vec<Row> {
     );
     let slow = || too_slow("ours", ours).or_else(|| too_slow("etcd", peers));
     match failed.clone().or_else(slow) {
-        // Times of a side that does not keep up tell how long it ran, and nothing else.
+        // The latencies of a side that does not keep up only reflect the length of the run.
         Some(why) => {
             rows.into_iter().map(|row| row.samples(vec![], vec![]).not_run(&why)).collect()
         }

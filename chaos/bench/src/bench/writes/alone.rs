@@ -1,4 +1,4 @@
-//! `bellwether-bench load-writes`: one workload of ours by itself, for profiles and trials.
+//! `bellwether-bench load-writes`: runs one write workload without the peer, for profiling and experiments.
 
 use std::{io::Write, path::PathBuf, time::Duration};
 
@@ -10,36 +10,37 @@ use super::{
 };
 use crate::{load::Pace, plan::Plan};
 
-/// Which workload.
+/// Workload parameters.
 #[derive(Debug, Clone, clap::Args)]
 pub struct Alone {
-    /// By calls, or by one stream for each client
+    /// Send writes as unary calls, or on one stream per client
     #[arg(long, value_enum, default_value_t = Way::Unary)]
     way: Way,
-    /// How many clients
+    /// Number of clients
     #[arg(long, default_value_t = 1_000)]
     clients: usize,
-    /// How many groups
+    /// Number of Raft groups
     #[arg(long, default_value_t = 16)]
     groups: u32,
-    /// For how long
+    /// Duration in seconds
     #[arg(long, default_value_t = 5)]
     seconds: u64,
-    /// Writes a second that are due; as many as possible where absent
+    /// Writes per second in an open loop [default: as many as possible]
     #[arg(long)]
     rate: Option<f64>,
-    /// Where the data lies
+    /// Directory for the server's data
     #[arg(long, default_value = "target/bench/scratch")]
     scratch: PathBuf,
-    /// A file for the server's process id, once it is ready
+    /// Write the server's process id to this file once it is ready
     #[arg(long)]
     pid_file: Option<PathBuf>,
 }
 
-/// Runs it and prints a line of figures.
+/// Runs the workload and prints one line of results.
 ///
 /// # Errors
-/// Where the server cannot be started, or a write fails.
+///
+/// Fails if the server cannot be started or a write fails.
 pub async fn alone(args: Alone) -> Result<()> {
     let plan = Plan::new(1, false, args.scratch.clone());
     let server = Ours::start(&[], args.groups, plan.directory("ours")?).await?;

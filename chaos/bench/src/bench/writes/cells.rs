@@ -1,4 +1,4 @@
-//! What one side does in one pair: a fresh server, then each workload in turn.
+//! The workloads of one side in one pair: a fresh server, then each workload in turn.
 
 use std::{path::Path, time::Duration};
 
@@ -15,24 +15,24 @@ use crate::{
     plan::Plan,
 };
 
-/// How many clients there are.
+/// Client counts to measure.
 pub(super) const CLIENTS: [usize; 3] = [1, 64, 1_000];
 /// The number of groups that is compared with etcd.
 pub(super) const USUAL: u32 = 16;
-/// All numbers of groups.
+/// Group counts to measure.
 pub(super) const GROUPS: [u32; 3] = [1, USUAL, 64];
 
 const SPAN: Duration = Duration::from_millis(1_200);
 const WARM_UP: Duration = Duration::from_millis(300);
 
-/// By which way a write goes.
+/// How writes are sent.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
 pub(super) enum Way {
-    /// A call for each.
+    /// One call per write.
     Unary,
-    /// A stream for each client.
+    /// One stream per client.
     Streamed,
-    /// A call for each, at a fixed rate.
+    /// One call per write, at a fixed rate.
     Paced,
 }
 
@@ -41,11 +41,11 @@ pub(super) enum Way {
 pub(super) struct Cell {
     pub(super) way: Way,
     pub(super) clients: usize,
-    /// The groups of ours; etcd has one.
+    /// Number of Bellwether's Raft groups. etcd has one.
     pub(super) groups: u32,
 }
 
-/// What was seen.
+/// Results of one workload.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Sample {
     pub(super) writes_per_second: f64,
@@ -58,12 +58,12 @@ pub(super) struct Sample {
 /// All workloads of one side in one pair.
 pub(super) type Cells = Vec<(Cell, Sample)>;
 
-/// The rates of the open loops, by the place in [`CLIENTS`].
+/// Open-loop rates, indexed like [`CLIENTS`].
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Rates(pub(super) [f64; 3]);
 
 impl Rates {
-    /// Half of what the slower side can do.
+    /// Returns half the throughput of the slower side.
     pub(super) fn of(ours: [f64; 3], peer: Option<[f64; 3]>) -> Self {
         let peer = peer.unwrap_or([f64::INFINITY; 3]);
         Self(std::array::from_fn(|n| ours[n].min(peer[n]) / 2.0))
@@ -78,7 +78,7 @@ impl Rates {
     }
 }
 
-/// What ours runs with so many groups: everything at the usual number, less at the others.
+/// Returns the workloads for a group count: all of them for [`USUAL`], a subset otherwise.
 fn workloads(groups: u32) -> Vec<Cell> {
     let cell = |way, clients| Cell { way, clients, groups };
     let mut cells: Vec<Cell> = CLIENTS.map(|n| cell(Way::Unary, n)).into();
@@ -90,7 +90,7 @@ fn workloads(groups: u32) -> Vec<Cell> {
     cells
 }
 
-/// Runs ours with each number of groups.
+/// Runs Bellwether with each group count.
 pub(super) async fn ours(plan: &Plan, rates: &Rates) -> Result<Cells> {
     let mut cells = Cells::new();
     for groups in GROUPS {
@@ -100,12 +100,12 @@ pub(super) async fn ours(plan: &Plan, rates: &Rates) -> Result<Cells> {
     Ok(cells)
 }
 
-/// Runs one member of etcd.
+/// Runs one etcd member.
 pub(super) async fn etcd(plan: &Plan, program: &Path, rates: &Rates) -> Result<Cells> {
     each_of_etcd(&Etcd::start(program, plan.directory("etcd")?).await?, plan, rates).await
 }
 
-/// What servers of ours with so many groups do in each workload.
+/// Runs each workload against Bellwether with `groups` groups.
 pub(super) async fn each_of_ours(
     server: &Ours,
     plan: &Plan,
@@ -119,7 +119,7 @@ pub(super) async fn each_of_ours(
     Ok(cells)
 }
 
-/// What a member of etcd does in each workload: unary only, as it has no stream of writes.
+/// Runs each workload against an etcd member. Unary only, because etcd has no streaming writes.
 pub(super) async fn each_of_etcd(server: &Etcd, plan: &Plan, rates: &Rates) -> Result<Cells> {
     let mut cells = Cells::new();
     for cell in workloads(USUAL).into_iter().filter(|cell| cell.way != Way::Streamed) {
@@ -128,7 +128,7 @@ pub(super) async fn each_of_etcd(server: &Etcd, plan: &Plan, rates: &Rates) -> R
     Ok(cells)
 }
 
-/// What ours can do by calls, by the place in [`CLIENTS`].
+/// Measures Bellwether's closed-loop unary throughput, indexed like [`CLIENTS`].
 pub(super) async fn closed_unary(server: &Ours, plan: &Plan) -> Result<[f64; 3]> {
     let mut found = [0.0; 3];
     for (rate, clients) in found.iter_mut().zip(CLIENTS) {
@@ -138,7 +138,7 @@ pub(super) async fn closed_unary(server: &Ours, plan: &Plan) -> Result<[f64; 3]>
     Ok(found)
 }
 
-/// What a member of etcd can do, by the place in [`CLIENTS`].
+/// Measures an etcd member's closed-loop throughput, indexed like [`CLIENTS`].
 pub(super) async fn closed_etcd(server: &Etcd, plan: &Plan) -> Result<[f64; 3]> {
     let mut found = [0.0; 3];
     for (rate, clients) in found.iter_mut().zip(CLIENTS) {
@@ -148,7 +148,7 @@ pub(super) async fn closed_etcd(server: &Etcd, plan: &Plan) -> Result<[f64; 3]> 
     Ok(found)
 }
 
-/// One workload of ours on a server that runs.
+/// Runs one workload against a running Bellwether server.
 pub(super) async fn of_ours(
     server: &Ours,
     cell: Cell,
@@ -171,7 +171,7 @@ pub(super) async fn of_ours(
     Ok(with_syncs(sample, syncs, span))
 }
 
-/// One workload of etcd on a member that runs.
+/// Runs one workload against a running etcd member.
 pub(super) async fn of_etcd(
     server: &Etcd,
     cell: Cell,
@@ -198,8 +198,8 @@ async fn sample<C: Client>(clients: Vec<C>, pace: Pace, span: Duration) -> Resul
     })
 }
 
-/// Syncs are counted over warm-up and span together.
-#[expect(clippy::cast_precision_loss, reason = "syncs of some seconds are few")]
+/// Adds the sync rate. Syncs are counted over both the warm-up and the measurement window.
+#[expect(clippy::cast_precision_loss, reason = "sync counts are far below 2^53")]
 fn with_syncs(sample: Sample, syncs: u64, span: Duration) -> Sample {
     let seconds = (WARM_UP + span).as_secs_f64();
     Sample { syncs_per_second: syncs as f64 / seconds, ..sample }

@@ -1,4 +1,4 @@
-//! The clients of both sides. All are tonic's, several on one connection, alike on both sides.
+//! Write clients. Both sides use tonic, with several clients per connection.
 
 use anyhow::{Context, Result, ensure};
 use futures_util::stream;
@@ -18,17 +18,17 @@ use crate::{
     },
 };
 
-/// Connections that the clients of a load share, where there are more clients than this.
+/// Maximum number of connections. Additional clients share them.
 pub(super) const CONNECTIONS: usize = 16;
 
-/// One call for each write.
+/// Sends one unary call per write.
 pub(super) struct Unary {
     client: WritesClient<Channel>,
     turn: Turn,
     acknowledged: Acknowledged,
 }
 
-/// One stream for each client, one write of it in flight.
+/// Sends writes on one stream, with one write in flight.
 pub(super) struct Streamed {
     requests: mpsc::Sender<WriteRequest>,
     replies: Streaming<WriteReply>,
@@ -36,15 +36,15 @@ pub(super) struct Streamed {
     acknowledged: Acknowledged,
 }
 
-/// A put of etcd for each write.
+/// Sends one etcd put per write.
 pub(super) struct Put {
     client: KvClient<Channel>,
     turn: Turn,
     acknowledged: Acknowledged,
 }
 
-/// Of each client its connection, which it shares with others, and its turn. `parts` are the
-/// resources by the server that they are written at; clients go to the servers in turn.
+/// Returns a shared connection and a write sequence for each client. `parts` lists the resources that are written to
+/// each server. Clients are assigned to the servers round-robin.
 fn clients<C: Clone>(
     count: usize,
     parts: &[Vec<usize>],
@@ -142,7 +142,7 @@ impl Client for Put {
     }
 }
 
-/// Reads back, linearizably, some of what etcd acknowledged.
+/// Reads back a sample of the puts that etcd acknowledged, linearizably.
 pub(super) async fn check_etcd(server: &Etcd, acknowledged: &Acknowledged) -> Result<()> {
     let mut client = server.client()?;
     for (number, expected) in acknowledged.some(64) {

@@ -1,4 +1,4 @@
-//! What is written: which resources there are, and the bytes of a write.
+//! The data that is written: the set of resources and the payload of a write.
 
 use std::sync::{
     Arc,
@@ -12,12 +12,12 @@ use model::{
 use raft::Push;
 use serde_json::json;
 
-/// Resources, or keys of etcd, that are written to.
+/// Number of resources (or etcd keys) that are written to.
 pub(super) const RESOURCES: usize = 4_096;
-/// Bytes of a write besides its id.
+/// Size of a write in bytes, excluding its id.
 pub(super) const SIZE: usize = 256;
 
-/// All of them by their numbers.
+/// Returns the indexes of all resources.
 pub(super) fn all() -> Vec<usize> {
     (0..RESOURCES).collect()
 }
@@ -27,7 +27,7 @@ pub(super) fn id(number: usize) -> String {
     format!("bench:{number:06}")
 }
 
-/// A push-fed resource that never grows stale.
+/// Returns a push resource that does not go stale during the run.
 pub(super) fn spec(number: usize) -> ResourceSpec {
     const DAY: Millis = Millis::from_secs(86_400);
     ResourceSpec {
@@ -54,8 +54,8 @@ pub(super) fn spec(number: usize) -> ResourceSpec {
     }
 }
 
-/// A report that says the resource is fine, with a text, in postcard's encoding: [`SIZE`] bytes
-/// besides the id. As with etcd's value nothing within it wants to be understood.
+/// Returns a postcard-encoded passing report, padded to [`SIZE`] bytes plus the id. Like etcd's value, the padding is
+/// opaque.
 pub(super) fn push(number: usize, observed_at: i64) -> Vec<u8> {
     let encoded = |padding: usize| {
         let push = Push {
@@ -68,19 +68,19 @@ pub(super) fn push(number: usize, observed_at: i64) -> Vec<u8> {
     };
     let wanted = SIZE + id(number).len();
     let padding = wanted.saturating_sub(encoded(0).len());
-    // A longer text has a longer length before it.
+    // A longer string also has a longer length prefix.
     let excess = encoded(padding).len().saturating_sub(wanted);
     encoded(padding - excess)
 }
 
-/// A value of etcd: the same size, beginning with the same time.
+/// Returns an etcd value of the same size that starts with the timestamp.
 pub(super) fn value(observed_at: i64) -> Vec<u8> {
     let mut value = observed_at.to_be_bytes().to_vec();
     value.resize(SIZE, b'x');
     value
 }
 
-/// The time of the last acknowledged write of each resource: what a read must return.
+/// Timestamp of the last acknowledged write of each resource, which a read must not precede.
 #[derive(Debug, Clone)]
 pub(super) struct Acknowledged(Arc<Vec<AtomicI64>>);
 
@@ -93,14 +93,14 @@ impl Acknowledged {
         self.0[number].store(observed_at, Ordering::Relaxed);
     }
 
-    /// Some resources that were written to, and what they must hold.
+    /// Returns a sample of the written resources, with their acknowledged timestamps.
     pub(super) fn some(&self, most: usize) -> Vec<(usize, i64)> {
         let all = self.0.iter().map(|at| at.load(Ordering::Relaxed)).enumerate();
         all.filter(|(_, at)| *at != 0).take(most).collect()
     }
 }
 
-/// The writes of one client: its own resources in turn, with times that only grow.
+/// The writes of one client: its own resources round-robin, with increasing timestamps.
 #[derive(Debug)]
 pub(super) struct Turn {
     own: Vec<usize>,
@@ -109,14 +109,14 @@ pub(super) struct Turn {
 }
 
 impl Turn {
-    /// Of the client `client` of `clients` that share `resources`.
+    /// Creates the sequence for client number `client` of the `clients` that share `resources`.
     pub(super) fn new(resources: &[usize], client: usize, clients: usize) -> Self {
         let own = resources.iter().copied().skip(client).step_by(clients).take(64).collect();
-        // An hour back: a write must not lie in the future, however fast they follow.
+        // Start an hour in the past, so that timestamps never reach the future at any write rate.
         Self { own, began: wall_millis() - 3_600_000, done: 0 }
     }
 
-    /// The next resource and time.
+    /// Returns the next resource and timestamp.
     pub(super) fn next(&mut self) -> (usize, i64) {
         let number = self.own[self.done % self.own.len()];
         let round = i64::try_from(self.done / self.own.len()).unwrap_or(i64::MAX / 2);

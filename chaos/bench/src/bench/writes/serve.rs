@@ -1,6 +1,6 @@
-//! `bellwether-bench serve-writes`: a node's shards behind plain gRPC, in a process of its own.
+//! `bellwether-bench serve-writes`: a process that serves a node's shards over plain gRPC.
 //!
-//! Invariant: a write is answered only after `raft::Shards` has answered it, durable and applied.
+//! Invariant: a write is acknowledged only after `raft::Shards` reports it durable and applied.
 
 mod peers;
 
@@ -20,27 +20,27 @@ use crate::wire::writes::{
 };
 use peers::{Membership, Network};
 
-/// Writes of one stream that wait for their sync; beyond it the stream is not read.
+/// Maximum writes per stream waiting for their sync. At this limit the stream is not read.
 const STREAM_WINDOW: usize = 256;
-/// Declarations that are proposed together.
+/// Number of declarations proposed concurrently.
 const DECLARE_AT_ONCE: usize = 512;
 
-/// How to serve.
+/// Server options.
 #[derive(Debug, Clone, clap::Args)]
 pub struct Serve {
     /// The data directory
     #[arg(long)]
     pub data_dir: PathBuf,
-    /// How many shards, so groups
+    /// Number of shards (Raft groups)
     #[arg(long)]
     pub groups: u32,
-    /// Where to listen
+    /// Listen address
     #[arg(long)]
     pub listen: SocketAddr,
-    /// How many voters to wait for
+    /// Number of voters to wait for
     #[arg(long, default_value_t = 1)]
     pub voters: usize,
-    /// How it takes part in a cluster of several
+    /// Cluster membership options
     #[command(flatten)]
     pub membership: Membership,
 }
@@ -48,7 +48,8 @@ pub struct Serve {
 /// Opens the shards, declares the resources and serves until SIGTERM.
 ///
 /// # Errors
-/// Where the shards cannot be opened or the address is taken.
+///
+/// Fails if the shards cannot be opened or the address is in use.
 pub async fn serve(args: Serve) -> Result<()> {
     let network = Network::open(&args.membership).await?;
     let alone = options(&args);
@@ -74,7 +75,7 @@ pub async fn serve(args: Serve) -> Result<()> {
 }
 
 fn options(args: &Serve) -> Options {
-    // The node's own way: what cannot be trusted does not go on.
+    // Exit on a fatal storage error, as the real node does.
     let fatal = Arc::new(|_: &str| std::process::exit(1));
     Options::on_disk("bench", args.groups, args.data_dir.clone(), fatal)
 }
@@ -92,7 +93,7 @@ async fn declare(shards: &Shards, number: usize) -> Result<()> {
     let registration = Registration { spec, owner: Owner::Api, precondition: Precondition::None };
     match shards.declare(registration, None).await?.reply {
         Reply::Declared { .. } => Ok(()),
-        other => bail!("declaring {} was answered by {other:?}", layout::id(number)),
+        other => bail!("declaring {} returned {other:?}", layout::id(number)),
     }
 }
 

@@ -1,4 +1,4 @@
-//! Our side as processes: this program again, with `serve-writes`, once or three times.
+//! Bellwether's side: one or three child processes of this binary, running `serve-writes`.
 
 use std::{net::SocketAddr, time::Duration};
 
@@ -21,7 +21,7 @@ use crate::{
 };
 
 const START: Duration = Duration::from_secs(120);
-/// Resources that are read back after a load.
+/// Number of resources that are read back after a workload.
 const READ_BACK: usize = 64;
 
 /// Running servers with fresh data. They are killed when the value is dropped.
@@ -34,7 +34,7 @@ pub(super) struct Ours {
 }
 
 impl Ours {
-    /// Starts one and waits until all groups lead and all resources are declared.
+    /// Starts one server and waits until all groups have a leader and all resources are declared.
     pub(super) async fn start(
         tracer: &[String],
         groups: u32,
@@ -48,7 +48,7 @@ impl Ours {
         Ok(ours)
     }
 
-    /// Starts three that found a cluster, and waits until every group has three voters.
+    /// Starts a cluster of three servers and waits until every group has three voters.
     pub(super) async fn three(plan: &Plan, groups: u32) -> Result<Self> {
         let certificates = certificates(plan, &[&name(0), &name(1), &name(2)])?;
         let from = certificates.path().display().to_string();
@@ -81,7 +81,7 @@ impl Ours {
         self.process.until_ready(START, ready).await.map(drop)
     }
 
-    /// The resources by the server that leads their shards.
+    /// Partitions the resources by the server that leads their shard.
     async fn led(&self, groups: u32) -> Result<Vec<Vec<usize>>> {
         let leaders = self.client(0)?.leaders(LeadersRequest {}).await?.into_inner().nodes;
         let mut parts = Vec::with_capacity(self.urls.len());
@@ -92,23 +92,23 @@ impl Ours {
                 id.is_some_and(|id| leaders[ShardId::of(&id, groups).0 as usize] == node)
             };
             let part: Vec<usize> = all().into_iter().filter(here).collect();
-            ensure!(!part.is_empty(), "node {node} leads nothing");
+            ensure!(!part.is_empty(), "node {node} leads no shard");
             parts.push(part);
         }
         Ok(parts)
     }
 
-    /// A connection of its own to a server.
+    /// Returns a client with a new connection to server `n`.
     pub(super) fn client(&self, n: usize) -> Result<WritesClient<Channel>> {
         Ok(WritesClient::new(Endpoint::from_shared(self.urls[n].clone())?.connect_lazy()))
     }
 
-    /// The resources by the server that they are written at.
+    /// Returns the resources that are written to each server.
     pub(super) fn parts(&self) -> &[Vec<usize>] {
         &self.parts
     }
 
-    /// Of all servers together.
+    /// Returns the counters summed over all servers.
     pub(super) async fn stats(&self) -> Result<StatsReply> {
         let mut sum = StatsReply::default();
         for n in 0..self.urls.len() {
@@ -119,7 +119,7 @@ impl Ours {
         Ok(sum)
     }
 
-    /// Reads back, linearizably, some of what was acknowledged, at the servers in turn.
+    /// Reads back a sample of the acknowledged writes linearizably, using the servers round-robin.
     pub(super) async fn check(&self, acknowledged: &Acknowledged) -> Result<()> {
         for (n, (number, expected)) in acknowledged.some(READ_BACK).into_iter().enumerate() {
             let mut client = self.client(n % self.urls.len())?;
@@ -142,7 +142,7 @@ fn launch(
     more: &[&str],
 ) -> Result<(Process, String)> {
     let address = format!("127.0.0.1:{}", free_port()?);
-    let program = std::env::current_exe().context("this program's own path is unknown")?;
+    let program = std::env::current_exe().context("cannot determine the path of this binary")?;
     let mut command = below(tracer, &program);
     command.arg("serve-writes").arg("--data-dir").arg(data.path().join("node"));
     command.args(["--groups", &groups.to_string(), "--listen", &address]).args(more);

@@ -1,4 +1,4 @@
-//! Counts fsyncs from outside, by strace(1): how many for how many writes, and how many at once.
+//! Counts fsyncs externally with strace(1): their number relative to the writes, and their concurrency.
 
 mod trace;
 
@@ -19,23 +19,23 @@ use crate::{load::Pace, peer::etcd::Etcd, plan::Plan};
 pub(super) use trace::Traced;
 use trace::read;
 
-/// What was counted of each side under the load of 64 clients.
+/// Sync counts of each side under a workload of 64 clients.
 #[derive(Debug, Default)]
 pub(super) struct Counted {
     pub(super) ours: Option<Traced>,
     pub(super) peer: Option<Traced>,
-    /// Why nothing was counted.
+    /// The reason nothing was counted, if any.
     pub(super) missing: Option<String>,
 }
 
-/// A load that is long enough to see hundreds of syncs and does not fill the disk with traces.
+/// Long enough for hundreds of syncs, and short enough that the traces do not fill the disk.
 const SPAN: Duration = Duration::from_secs(2);
 const CELL: Cell = Cell { way: Way::Unary, clients: 64, groups: USUAL };
 
-/// Runs each side once below strace; that slows it down, so its speed is not reported.
+/// Runs each side once under strace. Tracing slows it down, so this run's throughput is not compared.
 pub(super) async fn count(plan: &Plan, etcd: Option<&PathBuf>) -> Result<Counted> {
     if !can_trace() {
-        let missing = Some("strace is missing, or may not trace here".to_owned());
+        let missing = Some("strace is not installed, or ptrace is not permitted".to_owned());
         return Ok(Counted { missing, ..Counted::default() });
     }
     let traces = plan.directory("strace")?;
@@ -71,7 +71,7 @@ async fn peer(plan: &Plan, program: &Path, trace: &Path) -> Result<Traced> {
 
 fn tracer(trace: &Path) -> Vec<String> {
     let calls = "trace=fsync,fdatasync,sync_file_range,msync";
-    // With -D the server is our child and not strace's, so that it is the one to be stopped.
+    // With -D the server is our child instead of strace's, so stopping the child stops the server.
     let mut line: Vec<String> =
         ["strace", "-D", "-f", "-y", "-ttt", "-T", "-e", calls, "-e", "signal=none", "-o"]
             .map(str::to_owned)

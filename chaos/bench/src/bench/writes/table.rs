@@ -1,4 +1,4 @@
-//! From samples to rows: which cell is held against which.
+//! Result rows and notes of benchmark 13, including which workloads are compared.
 
 use super::{
     cells::{CLIENTS, Cell, Cells, GROUPS, Rates, Sample, USUAL, Way},
@@ -8,18 +8,17 @@ use super::{
 };
 use crate::report::{Durability, Outcome, Row, Target};
 
-/// All that was measured.
+/// All results of the benchmark.
 pub(super) struct Measured {
     pub(super) ours: Vec<Cells>,
     pub(super) peers: Vec<Cells>,
     pub(super) counted: Counted,
     pub(super) rates: Rates,
-    /// Why there is no etcd.
+    /// The reason etcd is unavailable, if it is.
     pub(super) missing: Option<String>,
 }
 
-/// What BENCHMARKS.md asks for: ratios to etcd's writes with 1,000 clients, and to its p50 with
-/// one.
+/// Targets from BENCHMARKS.md: ratios to etcd's throughput with 1,000 clients, and to its p50 with one client.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Goals {
     pub(super) unary: f64,
@@ -35,7 +34,7 @@ const P99: (&str, Metric) = ("p99 ms", |s| s.p99_ms);
 const SYNCS: (&str, Metric) = ("log syncs/s", |s| s.syncs_per_second);
 
 impl Measured {
-    /// One metric of one cell, pair by pair.
+    /// Returns one metric of one workload, for each pair.
     fn of(side: &[Cells], cell: Cell, metric: Metric) -> Vec<f64> {
         let sample = |cells: &Cells| {
             cells.iter().find(|(at, _)| *at == cell).map(|(_, sample)| metric(sample))
@@ -43,7 +42,7 @@ impl Measured {
         side.iter().filter_map(sample).collect()
     }
 
-    /// A cell of ours beside the calls of etcd with as many clients.
+    /// Compares a Bellwether workload with etcd's unary calls at the same client count.
     fn beside_etcd(&self, cell: Cell, (name, metric): (&str, Metric)) -> Row {
         let way = if cell.way == Way::Paced { Way::Paced } else { Way::Unary };
         let theirs = Cell { way, groups: USUAL, ..cell };
@@ -55,10 +54,10 @@ impl Measured {
         }
     }
 
-    /// Ours with 64 groups beside ours with 16.
+    /// Compares Bellwether with 64 groups against 16 groups.
     fn beside_usual(&self, cell: Cell) -> Row {
         let usual = Cell { groups: USUAL, ..cell };
-        Row::new(format!("{}; beside {USUAL} groups", self.words(cell)), WRITES.0)
+        Row::new(format!("{}; vs. {USUAL} groups", self.words(cell)), WRITES.0)
             .samples(Self::of(&self.ours, cell, WRITES.1), Self::of(&self.ours, usual, WRITES.1))
     }
 
@@ -112,7 +111,7 @@ pub(super) fn throughput(measured: &Measured, goals: Goals) -> Vec<Row> {
                     (Way::Streamed, 1_000, USUAL) => Some(Target::RatioAtLeast(goals.streamed)),
                     _ => None,
                 };
-                // Not every number of groups is run in every way.
+                // Not every group count is run in every mode.
                 rows.extend((!row.ours.is_empty()).then_some(Row { target, ..row }));
             }
         }
@@ -137,7 +136,7 @@ pub(super) fn latency(measured: &Measured, goals: Goals) -> Vec<Row> {
 
 fn in_flight(counted: &Counted) -> Row {
     let row =
-        Row::new(format!("unary, 64 clients, {USUAL} groups, below strace"), "log syncs at once")
+        Row::new(format!("unary, 64 clients, {USUAL} groups, under strace"), "concurrent log syncs")
             .target(Target::AtMost(1.0));
     match (&counted.ours, &counted.missing) {
         (Some(ours), _) => {
@@ -152,8 +151,8 @@ fn in_flight(counted: &Counted) -> Row {
 fn durability(counted: &Counted) -> Durability {
     let told = |traced: &Option<super::syncs::Traced>, what: &str| match traced {
         Some(t) => format!(
-            "{what}; counted below strace with 64 clients: {} syncs of the log and {} of other \
-             files at {:.0} writes/s, at most {} of the log at once",
+            "{what}; counted under strace with 64 clients: {} syncs of the log and {} of other files at {:.0} \
+             writes/s, at most {} concurrent log syncs",
             t.log_syncs, t.other_syncs, t.writes_per_second, t.log_at_once
         ),
         None => format!("{what}; not counted: {}", counted.missing.as_deref().unwrap_or("not run")),
@@ -173,17 +172,17 @@ fn notes(measured: &Measured) -> Vec<String> {
     notes
 }
 
-/// What is to be known with any number of voters.
+/// Returns the notes that apply to any number of voters.
 pub(super) fn common_notes(measured: &Measured) -> [String; 3] {
     let slowest = measured.ours.iter().chain(&measured.peers).flatten();
     let kept_up = slowest.map(|(_, sample)| sample.kept_up).fold(1.0, f64::min);
     [
         format!(
-            "a write is {SIZE} bytes besides its id, to one of {RESOURCES} resources or keys; a \
-             client has one in flight; up to {CONNECTIONS} connections on both sides"
+            "a write is {SIZE} bytes plus its id, to one of {RESOURCES} resources or keys; each client has one \
+             write in flight; up to {CONNECTIONS} connections on both sides"
         ),
-        "checked: every write got a revision; 64 resources read back linearizably after each load"
+        "verified: every write got a revision; 64 resources were read back linearizably after each workload"
             .to_owned(),
-        format!("open loops kept up with {:.1} % of what was due at the worst", kept_up * 100.0),
+        format!("open loops completed at least {:.1} % of the scheduled writes", kept_up * 100.0),
     ]
 }

@@ -1,7 +1,7 @@
-//! 13 with three voters: the same writes, made durable on a majority of three processes.
+//! Benchmark 13 with three voters: the same writes, made durable on a majority of three processes.
 //!
-//! Peers speak mutual TLS on both sides, clients are in the clear. Clients of ours go to the node
-//! that leads the shards of their resources; those of etcd go to its leader.
+//! On both sides, peers use mutual TLS and clients use plaintext. Bellwether's clients connect to the node that leads
+//! the shards of their resources; etcd's connect to its leader.
 
 use std::path::Path;
 
@@ -24,12 +24,12 @@ use crate::{
 pub(in super::super) const BENCH: Bench = Bench {
     number: 13,
     name: "writes-three",
-    about: "the same with three voters and peers over TLS; beside three members of etcd",
+    about: "the same with three voters and TLS between peers; vs. three etcd members",
     run: |plan| run(plan).boxed_local(),
 };
 
 const GOALS: Goals = Goals { unary: 1.5, streamed: 2.5, one_client: 1.0 };
-/// An open loop that falls behind further measures nothing.
+/// Minimum fraction of scheduled writes that an open loop must complete to be valid.
 const LEAST_KEPT_UP: f64 = 0.9;
 
 async fn run(plan: &Plan) -> Result<Outcome> {
@@ -59,7 +59,7 @@ async fn run(plan: &Plan) -> Result<Outcome> {
 }
 
 async fn calibrate(plan: &Plan, program: Option<&Path>) -> Result<Rates> {
-    plan.progress("13 writes-three: finding the rates of the open loops");
+    plan.progress("13 writes-three: calibrating the open-loop rates");
     let servers = Ours::three(plan, USUAL).await?;
     let ours = cells::closed_unary(&servers, plan).await?;
     drop(servers);
@@ -83,7 +83,7 @@ async fn of_etcd(plan: &Plan, program: &Path, rates: &Rates) -> Result<Cells> {
 fn kept_up(cells: Cells) -> Result<Cells> {
     for (cell, sample) in &cells {
         let share = sample.kept_up;
-        ensure!(share >= LEAST_KEPT_UP, "{cell:?} kept up with {share:.2} of what was due");
+        ensure!(share >= LEAST_KEPT_UP, "{cell:?} completed only {share:.2} of the scheduled writes");
     }
     Ok(cells)
 }
@@ -92,8 +92,10 @@ fn outcome(measured: &Measured) -> Outcome {
     let mut rows = throughput(measured, GOALS);
     rows.extend(latency(measured, GOALS));
     let mut notes = vec![
-        "three processes on one machine and one disk for each side, peers with mutual TLS; log syncs are those of all nodes of ours, and of etcd's leader alone".to_owned(),
-        "ours: leads are spread over the three nodes, and a client writes to the node that leads the shards of its resources; etcd: clients write to its leader".to_owned(),
+        "each side has three processes on one machine and one disk, with mutual TLS between peers; log syncs are \
+         summed over all our nodes, but are only the leader's for etcd".to_owned(),
+        "ours: leaders are balanced over the three nodes, and a client writes to the node that leads the shards \
+         of its resources; etcd: clients write to its leader".to_owned(),
     ];
     notes.extend(common_notes(measured));
     Outcome {

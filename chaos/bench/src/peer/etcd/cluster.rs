@@ -1,4 +1,4 @@
-//! Three members of etcd whose peers speak TLS, as our nodes do; clients are in the clear.
+//! Three etcd members with TLS between peers, like Bellwether's nodes. Clients use plaintext.
 
 use std::{path::Path, time::Duration};
 
@@ -9,33 +9,34 @@ use tokio::time::{Instant, sleep, timeout};
 use super::Etcd;
 use crate::{plan::Plan, ports::free_port, wire::etcd::MoveLeaderRequest};
 
-/// The name in the members' certificate: by it they reach each other.
+/// Host name in the members' certificate, which they use to connect to each other.
 pub const HOST: &str = "localhost";
 
 const MEMBERS: usize = 3;
 const PATIENCE: Duration = Duration::from_secs(30);
-/// How long one member may take to say what it is.
+/// Timeout of a status request to one member.
 const ANSWER: Duration = Duration::from_secs(2);
-/// How long one try to hand its lead over may take.
+/// Timeout of one leadership transfer attempt.
 const HANDED_OVER: Duration = Duration::from_secs(3);
 const LOOK: Duration = Duration::from_millis(20);
 
-/// See the module. All are killed, and their data go, when the value is dropped.
+/// A running cluster. Dropping it kills the members and deletes their data.
 #[derive(Debug)]
 pub struct Cluster {
     /// The members.
     pub members: Vec<Etcd>,
-    /// Where the members listen for each other.
+    /// The members' peer ports.
     pub peer_ports: Vec<u16>,
     _certificates: TempDir,
 }
 
 impl Cluster {
-    /// Starts three members with empty stores and waits until all answer. `certificates` holds
-    /// `ca.pem`, and a certificate and key named [`HOST`].
+    /// Starts three empty members and waits until all respond. `certificates` holds `ca.pem`, and a certificate and key
+    /// named [`HOST`].
     ///
     /// # Errors
-    /// Where they cannot be started.
+    ///
+    /// Fails if a member cannot be started.
     pub async fn start(plan: &Plan, program: &Path, certificates: TempDir) -> Result<Self> {
         let peer_ports: Vec<u16> = (0..MEMBERS).map(|_| free_port()).collect::<Result<_>>()?;
         let mut members = Vec::with_capacity(MEMBERS);
@@ -50,10 +51,11 @@ impl Cluster {
         Ok(Self { members, peer_ports, _certificates: certificates })
     }
 
-    /// The member that leads, by its place, and the term; asks until there is one.
+    /// Waits for a leader and returns its index and term.
     ///
     /// # Errors
-    /// Where nobody leads for a while.
+    ///
+    /// Fails if there is no leader within the timeout.
     pub async fn leader(&self) -> Result<(usize, u64)> {
         let began = Instant::now();
         loop {
@@ -65,12 +67,12 @@ impl Cluster {
         }
     }
 
-    /// The member that leads as far as can be seen now, by its place.
+    /// Returns the index of the current leader, if there is one.
     pub async fn seen_leader(&self) -> Option<usize> {
         self.latest().await.map(|(_, leader)| leader)
     }
 
-    /// Of the members that take themselves for the leader, the one with the latest term.
+    /// Returns the term and index of the member with the highest term among those that claim to be leader.
     async fn latest(&self) -> Option<(u64, usize)> {
         let mut latest = None;
         for (n, member) in self.members.iter().enumerate() {
@@ -84,10 +86,11 @@ impl Cluster {
         latest
     }
 
-    /// Lets the leader hand over to another member; returns which.
+    /// Transfers leadership to another member and returns its index.
     ///
     /// # Errors
-    /// What etcd answers.
+    ///
+    /// Returns etcd's error.
     pub async fn move_leader(&self) -> Result<usize> {
         let (leader, _) = self.leader().await?;
         let next = (leader + 1) % self.members.len();
@@ -95,19 +98,20 @@ impl Cluster {
         Ok(next)
     }
 
-    /// Lets a member lead.
+    /// Transfers leadership to `member`.
     ///
     /// # Errors
-    /// What etcd answers.
+    ///
+    /// Returns etcd's error.
     pub async fn lead_by(&self, member: usize) -> Result<()> {
         let (leader, _) = self.leader().await?;
         self.move_leader_to(leader, member).await
     }
 
-    /// A member that is too far behind is given up after an election time-out, without a word to who has asked.
+    /// Retries the transfer, because etcd silently aborts it after an election timeout if the target is too far behind.
     async fn move_leader_to(&self, leader: usize, next: usize) -> Result<()> {
         let header = self.members[next].status().await?.header;
-        let target_id = header.context("etcd's answer has no header")?.member_id;
+        let target_id = header.context("etcd's response has no header")?.member_id;
         let (mut leader, began) = (leader, Instant::now());
         while leader != next {
             let mut asked = self.members[leader].maintenance()?;
@@ -116,7 +120,7 @@ impl Cluster {
                 Ok(Ok(_)) => return Ok(()),
                 Ok(Err(why)) if began.elapsed() > PATIENCE => return Err(why.into()),
                 Err(_) if began.elapsed() > PATIENCE => {
-                    bail!("etcd has not handed its lead over within {PATIENCE:?}")
+                    bail!("etcd did not transfer leadership within {PATIENCE:?}")
                 }
                 Ok(Err(_)) | Err(_) => {
                     sleep(LOOK).await;
@@ -127,18 +131,20 @@ impl Cluster {
         Ok(())
     }
 
-    /// Processor time of all members so far, in seconds.
+    /// Returns the total CPU time of all members, in seconds.
     ///
     /// # Errors
-    /// Where one has ended.
+    ///
+    /// Fails if a member has exited.
     pub fn cpu_seconds(&self) -> Result<f64> {
         self.members.iter().map(|member| Ok(member.process.cost()?.cpu_seconds)).sum()
     }
 
-    /// The sum of a count over all members.
+    /// Returns a counter summed over all members.
     ///
     /// # Errors
-    /// Where one does not answer.
+    ///
+    /// Fails if a member does not respond.
     pub async fn count(&self, name: &str) -> Result<u64> {
         let mut sum = 0;
         for member in &self.members {

@@ -1,4 +1,4 @@
-//! A watch of etcd on all keys with a prefix.
+//! An etcd watch on a key prefix.
 
 use anyhow::{Context, Result, ensure};
 use futures_util::{StreamExt, stream};
@@ -9,34 +9,36 @@ use crate::wire::etcd::{
     watch_request::RequestUnion,
 };
 
-/// A watch that is open. It ends when this is dropped.
+/// An open watch. Closed when dropped.
 #[derive(Debug)]
 pub struct Watch {
     answers: Streaming<WatchResponse>,
 }
 
 impl Watch {
-    /// Opens it, and waits until etcd says that it is.
+    /// Opens the watch and waits for etcd's confirmation.
     ///
     /// # Errors
-    /// What etcd answers.
+    ///
+    /// Returns etcd's error.
     pub async fn open(mut client: WatchClient<Channel>, prefix: &str) -> Result<Self> {
         let key = prefix.as_bytes().to_vec();
         let range_end = after(&key);
         let create = RequestUnion::CreateRequest(WatchCreateRequest { key, range_end });
         let request = WatchRequest { request_union: Some(create) };
-        // The requests must not end before the answers: etcd would take that for the end.
+        // Keep the request stream open, or etcd closes the watch.
         let requests = stream::once(async move { request }).chain(stream::pending());
         let mut answers = client.watch(requests).await?.into_inner();
         let first = answers.message().await?.context("the watch has ended")?;
-        ensure!(first.created, "etcd has not made the watch");
+        ensure!(first.created, "etcd did not create the watch");
         Ok(Self { answers })
     }
 
-    /// The next events.
+    /// Returns the next events.
     ///
     /// # Errors
-    /// Where the watch ends.
+    ///
+    /// Fails if the watch ends.
     pub async fn next(&mut self) -> Result<Vec<Event>> {
         let answer = self.answers.message().await?.context("the watch has ended")?;
         ensure!(!answer.canceled, "etcd has cancelled the watch");
@@ -44,7 +46,7 @@ impl Watch {
     }
 }
 
-/// The first key that does not begin with the prefix.
+/// Returns the first key after all keys with the prefix.
 fn after(prefix: &[u8]) -> Vec<u8> {
     let mut end = prefix.to_vec();
     if let Some(last) = end.last_mut() {

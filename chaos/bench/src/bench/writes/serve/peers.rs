@@ -1,7 +1,7 @@
-//! One of three servers: the node's own network between them, mutual TLS included.
+//! Clustering for three servers, using the node's real peer transport with mutual TLS.
 //!
-//! The first founds a cluster, the others ask it to let them in, as nodes do; placement makes
-//! every group one of three voters and spreads the leads.
+//! The first server bootstraps the cluster and the others join it, as nodes do. Placement gives every group three
+//! voters and balances the leaders.
 
 use std::{collections::BTreeMap, path::PathBuf, sync::Arc, time::Duration};
 
@@ -14,20 +14,20 @@ use net::{
 use raft::{Acquaintance, Joins, NodeFacts, Options, Shards, placement::Policy};
 use tokio_util::sync::CancellationToken;
 
-/// Between two attempts to join, or to say where this server is.
+/// Interval between attempts to join or to register this server's address.
 const AGAIN: Duration = Duration::from_millis(100);
 const CLUSTER: &str = "bench";
 
-/// How a server takes part.
+/// Cluster membership options.
 #[derive(Debug, Clone, clap::Args)]
 pub struct Membership {
-    /// This server's name, where there are several
+    /// Name of this server in the cluster
     #[arg(long, requires_all = ["peer", "certificates"])]
     name: Option<String>,
-    /// Where it listens for the others
+    /// Listen address for peer connections
     #[arg(long)]
     peer: Option<std::net::SocketAddr>,
-    /// Where the founder listens; this one founds where absent
+    /// Peer address of the server to join; without it, bootstrap a cluster
     #[arg(long)]
     joins: Option<String>,
     /// The directory of ca.pem, NAME.pem and NAME.key
@@ -36,13 +36,13 @@ pub struct Membership {
 }
 
 impl Membership {
-    /// Whether this server founds the cluster.
+    /// Returns true if this server bootstraps the cluster.
     pub(super) fn founds(&self) -> bool {
         self.joins.is_none()
     }
 }
 
-/// A server's way to the others.
+/// A server's peer transport.
 pub(super) struct Network {
     links: Links,
     credentials: Credentials,
@@ -51,7 +51,7 @@ pub(super) struct Network {
 }
 
 impl Network {
-    /// Listens, and joins where it is not the founder. None for a server that is alone.
+    /// Starts listening and, unless this server bootstraps, joins the cluster. Returns `None` for a standalone server.
     pub(super) async fn open(membership: &Membership) -> Result<Option<Self>> {
         let Membership { name: Some(name), peer: Some(peer), certificates: Some(from), .. } =
             membership
@@ -77,7 +77,7 @@ impl Network {
         Ok(Some(Self { links, credentials, facts, joined }))
     }
 
-    /// How the shards are opened.
+    /// Adds the cluster settings to the options of a standalone server.
     pub(super) fn options(&self, alone: Options) -> Options {
         Options {
             transport: Arc::new(self.links.clone()),
@@ -90,7 +90,7 @@ impl Network {
         }
     }
 
-    /// Meets the others.
+    /// Connects the shards to the peers.
     pub(super) fn meet(self, shards: &Shards) {
         let book = AddressBook::default();
         book.complete(self.joined.map(|joined| joined.members).unwrap_or_default());
@@ -110,15 +110,15 @@ impl Network {
 }
 
 async fn join(credentials: &Credentials, founder: &str, facts: &NodeFacts) -> Result<Joined> {
-    // Any key will do that no other has: a server never starts twice.
+    // Any unique key works, because a server is never restarted.
     let key = format!("00000000-0000-4000-8000-{:012x}", std::process::id());
     let (cluster_name, facts) = (CLUSTER.to_owned(), facts.clone());
     let joining = Joining { key, cluster_name, facts, member: false };
     loop {
         match ask_to_join(credentials, founder, joining.clone()).await {
             Ok(Outcome::Joined(joined)) => return Ok(joined),
-            Ok(Outcome::Refused(why)) => bail!("{founder} refuses: {why}"),
-            // It may not listen yet.
+            Ok(Outcome::Refused(why)) => bail!("{founder} rejected the join: {why}"),
+            // The other server may not be listening yet.
             Ok(Outcome::Waiting | Outcome::Later(_)) | Err(_) => tokio::time::sleep(AGAIN).await,
         }
     }
@@ -165,7 +165,7 @@ fn members(shards: &Shards) -> Vec<Member> {
     known.map(member).filter(|member| !member.address.is_empty()).collect()
 }
 
-/// Copies what `meta` says into the address book.
+/// Keeps the address book in sync with the `meta` group.
 async fn keep(book: AddressBook, shards: Shards) {
     let mut applied = shards.meta_applied();
     loop {
@@ -177,14 +177,14 @@ async fn keep(book: AddressBook, shards: Shards) {
     }
 }
 
-/// Tells the cluster where this server is, until it knows.
+/// Registers this server's address with the cluster, retrying until it succeeds.
 async fn describe(shards: Shards, facts: NodeFacts) {
     while !matches!(shards.describe_self(facts.clone()).await, Ok(Ok(()))) {
         tokio::time::sleep(AGAIN).await;
     }
 }
 
-/// Waits until every group has so many voters and a leader, and the leads are spread.
+/// Waits until every group has `voters` voters and a leader, and the leaders are balanced.
 pub(super) async fn formed(shards: &Shards, voters: usize) {
     while !is_formed(shards, voters).await {
         tokio::time::sleep(AGAIN).await;
@@ -205,12 +205,12 @@ async fn is_formed(shards: &Shards, voters: usize) -> bool {
             _ => return false,
         }
     }
-    // A fair share, less what may be on its way.
+    // An even share, minus one transfer that may be in progress.
     let fair = (shards.shard_count() as usize / voters).saturating_sub(1);
     leads.len() == voters && leads.values().all(|leads| *leads >= fair)
 }
 
-/// The node that leads each shard, in their order.
+/// Returns the leader of each shard, in shard order.
 pub(super) async fn leaders(shards: &Shards) -> Result<Vec<u64>> {
     let survey = shards.survey().await;
     let leader = |shard| survey.leader_of(Shards::group_number(shard)).map(|(node, _)| node.0);

@@ -1,20 +1,20 @@
-//! Reads what strace wrote: `PID TIME CALL(FD</path>) = 0 <SECONDS>`, or in two parts where
-//! another call began before it had ended.
+//! Parses strace output: `PID TIME CALL(FD</path>) = 0 <SECONDS>`, which is split over two lines if another call starts
+//! before it returns.
 
 use std::collections::BTreeMap;
 
-/// What a trace shows.
+/// Summary of a trace.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub(in super::super) struct Traced {
-    /// Writes a second while it was traced.
+    /// Writes per second during the trace.
     pub(in super::super) writes_per_second: f64,
     /// Syncs of the log.
     pub(in super::super) log_syncs: usize,
-    /// Syncs of anything else: side files, compaction, the peer's database.
+    /// Syncs of other files: side files, compaction, the peer's database.
     pub(in super::super) other_syncs: usize,
-    /// The most syncs of the log that were in flight at one moment.
+    /// Maximum number of concurrent log syncs.
     pub(in super::super) log_at_once: usize,
-    /// The most syncs of any file that were in flight at one moment.
+    /// Maximum number of concurrent syncs of any file.
     pub(in super::super) at_once: usize,
 }
 
@@ -24,7 +24,7 @@ struct Sync {
     ended: f64,
 }
 
-/// Reads a trace; `is_log` tells the log's files from others by their path.
+/// Parses a trace. `is_log` identifies the log's files by path.
 pub(super) fn read(text: &str, writes_per_second: f64, is_log: &dyn Fn(&str) -> bool) -> Traced {
     let syncs = syncs(text, is_log);
     let log: Vec<&Sync> = syncs.iter().filter(|sync| sync.log).collect();
@@ -38,7 +38,7 @@ pub(super) fn read(text: &str, writes_per_second: f64, is_log: &dyn Fn(&str) -> 
 }
 
 fn syncs(text: &str, is_log: &dyn Fn(&str) -> bool) -> Vec<Sync> {
-    // A thread has one call at a time; what began is kept until it is resumed.
+    // A thread makes one call at a time, so store each thread's unfinished call until it resumes.
     let mut begun: BTreeMap<&str, (bool, f64)> = BTreeMap::new();
     let mut found = Vec::new();
     for line in text.lines() {
@@ -55,7 +55,7 @@ fn syncs(text: &str, is_log: &dyn Fn(&str) -> bool) -> Vec<Sync> {
     found
 }
 
-/// The file of `fdatasync(7</data/000004.log>) …`.
+/// Extracts the path from `fdatasync(7</data/000004.log>) …`.
 fn path(call: &str) -> Option<&str> {
     let (_, rest) = call.split_once("sync(")?;
     let (_, rest) = rest.split_once('<')?;
@@ -70,7 +70,7 @@ fn duration(call: &str) -> f64 {
 fn at_once(syncs: &[&Sync]) -> usize {
     let mut edges: Vec<(f64, bool)> =
         syncs.iter().flat_map(|sync| [(sync.began, true), (sync.ended, false)]).collect();
-    // At the same moment an end comes before a beginning.
+    // At equal timestamps, ends sort before starts.
     edges.sort_by(|a, b| a.0.total_cmp(&b.0).then(a.1.cmp(&b.1)));
     let (mut now, mut most) = (0_usize, 0);
     for (_, begins) in edges {
