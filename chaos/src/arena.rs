@@ -1,7 +1,6 @@
-//! The place of a run: the nodes, their targets and clients, and the record of what happens.
+//! The test bed of a run: the nodes, their targets and clients, and the recorded history.
 //!
-//! Invariant: an end of a process that the scenario did not ask for is recorded, whoever
-//! notices it.
+//! Invariant: every process exit that the scenario did not request is recorded, whichever code path notices it.
 
 mod look;
 mod members;
@@ -32,14 +31,14 @@ pub(crate) use members::{groups, member, term, terms};
 const SAMPLE: Duration = Duration::from_millis(100);
 const TURN: Duration = Duration::from_secs(1);
 
-/// See the module.
+/// The environment that a scenario injects faults into.
 pub struct Arena {
     pub(crate) cluster: Cluster,
-    /// Where the nodes' links are cut; absent where all is on the loopback interface.
+    /// The network in which links can be cut; `None` if everything is on the loopback interface.
     pub(crate) network: Option<Network>,
-    /// The event files of data directories that are gone: what was told is told.
+    /// Event files saved from deleted data directories, since their events were already published.
     pub(crate) kept: Vec<(String, PathBuf)>,
-    /// Who reads the events from outside, if anybody does.
+    /// An external consumer of the events, if any.
     pub(crate) consumer: Option<Consumer>,
     pub(crate) crowd: Crowd,
     pub(crate) clients: Option<Clients>,
@@ -47,54 +46,54 @@ pub struct Arena {
     pub(crate) began: Instant,
     pub(crate) lags: Lags,
     pub(crate) round: u32,
-    /// A node that is not chosen to be hurt, if there shall be one.
+    /// A node that is never chosen as the victim, if any.
     pub(crate) spared: Option<usize>,
     pub(crate) random: StdRng,
     pub(crate) verbose: bool,
 }
 
-/// What came of a start that may be refused.
+/// Result of a start that may fail.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Started {
-    /// It is ready.
+    /// The node is ready.
     Ready,
-    /// It ended, with these last words.
+    /// The node exited, with these last log lines.
     Refused(String),
 }
 
 impl Arena {
-    /// The choices of this run.
+    /// Returns the run's seeded random number generator.
     pub fn random(&mut self) -> &mut StdRng {
         &mut self.random
     }
 
-    /// The node; of several the first.
+    /// Returns the first node.
     pub fn node(&mut self) -> &mut Node {
         &mut self.cluster.nodes[0]
     }
 
-    /// The node at this place.
+    /// Returns the node with this index.
     pub fn node_at(&mut self, n: usize) -> &mut Node {
         &mut self.cluster.nodes[n]
     }
 
-    /// All nodes, also those that do not run.
+    /// Returns all nodes, including stopped ones.
     #[must_use]
     pub fn nodes(&self) -> &[Node] {
         &self.cluster.nodes
     }
 
-    /// A client of each node that runs.
+    /// Returns a client for each running node.
     pub(crate) fn clients_of_all(&self) -> Vec<Client> {
         self.nodes().iter().filter(|node| node.pid().is_some()).map(Node::client).collect()
     }
 
-    /// Writes down that leads may move now, and no process ends.
+    /// Records that leadership may change now without a process exiting.
     pub fn turn(&mut self) {
         self.history.turns.push(self.now());
     }
 
-    /// The present round, from 1.
+    /// Returns the current round, starting at 1.
     #[must_use]
     pub fn round(&self) -> u32 {
         self.round
@@ -106,7 +105,7 @@ impl Arena {
         u64::try_from(self.began.elapsed().as_millis()).unwrap_or(u64::MAX)
     }
 
-    /// Writes down what is done now.
+    /// Records a fault at the current time.
     pub fn fault(&mut self, what: impl Into<String>) {
         let note = FaultNote { at: self.now(), round: self.round, what: what.into() };
         if self.verbose {
@@ -115,24 +114,26 @@ impl Arena {
         self.history.faults.push(note);
     }
 
-    /// Writes down a damage and what came of it.
+    /// Records an injected corruption and its outcome.
     pub fn damage(&mut self, damage: Damage) {
         self.history.damages.push(damage);
     }
 
-    /// Watches something that the scenario brings along, from now on.
+    /// Starts monitoring a target that the scenario provides.
     ///
     /// # Errors
-    /// Where its declaration is refused.
+    ///
+    /// Fails if its declaration is rejected.
     pub async fn watch(&mut self, watched: Arc<dyn Watched>) -> Result<()> {
         let client = self.node().client();
         self.crowd.join(&client, watched).await
     }
 
-    /// Writes down how resources are shown now, while they are hurt, and what they must be.
+    /// Records the reported and the expected health of resources during a fault.
     ///
     /// # Errors
-    /// Where the node does not answer.
+    ///
+    /// Fails if the node does not respond.
     pub async fn sight(&mut self, under: &str, expected: &BTreeMap<String, &str>) -> Result<()> {
         let rows = picture::rows(&self.node().client(), "").await?;
         let at = self.now();
@@ -144,10 +145,11 @@ impl Arena {
         Ok(())
     }
 
-    /// Lets everything go on for a while, looking after the processes.
+    /// Lets the workload run for `span`, while monitoring the processes.
     ///
     /// # Errors
-    /// Where one ends meanwhile.
+    ///
+    /// Fails if a process exits.
     pub async fn run(&mut self, span: Duration) -> Result<()> {
         let until = Instant::now() + span;
         while Instant::now() < until {
@@ -157,10 +159,12 @@ impl Arena {
         Ok(())
     }
 
-    /// The same while leads may move at any time, and whoever loses one may know it late.
+    /// Like [`Self::run`], for a period in which leadership may change at any time and a deposed leader may notice
+    /// late.
     ///
     /// # Errors
-    /// Where a process ends meanwhile.
+    ///
+    /// Fails if a process exits.
     pub async fn run_in_turns(&mut self, span: Duration) -> Result<()> {
         let until = Instant::now() + span;
         while Instant::now() < until {

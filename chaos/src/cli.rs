@@ -20,7 +20,7 @@ use crate::{
     scenarios::{self, ALL},
 };
 
-/// Hurts a real node in every way that this machine has, and shows that its promises hold.
+/// Inject faults into real Bellwether nodes and check that the invariants hold
 #[derive(Debug, Parser)]
 #[command(name = "bellwether-chaos", version, propagate_version = true)]
 pub struct Cli {
@@ -32,31 +32,31 @@ pub struct Cli {
 enum Command {
     /// List scenarios, invariants, and what this machine cannot run
     List,
-    /// Run scenarios by name or by row of the fault matrix; all where none is given
+    /// Run scenarios by name or by row of the fault matrix [default: all]
     Run(Run),
-    /// Do something to three nodes every minute for an hour, and hold their ledger against what
-    /// the targets saw
+    /// Inject a fault into a three-node cluster every minute for an hour, and compare its ledger with the probes that
+    /// the targets received
     Soak(soak::Soak),
-    /// Say which other build of the node scenarios need: `fail-points`, or nothing
+    /// Print the build variant that the scenarios need: `fail-points`, or nothing
     #[command(hide = true)]
     Needs {
-        /// Names or rows; all where none is given
+        /// Scenario names or rows [default: all]
         scenarios: Vec<String>,
     },
-    /// Judge a recorded history again
+    /// Run the checkers on a recorded history
     Replay {
         /// A `*.history.json` of an earlier run
         file: PathBuf,
     },
-    /// Forward the packets of a TUN device, as standard input says
+    /// Forward the packets of a TUN device, controlled by standard input
     #[command(hide = true)]
     Forward {
         /// The device
         device: String,
-        /// Of what happens by chance
+        /// Seed for random packet faults
         seed: u64,
     },
-    /// Build known bugs in, one at a time, and show that each is caught
+    /// Enable known bugs one at a time, and check that each is caught
     Mutants(Mutants),
 }
 
@@ -64,13 +64,13 @@ enum Command {
 struct Run {
     /// Names or rows, such as `kill` or `13`
     scenarios: Vec<String>,
-    /// The same, separated by commas
+    /// Names or rows, separated by commas
     #[arg(long, value_delimiter = ',')]
     rows: Vec<String>,
-    /// How often each fault is injected
+    /// Number of times each fault is injected
     #[arg(long, default_value_t = 20, value_parser = clap::value_parser!(u32).range(1..))]
     rounds: u32,
-    /// Where histories and verdicts are written
+    /// Directory for histories and verdicts
     #[arg(long, default_value = "chaos-results")]
     out: PathBuf,
     #[command(flatten)]
@@ -79,9 +79,9 @@ struct Run {
 
 #[derive(Debug, Args)]
 struct Mutants {
-    /// Names of bugs; all where none is given
+    /// Bug names [default: all]
     bugs: Vec<String>,
-    /// How many rounds a bug has to show itself
+    /// Maximum number of rounds to catch a bug
     #[arg(long, default_value_t = 20, value_parser = clap::value_parser!(u32).range(1..))]
     rounds: u32,
     #[command(flatten)]
@@ -90,13 +90,13 @@ struct Mutants {
 
 #[derive(Debug, Args)]
 struct Common {
-    /// Repeats the choices of an earlier run; drawn and printed where absent
+    /// Random seed, to repeat an earlier run [default: random, and printed]
     #[arg(long)]
     seed: Option<u64>,
-    /// Tell each fault as it happens
+    /// Print each fault as it is injected
     #[arg(short, long)]
     verbose: bool,
-    /// Another build of the node than the one beside this program
+    /// Node binary to test [default: the one next to this binary]
     #[arg(long)]
     binary: Option<PathBuf>,
 }
@@ -107,14 +107,14 @@ impl Common {
             rounds,
             seed: self.seed.unwrap_or_else(drawn),
             verbose: self.verbose,
-            // The node runs in a folder of its own.
+            // Make the path absolute, because the node runs in its own directory.
             binary: self.binary.as_ref().map(|path| path.canonicalize().unwrap_or(path.clone())),
             points: String::new(),
         }
     }
 }
 
-/// Runs the command line; 0 all held, 1 something did not, 2 usage.
+/// Runs the command line. Exit status: 0 if all invariants held, 1 if one was violated, 2 for a usage error.
 pub async fn main() -> ExitCode {
     match unless_stopped(dispatch(Cli::parse().command)).await {
         Ok(code) => code,
@@ -145,7 +145,7 @@ async fn dispatch(command: Command) -> Result<ExitCode> {
         }
         Command::Replay { file } => replay(&file),
         Command::Forward { device, seed } => {
-            // It has threads of its own, and ends with its standard input.
+            // The forwarder runs its own threads and exits when standard input closes.
             tokio::task::block_in_place(|| router::forward(&device, seed))?;
             Ok(ExitCode::SUCCESS)
         }
@@ -186,20 +186,20 @@ fn summary(verdicts: &[Verdict]) -> String {
     let not_run = count(|verdict| verdict.not_run.is_some());
     let in_part = verdicts.len() - held - broken - not_run;
     let in_part =
-        if in_part > 0 { format!("{in_part} not judged in full, ") } else { String::new() };
+        if in_part > 0 { format!("{in_part} not fully checked, ") } else { String::new() };
     format!("{held} held, {broken} broken, {in_part}{not_run} not run on this machine")
 }
 
 fn replay(file: &std::path::Path) -> Result<ExitCode> {
     let text = std::fs::read(file).with_context(|| format!("cannot read {}", file.display()))?;
     let history: History = serde_json::from_slice(&text)
-        .with_context(|| format!("{} is no history", file.display()))?;
+        .with_context(|| format!("{} is not a valid history", file.display()))?;
     let mut held = true;
     for (letter, Judgement { broken, not_judged }) in runner::judge(&history) {
         held &= broken.is_empty();
         let word = match &not_judged {
             _ if !broken.is_empty() => "BROKEN",
-            Some(_) => "not judged",
+            Some(_) => "not checked",
             None => "held",
         };
         print(&format!("{letter}  {word}\n"));
@@ -230,7 +230,7 @@ fn listing() -> String {
     text
 }
 
-/// Results go to standard output; a reader that went away is no error.
+/// Prints to standard output, ignoring a closed pipe.
 fn print(text: &str) {
     use std::io::Write;
     let _ = std::io::stdout().write_all(text.as_bytes());

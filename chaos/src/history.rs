@@ -1,7 +1,7 @@
-//! What was seen in one run: everything that an invariant may judge by.
+//! The recorded history of one run, which is the only input of the invariant checkers.
 //!
-//! Invariant: plain data with a JSON form; times are milliseconds since the run began, by the
-//! harness's monotonic clock, unless a field says otherwise.
+//! Invariant: this is plain data with a JSON form. Unless a field states otherwise, times are milliseconds since the
+//! start of the run on the harness's monotonic clock.
 
 mod hurt;
 mod objects;
@@ -27,91 +27,91 @@ pub type Moment = u64;
 pub struct History {
     /// The scenario's name.
     pub scenario: String,
-    /// The seed of its choices.
+    /// The random seed.
     pub seed: u64,
-    /// The letters of the invariants that it must keep.
+    /// The letters of the invariants that must hold.
     pub invariants: String,
-    /// What the invariants measure against.
+    /// Limits and settings for the checkers.
     pub bounds: Bounds,
     /// Faults, in order.
     pub faults: Vec<FaultNote>,
-    /// Starts of a node's process.
+    /// Process starts.
     pub starts: Vec<Start>,
-    /// Ends of a node's process.
+    /// Process exits.
     pub ends: Vec<End>,
     /// Targets and every probe that reached them.
     pub targets: Vec<TargetLog>,
-    /// When the declaration of each was asked for, and when it was acknowledged.
+    /// For each target, when its declaration was sent and when it was acknowledged.
     #[serde(default)]
     pub declared: BTreeMap<String, (Moment, Moment)>,
-    /// Writes of clients.
+    /// Client writes.
     pub writes: Vec<WriteNote>,
-    /// Writes that were refused although they never may be.
+    /// Writes that were rejected although they must always succeed.
     pub refused: Vec<String>,
-    /// Linearizable reads of clients.
+    /// Linearizable client reads.
     pub reads: Vec<ReadNote>,
-    /// What clients did that share registers.
+    /// Operations of the clients that share registers.
     #[serde(default)]
     pub operations: Vec<Operation>,
     /// Resident memory of each node.
     pub memory: Vec<Resident>,
-    /// What was damaged on disk, and what came of it.
+    /// Injected disk corruptions and their outcomes.
     pub damages: Vec<Damage>,
-    /// The last look at everything after a round.
+    /// The final state after the last round.
     pub state: State,
-    /// What a source has to show by then, if there is one.
+    /// The objects that a discovery source must have found by then, if there is a source.
     #[serde(default)]
     pub objects: Option<Objects>,
-    /// How resources were shown while they were hurt.
+    /// The health reported for resources during faults.
     #[serde(default)]
     pub sightings: Vec<Sighting>,
-    /// Thresholds with a holding time that were violated.
+    /// Violated thresholds that have a hold time.
     #[serde(default)]
     pub timers: Vec<TimerNote>,
-    /// Spans in which more was asked for than the node has memory for.
+    /// Periods in which requests exceeded the node's memory.
     #[serde(default)]
     pub pressures: Vec<Pressure>,
-    /// Spans in which the harness itself was late.
+    /// Periods in which the harness itself was delayed.
     #[serde(default)]
     pub lags: Vec<Lag>,
-    /// Spans in which checks may be as far apart as a fault makes them.
+    /// Periods in which the gap between checks has no bound.
     #[serde(default)]
     pub unbounded: Vec<Unbounded>,
-    /// Moments at which a leader may have lost its lead without its process having ended.
+    /// Times at which a leader may have lost leadership without its process exiting.
     #[serde(default)]
     pub turns: Vec<Moment>,
-    /// Spans in which one node was all that was left.
+    /// Periods in which only one node was running.
     #[serde(default)]
     pub minorities: Vec<Minority>,
-    /// Spans in which no group had a reason to elect.
+    /// Periods in which no group should hold an election.
     #[serde(default)]
     pub steady: Vec<Steady>,
-    /// How long writes took while another shard was hot or moved.
+    /// Write latencies while another shard was overloaded or being moved.
     #[serde(default)]
     pub spared: Vec<Spared>,
-    /// The end of each node's log, where something was broken.
+    /// The tail of each node's log, if an invariant was violated.
     #[serde(default)]
     pub log: String,
 }
 
-/// What the invariants measure against.
+/// Limits and settings for the checkers.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub struct Bounds {
     /// The interval of the targets' checks, in milliseconds.
     pub interval: u64,
-    /// What a gap between two checks may exceed the interval by, in milliseconds.
+    /// Maximum amount by which a gap between two checks may exceed the interval, in milliseconds.
     pub gap: u64,
-    /// The most resident memory, in bytes.
+    /// Maximum resident memory, in bytes.
     pub memory: u64,
-    /// Whether the node's wall clock is moved.
+    /// True if the node's wall clock is changed.
     pub clock_moves: bool,
-    /// How many nodes there are; 0 in histories of one that do not say.
+    /// Number of nodes; 0 in single-node histories that omit it.
     #[serde(default)]
     pub nodes: usize,
-    /// Whether leads move only in order, so that no slot may be missed.
+    /// True if all leadership transfers are graceful, so that no slot may be missed.
     #[serde(default)]
     pub planned: bool,
-    /// Whether the broker refuses messages in the middle of others, so that their order is lost.
+    /// True if the broker rejects messages in mid-stream, which breaks their order.
     #[serde(default)]
     pub refusals: bool,
 }
@@ -123,7 +123,7 @@ pub struct FaultNote {
     pub at: Moment,
     /// The round, from 1.
     pub round: u32,
-    /// What was done.
+    /// Description of the fault.
     pub what: String,
 }
 
@@ -133,52 +133,52 @@ pub struct Start {
     /// The node.
     #[serde(default)]
     pub node: String,
-    /// When it was asked for.
+    /// When the process was started.
     pub at: Moment,
-    /// How long until it was ready, in milliseconds; absent where it refused.
+    /// Milliseconds until it was ready; `None` if it never became ready.
     pub ready_after: Option<u64>,
 }
 
-/// Resident memory of a node: when, how many bytes, which node.
+/// A resident memory sample: time, bytes and node.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct Resident(pub Moment, pub u64, #[serde(default)] pub String);
 
-/// An end of a node's process.
+/// An exit of a node's process.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct End {
     /// The node.
     #[serde(default)]
     pub node: String,
-    /// When it was seen.
+    /// When the exit was detected.
     pub at: Moment,
-    /// Whether the scenario wanted it.
+    /// True if the scenario expected the exit.
     pub expected: bool,
-    /// The signal, exit status, and last words.
+    /// The signal or exit status, and the last log lines.
     pub how: String,
 }
 
-/// A target and what reached it.
+/// A target and the probes that it received.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub struct TargetLog {
     /// The resource's id.
     pub id: String,
-    /// Whether it never changed, and what it always was.
+    /// The target's constant state, if it never changed.
     pub always: Option<bool>,
-    /// Every probe: when it arrived, and whether it was answered that all is well.
+    /// Every probe: its arrival time, and true if the target responded as healthy.
     pub probes: Vec<(Moment, bool)>,
-    /// What it was when the state was looked at.
+    /// True if the target was up when the final state was collected.
     pub up: bool,
-    /// Whether the fault hits the way to it: it may go unchecked meanwhile.
+    /// True if the fault affects the path to the target, so that it may go unchecked meanwhile.
     #[serde(default)]
     pub hit: bool,
 }
 
-/// One write of a client. A resource has one writer, whose versions rise.
+/// One client write. Each resource has a single writer, whose versions increase.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct WriteNote {
     /// The resource's id.
     pub id: String,
-    /// What was written.
+    /// The version written.
     pub version: u64,
     /// When it was first sent.
     pub asked: Moment,
@@ -186,57 +186,56 @@ pub struct WriteNote {
     pub acknowledged: Option<Moment>,
 }
 
-/// One linearizable read of a client.
+/// One linearizable client read.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct ReadNote {
     /// The resource's id.
     pub id: String,
     /// When it was sent.
     pub asked: Moment,
-    /// When it was answered.
+    /// When the response arrived.
     pub answered: Moment,
-    /// The version that it showed; absent where the resource was unknown.
+    /// The version returned; `None` if the resource was not found.
     pub version: Option<u64>,
 }
 
-/// A look at everything, when nothing is hurt any more.
+/// The final state, collected after all faults are healed.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub struct State {
-    /// When the rows were asked for.
+    /// When the rows were requested.
     pub asked: Moment,
-    /// When they were there.
+    /// When the rows were returned.
     pub answered: Moment,
     /// All rows.
     pub rows: Vec<Row>,
-    /// What each node shows by itself, where there are several.
+    /// Each node's local state, if there are several nodes.
     #[serde(default)]
     pub replicas: Vec<Replica>,
-    /// All events: of one file in its order, of several files by shard and offset, each once.
+    /// All events: in file order for a single file, or deduplicated and ordered by shard and offset for several.
     pub events: Vec<Told>,
-    /// Shard and offset of the events of each file, in its order, where there are several.
+    /// Shard and offset of each file's events in file order, if there are several files.
     #[serde(default)]
     pub files: BTreeMap<String, Vec<(u64, u64)>>,
-    /// Why the event files could not be read, if so.
+    /// The error, if the event files could not be read.
     pub torn: Option<String>,
-    /// What an independent consumer of the topic got, each once, in its order, where there is one.
+    /// The deduplicated events that an independent consumer read from the topic, in order, if there is a topic.
     #[serde(default)]
     pub topic: Option<Vec<Told>>,
-    /// How many messages the topic holds that were sent again.
+    /// Number of duplicate messages in the topic.
     #[serde(default)]
     pub repeats: usize,
     /// The ledger of each target, by resource id.
     pub ledgers: BTreeMap<String, Ledger>,
-    /// What was wrong with an answer about coverage by itself.
+    /// Errors in the coverage responses themselves.
     pub ledger_errors: Vec<String>,
-    /// Probes that arrived before this had their slots ended when the ledgers were read.
+    /// The slots of probes that arrived before this time had ended when the ledgers were read.
     pub settled: Moment,
-    /// The wall clock at moment 0, as both clocks were when the ledgers had been read; in
-    /// milliseconds since 1970.
+    /// Wall-clock time of moment 0 in Unix milliseconds, computed from both clocks after the ledgers were read.
     #[serde(default)]
     pub wall: i64,
 }
 
-/// What one node shows of the shards that it holds, without asking others.
+/// One node's local state of its shards, from a stale read.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub struct Replica {
     /// The node.
@@ -247,25 +246,25 @@ pub struct Replica {
     pub rows: Vec<Row>,
 }
 
-/// A resource as it was shown.
+/// A resource as the API reported it.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Row {
     /// Its id.
     pub id: String,
-    /// Which life of it.
+    /// Its incarnation.
     pub incarnation: String,
     /// The sequence of its last event.
     pub sequence: u64,
     /// Its health.
     pub health: String,
-    /// Why.
+    /// The reason for the health.
     pub reason: String,
-    /// The label `version` of those that clients write.
+    /// The label `version`, for resources that clients write.
     pub version: Option<u64>,
     /// The shard that holds it.
     #[serde(default)]
     pub shard: u64,
-    /// Since when the health holds.
+    /// When the health last changed.
     #[serde(default)]
     pub since: String,
 }
@@ -277,7 +276,7 @@ impl History {
         self.state.rows.iter().find(|row| row.id == id)
     }
 
-    /// The moments at which a process ended.
+    /// Returns the times of all process exits.
     pub fn stops(&self) -> impl Iterator<Item = Moment> {
         self.ends.iter().map(|end| end.at)
     }

@@ -1,7 +1,8 @@
-//! What must hold whatever happens: one file per invariant, by the letters of the fault matrix.
+//! Checkers for the invariants that must hold under any fault. There is one file per invariant, identified by its
+//! letter in the fault matrix.
 //!
-//! Invariant: a check reads a history and nothing else, and each has a unit test that shows that
-//! it fails on a doctored one. What could not be judged is told with the reason, never as held.
+//! Invariant: a checker reads only the history, and has a unit test that shows it failing on a tampered history. An
+//! invariant that could not be checked is reported with the reason, never as held.
 
 mod acknowledged;
 mod agreement;
@@ -33,23 +34,23 @@ pub(crate) use poller::{IN_THE_SOCKET, UNTIL_IT_KNOWS};
 pub struct Invariant {
     /// Its letter in the fault matrix.
     pub letter: char,
-    /// What it says, for people.
+    /// Human-readable statement of the invariant.
     pub says: &'static str,
-    /// Judges a history by it.
+    /// The checker.
     pub check: fn(&History) -> Judgement,
 }
 
-/// What an invariant says of a history.
+/// The result of checking an invariant against a history.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Judgement {
-    /// What breaks it, in words.
+    /// Descriptions of the violations.
     pub broken: Vec<String>,
-    /// Why it could not be judged in full: then it is not held, whatever was found.
+    /// The reason the check was incomplete. If set, the invariant does not count as held, even without violations.
     pub not_judged: Option<String>,
 }
 
 impl Judgement {
-    /// Whether it was judged in full, and nothing breaks it.
+    /// Returns true if the check was complete and found no violation.
     #[must_use]
     pub fn held(&self) -> bool {
         self.broken.is_empty() && self.not_judged.is_none()
@@ -62,7 +63,7 @@ impl From<Vec<String>> for Judgement {
     }
 }
 
-/// All invariants, in the order of the matrix, and what single rows of it ask for.
+/// All invariants in the order of the fault matrix, followed by those specific to single rows.
 pub const ALL: [Invariant; 12] = [
     Invariant {
         letter: 'A',
@@ -76,53 +77,53 @@ pub const ALL: [Invariant; 12] = [
     },
     Invariant {
         letter: 'P',
-        says: "one accepted result per slot, and the ledger adds up",
+        says: "one accepted result per scheduled check, and the ledger balances",
         check: |history| poller::violations(history).into(),
     },
     Invariant { letter: 'L', says: "linearizable reads are linearizable", check: linear::judge },
     Invariant {
         letter: 'G',
-        says: "checks are never further apart than their interval and a bound",
+        says: "the gap between checks never exceeds their interval plus a bound",
         check: |history| gap::violations(history).into(),
     },
     Invariant {
         letter: 'C',
-        says: "what is shown is what the targets are, once all is healed",
+        says: "reported health converges on the targets' state after faults are healed",
         check: |history| agreement::violations(history).into(),
     },
     Invariant {
         letter: 'D',
-        says: "damage is found and never served",
+        says: "corruption is detected and never served",
         check: |history| corruption::violations(history).into(),
     },
     Invariant {
         letter: 'M',
-        says: "memory is bounded and nothing ends by itself",
+        says: "memory is bounded and no process exits unexpectedly",
         check: |history| bounded::violations(history).into(),
     },
     Invariant {
         letter: 'U',
-        says: "the monitor's own fault is never the target's",
+        says: "a fault of the monitor is never reported as a failure of the target",
         check: |history| blame::violations(history).into(),
     },
     Invariant {
         letter: 'T',
-        says: "a consumer of the topic has every event, in order, each once",
+        says: "a consumer of the topic gets every event, in order, exactly once after deduplication",
         check: delivered::judge,
     },
     Invariant {
         letter: 'S',
-        says: "load or a move of one shard costs the writes of others at most a fifth",
+        says: "overloading or moving one shard slows writes to other shards by at most 20%",
         check: spared::judge,
     },
     Invariant {
         letter: 'F',
-        says: "what a source has found is what its API has, and nothing of it was ever missing",
+        says: "discovered resources match the source's API, and none is ever wrongly removed",
         check: found::judge,
     },
 ];
 
-/// Those with these letters, in the order of the matrix.
+/// Returns the invariants with these letters, in matrix order.
 #[must_use]
 pub fn select(letters: &str) -> Vec<Invariant> {
     ALL.into_iter().filter(|invariant| letters.contains(invariant.letter)).collect()

@@ -1,4 +1,4 @@
-//! The look at everything after a round, when all has been healed.
+//! Collects the final state after a round, once all faults are healed.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -24,31 +24,31 @@ use crate::{
     workload::{Clients, Notes},
 };
 
-/// How long rows may take to agree with the targets after healing, by the fault matrix.
+/// Time limit, from the fault matrix, for rows to converge on the targets' state after healing.
 const SETTLED: Duration = Duration::from_secs(30);
-/// How long the sink may take for the last events.
+/// Time limit for the sink to write the last events.
 const TOLD: Duration = Duration::from_secs(10);
-/// How far the node's shown times may be from the harness's, in ms: shard time keeps its own
-/// distance to the wall clock between two commands.
+/// Tolerance in ms between the node's times and the harness's. Between two commands, shard time has its own offset from
+/// the wall clock.
 const APART: u64 = 100;
-/// How long a topic may take for the last events: its broker may have come back a moment ago.
+/// Time limit for the last events to reach a topic, whose broker may have only just restarted.
 const DELIVERED: Duration = Duration::from_secs(60);
 const PAUSE: Duration = Duration::from_millis(50);
 
-/// What the event files tell.
+/// The contents of the event files.
 #[derive(Default)]
 struct Files {
     events: Vec<Told>,
-    /// Shard and offset of each event of each of several files.
+    /// Shard and offset of each event, by file, if there are several files.
     places: BTreeMap<String, Vec<(u64, u64)>>,
 }
 
 impl Arena {
-    /// Stops flips and writes, waits until what is shown agrees or the time is up, and notes
-    /// everything.
+    /// Stops flips and writes, waits until the reported state converges or the wait times out, and records the state.
     ///
     /// # Errors
-    /// Where a node ends, or does not answer although it is healed.
+    ///
+    /// Fails if a node exits, or does not respond after healing.
     pub(crate) async fn look(&mut self) -> Result<()> {
         self.calm().await?;
         self.until_it_agrees().await?;
@@ -59,7 +59,7 @@ impl Arena {
         let (mut files, mut torn) = self.files(TOLD, |files| has_all(files, &rows)).await;
         let consumed = self.consumed(&files.events).await?;
         if let Some(Consumed { events: topic, .. }) = &consumed {
-            // That a resource is gone is shown by no row, and may be in the topic before it is in a file.
+            // A deletion has no row, and its event may reach the topic before it reaches a file.
             (files, torn) = self.files(DELIVERED, |files| has_told(files, topic)).await;
         }
         let Files { events, places: files } = files;
@@ -86,8 +86,8 @@ impl Arena {
         Ok(())
     }
 
-    /// What the consumer got, once it has as much as was decided, or the time is up: who judges tells
-    /// what is missing.
+    /// Returns the consumed events, once there are as many as in `decided` or the wait times out. The checker reports
+    /// any that are missing.
     async fn consumed(&mut self, decided: &[Told]) -> Result<Option<Consumed>> {
         let Some(consumer) = &self.consumer else { return Ok(None) };
         let started = Instant::now();
@@ -98,7 +98,7 @@ impl Arena {
                 self.history.faults.push(FaultNote {
                     at,
                     round: self.round,
-                    what: format!("the topic holds {repeats} messages that were sent again"),
+                    what: format!("the topic holds {repeats} duplicate messages"),
                 });
                 return Ok(Some(consumed));
             }
@@ -115,11 +115,12 @@ impl Arena {
         }
     }
 
-    /// Stops flips and writes, and answers with what words a node refuses what it has, and what it
-    /// shows otherwise than the others, once the time is up in which it has to agree.
+    /// Stops flips and writes, and waits for node `n` to converge with the others. Returns the node's error if it
+    /// rejects its data, and any remaining differences.
     ///
     /// # Errors
-    /// Where the others do not answer.
+    ///
+    /// Fails if the other nodes do not respond.
     pub(crate) async fn compare(&mut self, n: usize) -> Result<(Option<String>, Vec<String>)> {
         self.calm().await?;
         let started = Instant::now();
@@ -139,15 +140,16 @@ impl Arena {
         }
     }
 
-    /// Waits until what is shown agrees with the targets, or the time is up. Nothing may flip.
+    /// Waits until the reported health matches the targets or the wait times out. No target may flip meanwhile.
     ///
     /// # Errors
-    /// Where a node ends.
+    ///
+    /// Fails if a node exits.
     pub(crate) async fn settle(&mut self) -> Result<()> {
         self.until_it_agrees().await.map(drop)
     }
 
-    /// What clients have noted up to now.
+    /// Returns the operations that the clients have recorded so far.
     pub(crate) fn noted(&self) -> Notes {
         self.clients.as_ref().map(Clients::noted).unwrap_or_default()
     }
@@ -160,7 +162,8 @@ impl Arena {
         self.history.refused = refused;
     }
 
-    /// Whoever judges tells whether it did.
+    /// Waits for convergence and returns the last snapshot, even after a timeout. The checkers report whether it
+    /// converged.
     async fn until_it_agrees(&mut self) -> Result<Picture> {
         let truth: BTreeMap<String, bool> = self.crowd.truth().collect();
         let started = Instant::now();
@@ -177,12 +180,12 @@ impl Arena {
         }
     }
 
-    /// Whether what a source has found is what its API has, if there is one.
+    /// Returns true if the discovered resources match the objects in the source's API, or there is no source.
     fn has_found(&self, rows: &[Row]) -> bool {
         self.history.objects.as_ref().is_none_or(|objects| differences(objects, rows).is_empty())
     }
 
-    /// The ledger of each target, once all slots up to now have ended.
+    /// Returns each target's ledger, once all slots up to now have ended.
     async fn ledgers(&self) -> Result<(BTreeMap<String, Ledger>, Vec<String>)> {
         let now = WallTime(wall_clock()?);
         let moves = self.history.bounds.clock_moves;
@@ -196,7 +199,7 @@ impl Arena {
             let answer = eventually("all slots up to now have ended", SETTLED, async || {
                 let answer = coverage(&clients, &id).await?;
                 let to = answer["to"].as_str().and_then(WallTime::parse_rfc3339);
-                ensure!(moves || to.is_some_and(|to| to >= now), "{id}: it ends at {to:?}");
+                ensure!(moves || to.is_some_and(|to| to >= now), "{id}: the ledger ends at {to:?}");
                 Ok(answer)
             })
             .await;
@@ -208,7 +211,7 @@ impl Arena {
         Ok((ledgers, errors))
     }
 
-    /// The event files, once they have what the rows say, or as they are when the time is up.
+    /// Reads the event files once `is_complete` accepts them or the wait times out.
     async fn files(
         &self,
         patience: Duration,
@@ -232,7 +235,7 @@ impl Arena {
     }
 }
 
-/// Whether the files tell of every resource as much as is shown of it.
+/// Checks that the files have each resource's events up to the sequence in its row.
 fn has_all(files: &Files, rows: &[Row]) -> Result<()> {
     let told = EventFile { events: files.events.clone() }.last_sequences();
     for row in rows {
@@ -242,20 +245,20 @@ fn has_all(files: &Files, rows: &[Row]) -> Result<()> {
     Ok(())
 }
 
-/// Whether the files have whatever a topic has.
+/// Checks that the files have every event that is in the topic.
 fn has_told(files: &Files, topic: &[Told]) -> Result<()> {
     let place = |event: &Told| (event.shard, event.offset);
     let told: BTreeSet<_> = files.events.iter().map(place).collect();
     let absent = topic.iter().find(|event| !told.contains(&place(event)));
-    absent.map_or(Ok(()), |event| bail!("in no file: {event}"))
+    absent.map_or(Ok(()), |event| bail!("event missing from all files: {event}"))
 }
 
-/// Milliseconds since 1970.
+/// Returns the wall-clock time in Unix milliseconds.
 fn wall_clock() -> Result<i64> {
     Ok(i64::try_from(SystemTime::UNIX_EPOCH.elapsed()?.as_millis())?)
 }
 
-/// One file is taken as it is, so that nothing that is wrong with its order is mended.
+/// Reads and merges the event files. A single file is not merged, so that ordering errors in it stay visible.
 fn read(paths: &[(String, PathBuf)]) -> Result<Files> {
     let read = |(name, path): &(String, PathBuf)| {
         EventFile::read(path).with_context(|| format!("the file of {name}"))
@@ -269,7 +272,7 @@ fn read(paths: &[(String, PathBuf)]) -> Result<Files> {
     Ok(Files { places: named.collect(), events: EventFile::merge(&files)?.0.events })
 }
 
-/// As the first node tells it that answers.
+/// Returns a resource's coverage from the first node that responds.
 async fn coverage(clients: &[Client], id: &str) -> Result<Value> {
     let path = format!("/api/v1/coverage?since=720h&resource_id={id}");
     let mut last = None;

@@ -1,4 +1,4 @@
-//! Who the nodes of the cluster are, and what each of them does.
+//! Cluster membership and node roles.
 
 use std::{collections::BTreeMap, fs, time::Duration};
 
@@ -13,21 +13,23 @@ use serde_json::Value;
 
 use super::Arena;
 
-/// How long a change of the members may take until somebody has taken it.
+/// Time limit for a node to accept a membership change.
 const TAKEN: Duration = Duration::from_secs(30);
 
 impl Arena {
-    /// The cluster, as the first node shows it that answers.
+    /// Returns the cluster status from the first node that responds.
     ///
     /// # Errors
-    /// Where none does.
+    ///
+    /// Fails if none responds.
     pub(crate) async fn cluster_shown(&self) -> Result<Value> {
         self.cluster_shown_by(&self.running()).await
     }
 
-    /// The same of these.
+    /// Returns the cluster status from the first of `nodes` that responds.
     ///
     /// # Errors
+    ///
     /// As [`Arena::cluster_shown`].
     pub(crate) async fn cluster_shown_by(&self, nodes: &[usize]) -> Result<Value> {
         let mut last = None;
@@ -40,11 +42,11 @@ impl Arena {
         Err(last.context("no node is running")?)
     }
 
-    /// The nodes that run and are not spared, from the one that leads most shards to the one that
-    /// leads fewest.
+    /// Returns the running, unprotected nodes in descending order of shards led.
     ///
     /// # Errors
-    /// Where the cluster is not shown.
+    ///
+    /// Fails if the cluster status is unavailable.
     pub async fn by_leads(&self) -> Result<Vec<usize>> {
         let shown = self.cluster_shown().await?;
         let leads = |n: &usize| member(&shown, &name(*n)).and_then(|node| node["leads"].as_u64());
@@ -54,39 +56,43 @@ impl Arena {
         Ok(places)
     }
 
-    /// How many shards a node leads, as the others know.
+    /// Returns the number of shards that a node leads, according to the cluster status.
     ///
     /// # Errors
-    /// Where the cluster is not shown, or it is no member.
+    ///
+    /// Fails if the status is unavailable or the node is not a member.
     pub async fn leads_of(&self, n: usize) -> Result<u64> {
         if self.nodes().len() == 1 {
             return Ok(0);
         }
         let shown = self.cluster_shown().await?;
         let leads = member(&shown, &name(n)).and_then(|node| node["leads"].as_u64());
-        leads.with_context(|| format!("{} is no member: {shown}", name(n)))
+        leads.with_context(|| format!("{} is not a member: {shown}", name(n)))
     }
 
-    /// The places of the nodes that run.
+    /// Returns the indexes of the running nodes.
     #[must_use]
     pub fn running(&self) -> Vec<usize> {
         (0..self.nodes().len()).filter(|n| self.nodes()[*n].pid().is_some()).collect()
     }
 
-    /// One of the nodes that run and are not spared, other than these.
+    /// Picks a random running, unprotected node that is not in `others`.
     ///
     /// # Errors
-    /// Where there is none.
+    ///
+    /// Fails if there is none.
     pub fn any_but(&mut self, others: &[usize]) -> Result<usize> {
         let mut running = self.running();
         running.retain(|n| !others.contains(n) && Some(*n) != self.spared);
-        running.into_iter().choose(self.random()).context("no other node runs")
+        running.into_iter().choose(self.random()).context("no other node is running")
     }
 
-    /// The node that is hurt: of several, the one that leads most as often as any other.
+    /// Picks the node to inject a fault into: with probability 0.5 the one that leads the most shards, otherwise
+    /// another.
     ///
     /// # Errors
-    /// Where the cluster is not shown.
+    ///
+    /// Fails if the cluster status is unavailable.
     pub async fn victim(&mut self) -> Result<usize> {
         if self.nodes().len() == 1 {
             return Ok(0);
@@ -95,11 +101,12 @@ impl Arena {
         if self.random().random_bool(0.5) { Ok(most) } else { self.any_but(&[most]) }
     }
 
-    /// Waits until every group of several nodes has its three voters, all of them answer, and
-    /// nothing is to move.
+    /// Waits until every group has three responsive voters and no rebalancing is pending. Returns at once for a single
+    /// node.
     ///
     /// # Errors
-    /// Shows the cluster where it does not come to that.
+    ///
+    /// Fails on timeout, with the cluster status.
     pub async fn whole(&mut self) -> Result<()> {
         if self.nodes().len() == 1 {
             return Ok(());
@@ -107,25 +114,27 @@ impl Arena {
         self.cluster.formed_of(3).await
     }
 
-    /// The id of the member of this name.
+    /// Returns the node id of node `n`.
     ///
     /// # Errors
-    /// Where there is none.
+    ///
+    /// Fails if it is not a member.
     pub async fn id_of(&self, n: usize) -> Result<u64> {
         let shown = self.cluster_shown().await?;
         let id = member(&shown, &name(n)).and_then(|node| node["node_id"].as_u64());
-        id.with_context(|| format!("{} is no member: {shown}", name(n)))
+        id.with_context(|| format!("{} is not a member: {shown}", name(n)))
     }
 
-    /// Asks one node after another to change a member, until one has done so.
+    /// Requests a membership change from each node in turn, until one accepts it.
     ///
     /// # Errors
-    /// Where it is refused.
+    ///
+    /// Fails if it is rejected.
     pub async fn change(&mut self, n: usize, how: Change) -> Result<()> {
         let path = format!("/api/v1/cluster/nodes/{}{}", name(n), how.path());
         self.fault(format!("{how:?} {}", name(n)));
         let clients = self.clients_of_all();
-        eventually("a member is changed", TAKEN, async || {
+        eventually("the membership change is accepted", TAKEN, async || {
             let mut last = None;
             for client in &clients {
                 match client.send(how.method(), &path, &[], None).await.and_then(Answer::success) {
@@ -138,13 +147,14 @@ impl Arena {
         .await
     }
 
-    /// Throws away all that a node has on its disk, except what it had told the outside.
+    /// Wipes a node's disk, but saves its file of published events.
     ///
     /// # Errors
-    /// Where it still runs.
+    ///
+    /// Fails if the node is still running.
     pub fn lose_disk(&mut self, n: usize) -> Result<()> {
         let node = &self.cluster.nodes[n];
-        ensure!(node.pid().is_none(), "{} still runs", name(n));
+        ensure!(node.pid().is_none(), "{} is still running", name(n));
         let life = format!("{}-life-{}", name(n), self.kept.len() + 1);
         let kept = node.dir().join(format!("{life}.jsonl"));
         if node.events_file().exists() {
@@ -156,10 +166,11 @@ impl Arena {
         Ok(())
     }
 
-    /// One more node, which is not started.
+    /// Adds a node without starting it.
     ///
     /// # Errors
-    /// Where there is no directory or port to be had.
+    ///
+    /// Fails if no directory or port is available.
     pub fn add_node(&mut self) -> Result<usize> {
         let launcher = self.node().launcher().clone();
         let node = self.cluster.add()?;
@@ -173,14 +184,14 @@ impl Arena {
     }
 }
 
-/// A change of a member.
+/// A membership change.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Change {
-    /// Moves its leads and replicas to others.
+    /// Moves the node's leaderships and replicas to other nodes.
     Drain,
-    /// Ends that.
+    /// Cancels a drain.
     Resume,
-    /// Takes it out for good.
+    /// Removes the node permanently.
     Remove,
 }
 
@@ -201,7 +212,7 @@ impl Change {
     }
 }
 
-/// The member of this name that has not left.
+/// Returns the member with this name, ignoring removed members.
 pub(crate) fn member<'a>(shown: &'a Value, name: &str) -> Option<&'a Value> {
     let nodes = shown["nodes"].as_array().into_iter().flatten();
     nodes.filter(|node| node["standing"] != "removed").find(|node| node["name"] == name)
@@ -214,12 +225,12 @@ pub(crate) fn groups(shown: &Value) -> impl Iterator<Item = (String, &Value)> {
     named.chain([("meta".to_owned(), &shown["meta"])])
 }
 
-/// The terms of all groups of which they are known.
+/// Returns the term of each group whose term is known.
 pub(crate) fn terms(shown: &Value) -> BTreeMap<String, u64> {
     groups(shown).filter_map(|(name, group)| Some((name, term(group)?))).collect()
 }
 
-/// The term of a group, where somebody of it has answered.
+/// Returns the term of a group, if one of its replicas responded.
 pub(crate) fn term(group: &Value) -> Option<u64> {
     group["term"].as_u64().filter(|term| *term > 0)
 }

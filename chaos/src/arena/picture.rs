@@ -1,4 +1,4 @@
-//! What the nodes show: their rows, and whether these agree.
+//! Snapshots of the rows that the nodes report, and their comparison.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,16 +12,16 @@ use crate::{
     workload::version,
 };
 
-/// All rows as they are shown at one time.
+/// All rows at one point in time.
 #[derive(Debug)]
 pub(super) struct Picture {
-    /// When they were asked for.
+    /// When the request was sent.
     pub(super) asked: Moment,
-    /// When they were there.
+    /// When the response arrived.
     pub(super) answered: Moment,
-    /// What is shown to who wants it linearizable.
+    /// The result of a linearizable read.
     pub(super) rows: Vec<Row>,
-    /// What each of several nodes has.
+    /// Each node's local state, if there are several nodes.
     pub(super) replicas: Vec<Replica>,
 }
 
@@ -34,10 +34,11 @@ impl Arena {
         Ok(Picture { asked, answered, rows, replicas })
     }
 
-    /// What a node shows otherwise than the others do, or why it does not answer.
+    /// Returns the differences between node `n` and the others, or the node's error.
     ///
     /// # Errors
-    /// Where the others do not answer.
+    ///
+    /// Fails if the other nodes do not respond.
     pub(super) async fn differences_of(&self, n: usize) -> Result<Result<Vec<String>, String>> {
         let others = self.running().into_iter().filter(|other| *other != n);
         let others: Vec<Client> = others.map(|other| self.nodes()[other].client()).collect();
@@ -52,8 +53,8 @@ impl Arena {
             (all.iter().filter(held).collect(), own.iter().filter(held).collect());
         let missing = all.iter().filter(|row| !own.contains(row));
         let wrong = own.iter().filter(|row| !all.contains(row));
-        let told = missing.map(|row| format!("it lacks {row:?}"));
-        Ok(Ok(told.chain(wrong.map(|row| format!("it shows {row:?}"))).collect()))
+        let told = missing.map(|row| format!("missing row {row:?}"));
+        Ok(Ok(told.chain(wrong.map(|row| format!("unexpected row {row:?}"))).collect()))
     }
 
     async fn replicas(&self) -> Result<Vec<Replica>> {
@@ -79,7 +80,7 @@ fn shards_of(shown: &Value, name: &str) -> BTreeSet<u64> {
 }
 
 impl Picture {
-    /// Whether it is that of the targets, and all nodes show the same.
+    /// Returns true if the rows match the targets' state and all replicas agree.
     pub(super) fn agrees(&self, truth: &BTreeMap<String, bool>) -> bool {
         let shown: BTreeMap<&str, &Row> =
             self.rows.iter().map(|row| (row.id.as_str(), row)).collect();
@@ -96,7 +97,7 @@ impl Picture {
     }
 }
 
-/// All rows, as the first node shows them that answers.
+/// Returns all rows from the first node that responds.
 async fn rows_of_any(clients: &[Client]) -> Result<Vec<Row>> {
     let mut last = None;
     for client in clients {
@@ -111,7 +112,7 @@ async fn rows_of_any(clients: &[Client]) -> Result<Vec<Row>> {
     }
 }
 
-/// All rows, as this node shows them; `how` is more of the query.
+/// Returns all rows from one node. `how` is appended to the query string.
 pub(super) async fn rows(client: &Client, how: &str) -> Result<Vec<Row>> {
     client.list(&format!("limit=5000{how}")).await?.iter().map(row).collect()
 }

@@ -1,4 +1,4 @@
-//! Ends and starts of the nodes' processes, and what they cost.
+//! Starts, stops and monitors the nodes' processes.
 
 use std::{
     process::ExitStatus,
@@ -11,36 +11,39 @@ use harness::{cluster::name, process};
 use super::{Arena, Started};
 use crate::history::{End, Resident, Start};
 
-/// How much of a node's log an end keeps.
+/// Number of log lines recorded with a process exit.
 const LAST_WORDS: usize = 4;
-/// How long a stop in order may take.
+/// Time limit for a graceful shutdown.
 const STOPS: Duration = Duration::from_secs(30);
-/// How long a start may take.
+/// Time limit for a start.
 const STARTS: Duration = Duration::from_secs(60);
 
 impl Arena {
-    /// Ends the process as the machine's own death would.
+    /// Kills the first node with SIGKILL.
     ///
     /// # Errors
-    /// Where it does not run.
+    ///
+    /// Fails if it is not running.
     pub fn kill(&mut self) -> Result<()> {
         self.kill_at(0)
     }
 
-    /// The same of the node at this place.
+    /// Kills node `n` with SIGKILL.
     ///
     /// # Errors
-    /// Where it does not run.
+    ///
+    /// Fails if it is not running.
     pub fn kill_at(&mut self, n: usize) -> Result<()> {
         self.cluster.nodes[n].kill()?;
         self.ended(n, "killed".to_owned(), true);
         Ok(())
     }
 
-    /// Ends the process of the node at this place in order, as a service manager does.
+    /// Stops node `n` gracefully, as a service manager does.
     ///
     /// # Errors
-    /// Where it does not end, or not well.
+    ///
+    /// Fails if it does not exit, or exits with an error.
     pub async fn stop_at(&mut self, n: usize) -> Result<()> {
         let status = self.cluster.nodes[n].terminate(STOPS).await?;
         self.ended(n, format!("stopped: {status}"), true);
@@ -48,37 +51,41 @@ impl Arena {
         Ok(())
     }
 
-    /// Starts the process and waits until it is ready.
+    /// Starts the first node and waits until it is ready.
     ///
     /// # Errors
-    /// Where it does not get ready.
+    ///
+    /// Fails if it does not become ready.
     pub async fn start(&mut self) -> Result<()> {
         self.start_at(0).await
     }
 
-    /// The same of the node at this place.
+    /// Starts node `n` and waits until it is ready.
     ///
     /// # Errors
-    /// Where it does not get ready.
+    ///
+    /// Fails if it does not become ready.
     pub async fn start_at(&mut self, n: usize) -> Result<()> {
         match self.try_start_at(n).await? {
             Started::Ready => Ok(()),
-            Started::Refused(words) => bail!("{} does not start again: {words}", name(n)),
+            Started::Refused(words) => bail!("{} failed to restart: {words}", name(n)),
         }
     }
 
-    /// Starts the process and does not wait: something is to happen to it before it is ready.
+    /// Starts the first node without waiting, so that a fault can be injected during startup.
     ///
     /// # Errors
-    /// Where it cannot be started.
+    ///
+    /// Fails if it cannot be started.
     pub fn begin_start(&mut self) -> Result<()> {
         self.begin_start_at(0)
     }
 
-    /// The same of the node at this place.
+    /// Starts node `n` without waiting.
     ///
     /// # Errors
-    /// Where it cannot be started.
+    ///
+    /// Fails if it cannot be started.
     pub fn begin_start_at(&mut self, n: usize) -> Result<()> {
         let at = self.now();
         self.cluster.nodes[n].start_process()?;
@@ -86,18 +93,20 @@ impl Arena {
         Ok(())
     }
 
-    /// Starts the process, which may refuse.
+    /// Starts the first node, which may exit during startup.
     ///
     /// # Errors
-    /// Where it neither gets ready nor ends within a minute.
+    ///
+    /// Fails if it neither becomes ready nor exits within a minute.
     pub async fn try_start(&mut self) -> Result<Started> {
         self.try_start_at(0).await
     }
 
-    /// The same of the node at this place.
+    /// Starts node `n`, which may exit during startup.
     ///
     /// # Errors
-    /// Where it neither gets ready nor ends within a minute.
+    ///
+    /// Fails if it neither becomes ready nor exits within a minute.
     pub async fn try_start_at(&mut self, n: usize) -> Result<Started> {
         self.begin_start_at(n)?;
         let (place, started) = (self.history.starts.len() - 1, Instant::now());
@@ -113,7 +122,7 @@ impl Arena {
             }
             ensure!(
                 started.elapsed() < STARTS,
-                "{} is neither ready nor ended after {STARTS:?}: {}",
+                "{} has neither become ready nor exited after {STARTS:?}: {}",
                 name(n),
                 self.last_words_of(n)
             );
@@ -121,18 +130,20 @@ impl Arena {
         }
     }
 
-    /// Waits until the process ends by itself, as the fault wants it.
+    /// Waits for the first node to exit as a result of the fault.
     ///
     /// # Errors
-    /// Where it is still there after `limit`.
+    ///
+    /// Fails if it is still running after `limit`.
     pub async fn until_it_ends(&mut self, limit: Duration) -> Result<ExitStatus> {
         self.until_it_ends_at(0, limit).await
     }
 
-    /// The same of the node at this place.
+    /// Waits for node `n` to exit as a result of the fault.
     ///
     /// # Errors
-    /// Where it is still there after `limit`.
+    ///
+    /// Fails if it is still running after `limit`.
     pub async fn until_it_ends_at(&mut self, n: usize, limit: Duration) -> Result<ExitStatus> {
         let started = Instant::now();
         loop {
@@ -141,7 +152,7 @@ impl Arena {
                 self.ended(n, format!("{status}: {words}"), true);
                 return Ok(status);
             }
-            ensure!(started.elapsed() < limit, "{} goes on after {limit:?}", name(n));
+            ensure!(started.elapsed() < limit, "{} is still running after {limit:?}", name(n));
             tokio::time::sleep(Duration::from_millis(5)).await;
         }
     }
@@ -158,16 +169,16 @@ impl Arena {
         lines[lines.len().saturating_sub(LAST_WORDS)..].join(" | ")
     }
 
-    /// Notes the memory, and an end that nobody wanted.
+    /// Records the nodes' memory and any unexpected exit.
     pub(crate) fn sample(&mut self) -> Result<()> {
         for n in 0..self.nodes().len() {
             if let Some(status) = self.cluster.nodes[n].ended()? {
                 let words = self.last_words_of(n);
                 self.ended(n, format!("{status}: {words}"), false);
-                bail!("{} ended by itself with {status}: {words}", name(n));
+                bail!("{} exited unexpectedly with {status}: {words}", name(n));
             }
             let Some(pid) = self.nodes()[n].pid() else { continue };
-            // It may end between the two looks; the next one will say so.
+            // The process may have exited since the check above; the next sample reports that.
             if let Ok(cost) = process::cost(pid) {
                 let resident = Resident(self.now(), cost.resident_bytes, name(n));
                 self.history.memory.push(resident);

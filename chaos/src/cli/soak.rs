@@ -1,4 +1,4 @@
-//! `soak`: its arguments, and its end by whoever started it.
+//! The `soak` command: its arguments and signal handling.
 
 use std::{future::pending, path::PathBuf, process::ExitCode};
 
@@ -10,29 +10,30 @@ use tokio::signal::unix::{SignalKind, signal};
 use super::{Common, code, print};
 use crate::{progress::say, soak};
 
-/// The status of a program that was interrupted, by the shells' convention.
+/// Exit status after an interrupt, by shell convention.
 const INTERRUPTED: u8 = 130;
-/// Longer schedules begin otherwise (decision 3), which the outside count does not follow.
+/// Maximum check interval. Longer intervals are scheduled differently at first (decision 3), which the harness's
+/// independent slot count does not model.
 const LONGEST: Millis = Millis::from_secs(10);
 const SHORTEST: Millis = Millis::from_secs(1);
 const MINUTE: u64 = 60_000;
 
 #[derive(Debug, Args)]
 pub(super) struct Soak {
-    /// For how many minutes
+    /// Duration in minutes
     #[arg(long, default_value_t = 60, value_parser = clap::value_parser!(u32).range(1..=100_000))]
     minutes: u32,
-    /// How many resources are watched
+    /// Number of monitored resources
     #[arg(long, default_value_t = 2_000,
         value_parser = clap::value_parser!(u32).range(10..=100_000))]
     resources: u32,
-    /// How often each is checked, from 1s to 10s
+    /// Check interval, from 1s to 10s
     #[arg(long, default_value = "10s", value_parser = interval)]
     interval: Millis,
-    /// How often something is done to a node
+    /// Interval between faults
     #[arg(long, default_value = "60s", value_parser = period)]
     every: Millis,
-    /// Where samples, history and verdict are written
+    /// Directory for samples, history and verdict
     #[arg(long, visible_alias = "out", default_value = "chaos-results")]
     results: PathBuf,
     #[command(flatten)]
@@ -40,13 +41,13 @@ pub(super) struct Soak {
 }
 
 impl Soak {
-    /// Runs it. Where somebody ends it, everything is stopped, and nothing is judged.
+    /// Runs the soak test. On an interrupt, stops all nodes and skips the checkers.
     pub(super) async fn run(&self) -> Result<ExitCode> {
         let soak = self.soak();
         let outcome = tokio::select! {
             outcome = Box::pin(soak::run(&soak)) => outcome?,
             () = interrupted() => {
-                say("interrupted: all nodes are stopped, nothing is judged");
+                say("interrupted: all nodes were stopped and no invariants were checked");
                 return Ok(ExitCode::from(INTERRUPTED));
             }
         };
@@ -84,7 +85,7 @@ fn period(text: &str) -> Result<Millis, String> {
     Ok(period)
 }
 
-/// Waits until this program is to end, by Ctrl-C or by a service manager.
+/// Waits for SIGINT or SIGTERM.
 async fn interrupted() {
     let signals = (signal(SignalKind::interrupt()), signal(SignalKind::terminate()));
     let (Ok(mut interrupt), Ok(mut terminate)) = signals else { return pending().await };

@@ -1,4 +1,4 @@
-//! What was seen of nodes while they were hurt.
+//! Observations of nodes during faults.
 
 use std::collections::BTreeMap;
 
@@ -6,51 +6,51 @@ use serde::{Deserialize, Serialize};
 
 use super::{Moment, Row};
 
-/// One damage to the stored bytes, and how the node took it.
+/// One injected corruption of stored data, and the node's reaction.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct Damage {
     /// The round, from 1.
     pub round: u32,
-    /// The file, relative to the data directory, and what was done to it.
+    /// The file, relative to the data directory, and how it was corrupted.
     pub what: String,
-    /// The file's name alone.
+    /// The file name without its directory.
     pub file: String,
-    /// What its refusal has to say; anything that names the damage where absent.
+    /// Text that the node's error must contain. If `None`, any error that identifies the corruption is accepted.
     #[serde(default)]
     pub found_by: Option<String>,
-    /// The words with which the node refused to start or ended; absent where it served.
+    /// The error with which the node failed to start or exited; `None` if it served requests.
     pub refused: Option<String>,
-    /// What it showed that differs from what it had acknowledged before; empty is well.
+    /// Differences between the served data and the previously acknowledged data. Must be empty.
     pub differences: Vec<String>,
 }
 
-/// How a resource was shown while it was hurt.
+/// The health reported for a resource during a fault.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct Sighting {
-    /// When.
+    /// The time of the observation.
     pub at: Moment,
-    /// What was the matter.
+    /// The active fault.
     pub under: String,
-    /// What was shown.
+    /// The reported row.
     pub row: Row,
-    /// What may be shown.
+    /// The expected health.
     pub expected: String,
 }
 
-/// A span in which more was asked for than the node has memory for.
+/// A period in which requests exceeded the node's memory.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct Pressure {
-    /// Its begin.
+    /// Start of the period.
     pub from: Moment,
-    /// Its end.
+    /// End of the period.
     pub until: Moment,
-    /// Reads that were answered.
+    /// Number of successful reads.
     pub answered: u64,
-    /// Reads that were refused, to be tried again later.
+    /// Number of reads rejected with a retryable error.
     pub refused: u64,
 }
 
-/// A threshold with a holding time, violated without a break from one moment on.
+/// A threshold with a hold time that is violated continuously from some point on.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct TimerNote {
     /// The resource's id.
@@ -59,100 +59,99 @@ pub struct TimerNote {
     pub asked: Moment,
     /// When it was acknowledged.
     pub since: Moment,
-    /// The holding time, in milliseconds.
+    /// The hold time, in milliseconds.
     pub hold: u64,
-    /// How much later than the holding time it may be told, in milliseconds.
+    /// Allowed delay of the report after the hold time, in milliseconds.
     pub slack: u64,
-    /// When the level was first shown.
+    /// When the threshold's level was first reported.
     pub told: Option<Moment>,
-    /// When it was last looked for.
+    /// When it was last polled.
     pub until: Moment,
 }
 
-/// A span in which one node ran and no majority of any group. All times are the harness's.
+/// A period in which one node was running without a quorum in any group. All times are on the harness's clock.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub struct Minority {
     /// The node.
     pub node: String,
-    /// When the others had ended.
+    /// When the other nodes had exited.
     pub from: Moment,
     /// When one of them was started again.
     pub until: Moment,
-    /// When it first said that it is not ready.
+    /// When the node first reported that it is not ready.
     pub unready: Option<Moment>,
-    /// What it was asked then.
+    /// The requests sent to it after that.
     pub asked: Vec<Asked>,
 }
 
-/// A question to a node without a majority.
+/// A request to a node without a quorum.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct Asked {
-    /// Which kind.
+    /// The kind of request.
     pub what: Question,
-    /// When it was asked.
+    /// When it was sent.
     pub at: Moment,
-    /// When it was answered.
+    /// When the response arrived.
     pub answered: Moment,
     /// The HTTP status.
     pub status: u16,
-    /// The age that the answer carries, in milliseconds.
+    /// The data age stated in the response, in milliseconds.
     pub age: Option<u64>,
 }
 
-/// What a node without a majority is asked.
+/// The kinds of request sent to a node without a quorum.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Question {
     /// A linearizable read.
     Fresh,
-    /// A read of what the node has.
+    /// A stale read of the node's local state.
     Stale,
     /// A write.
     Write,
 }
 
-/// A span in which the harness itself did not get to run.
+/// A period in which the harness itself was not scheduled.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct Lag {
-    /// Its begin.
+    /// Start of the period.
     pub from: Moment,
-    /// Its end.
+    /// End of the period.
     pub until: Moment,
 }
 
-/// A span of a fault for which nobody promises how far apart two checks are.
+/// A period of a fault during which the gap between checks has no bound.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct Unbounded {
-    /// Its begin.
+    /// Start of the period.
     pub from: Moment,
-    /// Its end.
+    /// End of the period.
     pub until: Moment,
 }
 
-/// A span in which no group had a reason to elect.
+/// A period in which no group should hold an election.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub struct Steady {
-    /// Its begin.
+    /// Start of the period.
     pub from: Moment,
-    /// Its end.
+    /// End of the period.
     pub until: Moment,
-    /// The terms at its begin, by group.
+    /// The terms at the start, by group.
     pub before: BTreeMap<String, u64>,
-    /// The terms at its end.
+    /// The terms at the end.
     pub after: BTreeMap<String, u64>,
 }
 
-/// How long writes took to some shards while another one was hot or moved, and before and after
-/// that. All in microseconds.
+/// Write latencies of some shards before, during and after the overload or move of another shard, in microseconds.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub struct Spared {
-    /// What was the matter.
+    /// The active fault.
     pub under: String,
-    /// So much more is well in any case.
+    /// An absolute increase that is always tolerated.
     pub floor: u64,
-    /// How long they took before.
+    /// Latencies before the fault.
     pub before: Vec<u64>,
-    /// How long they took meanwhile.
+    /// Latencies during the fault.
     pub meanwhile: Vec<u64>,
-    /// How long they took after it.
+    /// Latencies after the fault.
     pub after: Vec<u64>,
 }

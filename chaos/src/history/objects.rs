@@ -1,32 +1,32 @@
-//! What a source has to have found.
+//! The objects that a discovery source must find.
 
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-/// All objects that an API has.
+/// All objects in an API.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub struct Objects {
-    /// The name of the source that watches the API: a part of the ids of all that it finds.
+    /// Name of the source that watches the API. It is part of the id of every resource that the source discovers.
     pub source: String,
-    /// What stands in the ids instead, if the API is that of clouds.
+    /// For cloud APIs, the accounts that appear in the ids instead of the source name.
     #[serde(default)]
     pub accounts: Vec<String>,
-    /// By the resource's id.
+    /// The objects, by resource id.
     pub there: BTreeMap<String, Object>,
 }
 
 /// One object, as the harness reads it.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Object {
-    /// Whether all is well with it; absent if that does not follow from the API alone.
+    /// True if the object is healthy; `None` if the API alone does not determine that.
     pub well: Option<bool>,
-    /// Whether another object had its name before, which was removed.
+    /// True if the object reuses the name of a deleted object.
     pub reborn: bool,
 }
 
 impl Objects {
-    /// Whether a resource is an object of the API, and not the source or the API as a whole.
+    /// Returns true if a resource is an object in the API, as opposed to the source or the API itself.
     #[must_use]
     pub fn include(&self, id: &str) -> bool {
         std::iter::once(&self.source)

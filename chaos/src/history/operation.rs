@@ -11,27 +11,27 @@ pub struct Operation {
     pub client: u64,
     /// The register.
     pub key: String,
-    /// What was asked for, and what a read has shown.
+    /// The request and, for a read, its result.
     pub did: Did,
     /// When it was called, in microseconds since the run began.
     pub called: u64,
-    /// When it returned, in the same; absent where its outcome is not known.
+    /// When it returned, in the same unit; `None` if the outcome is unknown.
     pub returned: Option<u64>,
 }
 
-/// What an operation does.
+/// The action of an operation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Did {
     /// Writes a value, which no other operation on the register writes.
     Put(u64),
     /// Empties the register.
     Clear,
-    /// Reads it; absent where it is empty.
+    /// Reads the register; `None` if it is empty.
     Get(Option<u64>),
 }
 
 impl Operation {
-    /// A write of a resource that has one writer.
+    /// Converts a write to a single-writer resource.
     pub(crate) fn of_write(write: &WriteNote) -> Self {
         Self {
             client: 0,
@@ -42,7 +42,7 @@ impl Operation {
         }
     }
 
-    /// A read of it.
+    /// Converts a read of a single-writer resource.
     pub(crate) fn of_read(read: &ReadNote) -> Self {
         Self {
             client: 1,

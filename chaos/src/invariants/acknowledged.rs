@@ -1,7 +1,7 @@
 //! **A**: no acknowledged write is lost.
 //!
-//! A resource has one writer, whose versions rise. What is shown must be at least what was
-//! acknowledged before the look, and nothing that nobody wrote.
+//! Each resource has a single writer, whose versions increase. The final version must be at least the last one
+//! acknowledged before the final read, and no later than the last one sent.
 
 use std::collections::BTreeMap;
 
@@ -12,7 +12,7 @@ pub(super) fn violations(history: &History) -> Vec<String> {
     for write in &history.writes {
         by_id.entry(&write.id).or_default().push(write);
     }
-    let refused = history.refused.iter().map(|why| format!("a write never came through: {why}"));
+    let refused = history.refused.iter().map(|why| format!("a write never succeeded: {why}"));
     let lost = by_id.iter().filter_map(|(id, writes)| violation(history, id, writes));
     refused.chain(lost).collect()
 }
@@ -29,7 +29,7 @@ fn violation(history: &History, id: &str, writes: &[&WriteNote]) -> Option<Strin
         (least, Some(shown)) => least.is_none_or(|l| l <= shown) && most >= Some(shown),
     };
     (!kept).then(|| {
-        format!("{id}: version {least:?} was acknowledged, {most:?} asked for, {shown:?} is there")
+        format!("{id}: version {least:?} was acknowledged and {most:?} was sent, but {shown:?} is stored")
     })
 }
 

@@ -1,5 +1,5 @@
-//! **C**: once all is healed, what is shown is what the targets are, and every node of several shows
-//! the same of the shards that it holds.
+//! **C**: after all faults are healed, the reported health matches the targets' state, and all replicas of a shard
+//! agree.
 
 use std::collections::BTreeMap;
 
@@ -11,9 +11,9 @@ pub(super) fn violations(history: &History) -> Vec<String> {
     for target in &history.targets {
         let truth = if target.up { "HEALTHY" } else { "CRITICAL" };
         match history.row(&target.id) {
-            None => wrong.push(format!("{} is not there", target.id)),
+            None => wrong.push(format!("{} is missing", target.id)),
             Some(row) if row.health != truth => wrong.push(format!(
-                "{} is shown {} ({}), its target is {truth}",
+                "{} is reported as {} ({}), but its target is {truth}",
                 target.id, row.health, row.reason
             )),
             Some(_) => {}
@@ -23,7 +23,7 @@ pub(super) fn violations(history: &History) -> Vec<String> {
     wrong
 }
 
-/// What a node shows otherwise than the others.
+/// Returns the differences between a replica and the linearizable read.
 fn differences(history: &History, replica: &Replica) -> Vec<String> {
     let held = |row: &&Row| replica.shards.contains(&row.shard);
     let all = history.state.rows.iter().filter(held).map(|row| (row.id.as_str(), row));
@@ -32,11 +32,11 @@ fn differences(history: &History, replica: &Replica) -> Vec<String> {
     for row in replica.rows.iter().filter(held) {
         match missing.remove(row.id.as_str()) {
             Some(other) if other == row => {}
-            Some(other) => wrong.push(format!("{} shows {row:?}, must be {other:?}", replica.node)),
-            None => wrong.push(format!("{} shows {row:?}, which is not there", replica.node)),
+            Some(other) => wrong.push(format!("{} has {row:?}, expected {other:?}", replica.node)),
+            None => wrong.push(format!("{} has {row:?}, which should not exist", replica.node)),
         }
     }
-    wrong.extend(missing.keys().map(|id| format!("{} does not show {id}", replica.node)));
+    wrong.extend(missing.keys().map(|id| format!("{} is missing {id}", replica.node)));
     wrong
 }
 

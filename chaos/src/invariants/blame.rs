@@ -1,7 +1,7 @@
-//! **U**: the monitor's own fault is never reported as the target's: a verdict needs an answer of
-//! the target that says so.
+//! **U**: a fault of the monitor is never reported as a failure of the target. Every verdict needs a matching response
+//! from the target.
 //!
-//! Judged by counting answers and not by times, because a fault may move the node's clocks.
+//! The checker counts responses instead of comparing times, because a fault may change the node's clocks.
 
 use harness::oracle::Told;
 
@@ -12,13 +12,13 @@ pub(super) fn violations(history: &History) -> Vec<String> {
     told.chain(history.sightings.iter().filter_map(shown_wrong)).collect()
 }
 
-/// What was shown while a fault lasted.
+/// Checks the health that was reported during a fault.
 fn shown_wrong(sighting: &Sighting) -> Option<String> {
     let Sighting { at, under, row, expected } = sighting;
     let says_why = expected != "UNKNOWN" || !row.reason.is_empty();
     (row.health != *expected || !says_why).then(|| {
         format!(
-            "{}: {under}: shown {} ({:?}) at {at} ms, must be {expected} with a reason",
+            "{}: {under}: reported as {} ({:?}) at {at} ms, expected {expected} with a reason",
             row.id, row.health, row.reason
         )
     })
@@ -34,25 +34,25 @@ fn of_target(history: &History, target: &TargetLog) -> Vec<String> {
         if told > spells {
             let last = changes.next_back().map(ToString::to_string).unwrap_or_default();
             wrong.push(format!(
-                "{}: {told} times told {status}, its target was so {spells} times; last: {last}",
+                "{}: reported as {status} {told} times, but the target entered that state {spells} times; last: {last}",
                 target.id
             ));
         }
         let never = !target.probes.iter().any(|(_, answer)| *answer == up);
         if let Some(event) = events.iter().find(|event| never && event.status == status) {
-            wrong.push(format!("the target never answered so: {event}"));
+            wrong.push(format!("no response of the target supports this event: {event}"));
         }
     }
     wrong
 }
 
-/// From one verdict to the opposite; UNKNOWN in between needs no new answer of another kind.
+/// Returns true for a change from the opposite verdict. A change from UNKNOWN needs no new kind of response.
 fn is_new(event: &Told, status: &str) -> bool {
     let opposite = if status == "HEALTHY" { "CRITICAL" } else { "HEALTHY" };
     event.status == status && event.previous.as_deref() == Some(opposite)
 }
 
-/// How often the target's answers turned to this.
+/// Counts how often the target's responses changed to the state `up`.
 fn spells(target: &TargetLog, up: bool) -> usize {
     let mut before = !up;
     let mut spells = 0;
