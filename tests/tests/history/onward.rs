@@ -1,4 +1,4 @@
-//! Samples and queries go on to a real Prometheus.
+//! Remote write to a real Prometheus, and query forwarding to it.
 
 use anyhow::Result;
 use bellwether_tests::{
@@ -22,7 +22,7 @@ async fn integration_prometheus_a_day_of_samples_waits_for_its_receiver_through_
     let (mut fleet, ours) = (Fleet::new(1, now() - 24 * HOUR), api(&cluster.nodes[0]));
     let fail_over = async |cluster: &mut Cluster| {
         let leader = leader_of_meta(&cluster.nodes[0].client()).await?;
-        // Once they are sealed, the journal keeps them for the receiver alone.
+        // After compaction, the journal retains the samples only for the remote write receiver.
         let _ = api(&cluster.nodes[leader]).ask("admin/tsdb/compact", &[]).await?;
         cluster.nodes[leader].kill()?;
         cluster.nodes[leader].launch().await
@@ -36,19 +36,19 @@ async fn integration_prometheus_a_day_of_samples_waits_for_its_receiver_through_
         }
     }
     let prometheus = Prometheus::start(&programs, port, &json!({})).await?;
-    eventually("it is being sent", PATIENCE, || {
+    eventually("remote write has started", PATIENCE, || {
         prometheus.api.value("count_over_time(node_load1[25h])")
     })
     .await?;
     fail_over(&mut cluster).await?;
     let counted = "sum by (env) (count_over_time(node_setting_40[25h]))";
-    eventually("all is sent", 3 * PATIENCE, async || {
+    eventually("all samples are sent", 3 * PATIENCE, async || {
         same(&prometheus.api.query(counted, fleet.time).await?[0]["value"][1], &json!("5760"), 0.0)
     })
     .await?;
     let all = "{env='production'}[25h]";
     let theirs = prometheus.api.query(all, fleet.time).await?;
-    same(&eventually("it answers", PATIENCE, || ours.query(all, fleet.time)).await?, &theirs, 0.0)?;
+    same(&eventually("the query succeeds", PATIENCE, || ours.query(all, fleet.time)).await?, &theirs, 0.0)?;
     let lengths: Vec<_> = theirs
         .as_array()
         .into_iter()

@@ -1,4 +1,4 @@
-//! Each of three nodes has every sample, whatever it has missed or lost.
+//! Each of three nodes ends up with every sample, even after missing or losing data.
 
 use std::{collections::HashSet, fs, sync::Arc};
 
@@ -29,12 +29,13 @@ async fn said(node: &Node, words: &str) -> Result<()> {
     .await
 }
 
-/// A follower is away until the log has lost what it lacks. Says which, and how many samples of the value 1 there are.
+/// Stops a follower until the entries that it needs are purged from the Raft log, then restarts it. Returns its index
+/// and the number of samples written, each with value 1.
 async fn miss_much(cluster: &mut Cluster) -> Result<(usize, f64)> {
     let away = (leader_of_meta(&cluster.nodes[0].client()).await? + 1) % 3;
     let (writer, reader) = (api(&cluster.nodes[(away + 1) % 3]), api(&cluster.nodes[away]));
     writer.write(&body("m", &[("a", now() - 9_000, 1.0)])).await?;
-    assert_eq!(reader.value(ALL).await?, 1.0, "what was acknowledged is seen at any node");
+    assert_eq!(reader.value(ALL).await?, 1.0, "an acknowledged write is visible on every node");
 
     cluster.nodes[away].kill()?;
     let mut random = StdRng::seed_from_u64(1);
@@ -42,7 +43,7 @@ async fn miss_much(cluster: &mut Cluster) -> Result<(usize, f64)> {
         .map(|_| (0..3_000).map(|_| char::from(random.sample(Alphanumeric))).collect())
         .collect();
     let mut expected = 1.0;
-    // The log is shortened once a second at most, and to where it was the time before.
+    // The log is purged at most once per second, and only up to its position at the previous purge.
     for _ in 0..16 {
         writer
             .write(&body("m", &ids.iter().map(|id| (&**id, now(), 1.0)).collect::<Vec<_>>()))
@@ -58,7 +59,7 @@ async fn miss_much(cluster: &mut Cluster) -> Result<(usize, f64)> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_node_copies_what_it_has_missed_what_is_damaged_and_what_was_deleted() -> Result<()> {
-    // With so little memory the log keeps a mebibyte of samples.
+    // With this little memory, the log retains 1 MiB of samples.
     let mut cluster = Cluster::start(3, &config(&json!({"memory": "16MiB"}))).await?;
     let (away, expected) = miss_much(&mut cluster).await?;
     let node = &mut cluster.nodes[away];
@@ -78,7 +79,7 @@ async fn a_node_copies_what_it_has_missed_what_is_damaged_and_what_was_deleted()
         fs::write(&path, bytes)?;
     }
     node.launch().await?;
-    let first = eventually("it answers", PATIENCE, async || {
+    let first = eventually("the query succeeds", PATIENCE, async || {
         reader.ask("query", &[("query", ALL)]).await?.success()
     })
     .await?;
@@ -98,7 +99,7 @@ async fn a_node_copies_what_it_has_missed_what_is_damaged_and_what_was_deleted()
     Ok(())
 }
 
-/// Counts the samples that it is sent, each once, and answers 503 until it is opened.
+/// A remote write receiver that counts distinct samples, and returns 503 until it is opened.
 #[derive(Default)]
 struct Receiver {
     is_open: bool,
@@ -128,24 +129,24 @@ async fn a_leader_that_has_missed_samples_sends_them_on_from_the_journal_of_a_pe
     tokio::spawn(async { axum::serve(listener, routes).await });
     let mut cluster = Cluster::start(3, &config(&history)).await?;
     let (away, expected) = miss_much(&mut cluster).await?;
-    // Whoever else leads is paused, until that node wins an election.
+    // Pause any other leader until the lagging node wins an election.
     let client = cluster.nodes[away].client();
-    eventually("the node that was away leads", 2 * PATIENCE, async || {
+    eventually("the restarted node is the leader", 2 * PATIENCE, async || {
         let leader = leader_of_meta(&client).await?;
         if leader != away {
             cluster.nodes[leader].signal(Signal::STOP)?;
-            let next = eventually("another leads", PATIENCE, async || {
+            let next = eventually("another node is the leader", PATIENCE, async || {
                 leader_of_meta(&client).await.ok().filter(|next| *next != leader).context("not yet")
             })
             .await;
             cluster.nodes[leader].signal(Signal::CONT)?;
-            ensure!(next? == away, "the third node leads");
+            ensure!(next? == away, "the third node became the leader");
         }
         Ok(())
     })
     .await?;
     receiver.lock().is_open = true;
-    eventually("all is sent", PATIENCE, async || {
+    eventually("all samples are sent", PATIENCE, async || {
         let count = receiver.lock().samples.len();
         ensure!(count as f64 == expected, "{count} of {expected}");
         Ok(())

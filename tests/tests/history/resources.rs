@@ -1,4 +1,4 @@
-//! What is observed of resources becomes series.
+//! Observations of resources are stored as time series.
 
 use anyhow::Result;
 use bellwether_tests::{eventually, history::now};

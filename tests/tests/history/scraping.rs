@@ -14,7 +14,7 @@ use tokio::net::TcpListener;
 
 use crate::support::{start, until};
 
-/// Serves a page that the test may change, and at `/probe` one that shows its parameters.
+/// Starts an exporter with a `/metrics` page that the test can change, and a `/probe` page that echoes its query.
 async fn exporter(page: &str) -> Result<(String, Arc<Mutex<String>>)> {
     let (listener, page) =
         (TcpListener::bind("127.0.0.1:0").await?, Arc::new(Mutex::new(page.to_owned())));
@@ -67,7 +67,7 @@ async fn targets_are_found_relabelled_and_scraped_and_what_is_gone_ends_at_once(
     fs::write(&file, "[]")?;
     let changed = now();
     until(&api, "absent(queue or probed or up{job='box'} or up > 0)", 1.0).await?;
-    assert!(now() - changed < 200_000, "they have ended before the five minutes of the lookback");
+    assert!(now() - changed < 200_000, "the series go stale before the five-minute lookback expires");
     Ok(())
 }
 

@@ -1,4 +1,4 @@
-//! What the tests of the history share.
+//! Shared helpers of the history tests.
 
 use std::time::Duration;
 
@@ -19,15 +19,15 @@ pub(crate) fn api(node: &Node) -> Api {
     Api::at(&node.address())
 }
 
-/// A node whose history is open.
+/// Starts a node and waits until its history serves queries.
 pub(crate) async fn start(history: &Value) -> Result<(Node, Api)> {
     let node = Node::start(&config(history)).await?;
     let api = api(&node);
-    eventually("the history is open", PATIENCE, || api.value("vector(1)")).await?;
+    eventually("the history serves queries", PATIENCE, || api.value("vector(1)")).await?;
     Ok((node, api))
 }
 
-/// A body with floats of a metric, each with the value of the label `id`.
+/// Builds a remote write body with float samples of one metric, each as (`id` label, time, value).
 pub(crate) fn body(metric: &str, samples: &[(&str, i64, f64)]) -> Vec<u8> {
     let mut message = Message::default();
     for (id, time, value) in samples {
@@ -40,11 +40,11 @@ pub(crate) fn body(metric: &str, samples: &[(&str, i64, f64)]) -> Vec<u8> {
     message.body()
 }
 
-/// Waits until a query gives one series with this value.
+/// Waits until a query returns one series with this value.
 pub(crate) async fn until(api: &Api, query: &str, expected: f64) -> Result<()> {
     eventually(query, PATIENCE, async || {
         let value = api.value(query).await?;
-        ensure!(value == expected, "it is {value}, not {expected}");
+        ensure!(value == expected, "got {value}, expected {expected}");
         Ok(())
     })
     .await

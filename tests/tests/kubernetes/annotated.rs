@@ -1,4 +1,4 @@
-//! Checks that objects ask for by annotations.
+//! Checks declared by annotations on Kubernetes objects.
 
 use anyhow::Result;
 use bellwether_tests::targets::{Protocol, Targets};

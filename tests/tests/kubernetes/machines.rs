@@ -1,4 +1,4 @@
-//! A node, and the instance of a cloud that it is.
+//! The dependency of a Kubernetes node on its cloud instance.
 
 use anyhow::Result;
 use bellwether_tests::{
@@ -43,9 +43,9 @@ async fn a_dead_machine_is_the_one_cause_of_its_node() -> Result<()> {
         .patch("/api/v1/nodes/n1", &json!({"metadata": {"labels": {"power": "off"}}}))
         .await?;
     scene
-        .row("the node follows from its instance", node, |row| {
+        .row("the node is suppressed by its instance", node, |row| {
             row["suppressed_by"]["resource_id"] == instance
         })
         .await?;
-    scene.told("a dead machine", &[]).await
+    scene.told("a failed instance", &[]).await
 }

@@ -1,4 +1,4 @@
-//! Kubernetes as the source of resources, on a real control plane with simulated nodes.
+//! End-to-end tests of Kubernetes discovery, on a real control plane with simulated nodes.
 
 mod annotated;
 mod machines;

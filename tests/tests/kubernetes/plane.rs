@@ -1,4 +1,4 @@
-//! The control plane itself: what tests of the product rely on.
+//! Tests of the control plane harness: the behaviour that the product tests rely on.
 
 use std::time::Duration;
 
@@ -59,7 +59,7 @@ async fn a_server_that_is_started_again_has_everything_but_history() -> Result<(
     add_nodes(&plane, &["n1"]).await?;
     plane.compact().await?;
     plane.kill(Part::Server)?;
-    ensure!(plane.api().get(NODE).await.is_err(), "it answers");
+    ensure!(plane.api().get(NODE).await.is_err(), "the killed API server still responds");
     plane.launch(Part::Server).await?;
     plane.api().get(NODE).await?;
     let watch = format!("{PODS}?watch=true&timeoutSeconds=1&resourceVersion={before}");
@@ -81,7 +81,7 @@ async fn a_reader_may_do_what_its_role_says() -> Result<()> {
     until_allowed(&reader, "/api/v1/nodes", false).await
 }
 
-/// Rights count once the server has heard of them itself.
+/// Polls, because RBAC changes take effect only once the API server's cache has them.
 async fn until_allowed(reader: &Api, path: &str, allowed: bool) -> Result<()> {
     eventually(path, PATIENCE, async || {
         let answer = reader.get(path).await;

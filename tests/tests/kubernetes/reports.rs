@@ -1,4 +1,4 @@
-//! What was reported of a cluster, and when: the notebook of somebody who follows a watch.
+//! Records the health changes that a watch reports for a cluster, with their times.
 
 use std::{
     collections::BTreeMap,
@@ -10,19 +10,20 @@ use std::{
 use bellwether_tests::watch::{Change, Watch};
 use tokio::task::JoinHandle;
 
-/// A page waits so long for a cause to be named. Causes lie in other shards, which tell each other twice a second.
+/// How long a page is delayed for a root cause to be identified. Causes may be in other shards, which exchange state
+/// twice per second.
 const PATIENT: Duration = Duration::from_secs(2);
-/// A watch tells more often than this that it goes on.
+/// Idle timeout for the watch, which sends bookmarks more often than this.
 const ALIVE: Duration = Duration::from_secs(60);
 
-/// How a resource is from some moment on.
+/// A change of a resource's health.
 #[derive(Debug, Clone)]
 struct Report {
     at: Instant,
     id: String,
     status: String,
     reason: String,
-    /// What it follows from.
+    /// The resource that suppresses this one as its root cause.
     cause: Option<String>,
 }
 
@@ -39,14 +40,14 @@ impl Report {
         })
     }
 
-    /// Whether somebody is told of it by itself.
+    /// Returns true if this state would page on its own: unhealthy and not suppressed.
     fn pages(&self) -> bool {
         let is_calm = matches!(self.status.as_str(), "HEALTHY" | "MAINTENANCE" | "gone");
         !is_calm && self.cause.is_none()
     }
 }
 
-/// See the module.
+/// The recorded changes and the task that reads them.
 pub(crate) struct Reports {
     began: Instant,
     all: Arc<Mutex<Vec<Report>>>,
@@ -54,7 +55,7 @@ pub(crate) struct Reports {
 }
 
 impl Reports {
-    /// Writes down what a watch tells from now on.
+    /// Starts recording the changes from a watch.
     pub(crate) fn of(watch: Watch) -> Self {
         let all = Arc::default();
         let reader = tokio::spawn(read(watch, Arc::clone(&all)));
@@ -65,12 +66,12 @@ impl Reports {
         self.all.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
-    /// For how long nothing was reported.
+    /// The time since the last change.
     pub(crate) fn quiet(&self) -> Duration {
         self.all().last().map_or(self.began, |last| last.at).elapsed()
     }
 
-    /// The resources of which people were told by themselves, each once.
+    /// The distinct resources that would have paged.
     pub(crate) fn pages(&self) -> Vec<String> {
         let mut since: BTreeMap<String, Instant> = BTreeMap::new();
         let mut pages = Vec::new();
@@ -90,7 +91,7 @@ impl Reports {
         pages
     }
 
-    /// All of it, for people.
+    /// Formats all changes as a table.
     pub(crate) fn table(&self) -> String {
         let mut table = String::new();
         for Report { at, id, status, reason, cause } in self.all() {

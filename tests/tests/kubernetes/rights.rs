@@ -1,4 +1,4 @@
-//! What the manifest of rights permits: enough for all that a source sees, and nothing else.
+//! The RBAC manifest grants everything that the source needs, and nothing more.
 
 use anyhow::{Context, Result, ensure};
 use bellwether_tests::{
@@ -14,11 +14,11 @@ use tokio::{net::TcpListener, task::JoinSet};
 use crate::support::{PATIENCE, plane};
 
 const MANIFEST: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../deploy/kubernetes/rbac.yaml");
-/// The account of the manifest, and its namespace.
+/// The name and namespace of the manifest's service account.
 const ACCOUNT: &str = "bellwether";
 const RBAC: &str = "rbac.authorization.k8s.io";
 
-/// One thing that the manifest permits to read.
+/// One resource type that the manifest grants read access to.
 struct Right {
     group: String,
     resource: String,
@@ -28,8 +28,8 @@ impl Right {
     fn all(rules: &Value) -> Result<Vec<Self>> {
         let mut rights = Vec::new();
         for rule in rules.as_array().context("no rules")? {
-            let group = rule["apiGroups"][0].as_str().context("a rule is for no group")?;
-            for resource in rule["resources"].as_array().context("a rule is for no resource")? {
+            let group = rule["apiGroups"][0].as_str().context("a rule has no API group")?;
+            for resource in rule["resources"].as_array().context("a rule has no resources")? {
                 let resource = resource.as_str().context("no name")?.to_owned();
                 rights.push(Self { group: group.to_owned(), resource });
             }
@@ -37,7 +37,7 @@ impl Right {
         Ok(rights)
     }
 
-    /// The same rules without it.
+    /// Returns `rules` without this permission.
     fn taken_from(&self, rules: &Value) -> Value {
         let mut rules = rules.as_array().cloned().unwrap_or_default();
         for rule in rules.iter_mut().filter(|rule| rule["apiGroups"][0] == self.group.as_str()) {
@@ -49,19 +49,19 @@ impl Right {
         Value::Array(rules)
     }
 
-    /// That of the account, and of the source, which lacks it.
+    /// The name of the service account, and of the source, that is missing this permission.
     fn name(&self) -> String {
         let group = if self.group.is_empty() { "core" } else { &self.group };
         format!("without-{group}-{}", self.resource).replace(['/', '.'], "-")
     }
 
-    /// How the source is to name it.
+    /// The text by which the source must report this permission as missing.
     fn text(&self) -> String {
         format!("apiGroups [{:?}], resources [{}]", self.group, self.resource)
     }
 }
 
-/// Has an account with these roles.
+/// Creates a service account bound to these roles.
 async fn add_account(plane: &ControlPlane, name: &str, roles: &[(&str, &str)]) -> Result<()> {
     let account = json!({"kind": "ServiceAccount", "name": name, "namespace": ACCOUNT});
     let metadata = json!({"name": name, "namespace": ACCOUNT});
@@ -81,7 +81,7 @@ async fn add_account(plane: &ControlPlane, name: &str, roles: &[(&str, &str)]) -
     Ok(())
 }
 
-/// Has an account for each right of the manifest, which has all others.
+/// For each permission in the manifest, creates a service account that has all the others.
 async fn add_accounts(plane: &ControlPlane) -> Result<Vec<Right>> {
     let root = format!("/apis/{RBAC}/v1");
     let role = plane.api().get(&format!("{root}/clusterroles/{ACCOUNT}")).await?;
@@ -101,11 +101,11 @@ async fn add_accounts(plane: &ControlPlane) -> Result<Vec<Right>> {
     Ok(rights)
 }
 
-/// Has a pod with a claim on a node whose kubelet hangs up on whoever calls.
+/// Creates a pod with a volume claim, on a node whose kubelet closes every connection.
 async fn mount_claim(plane: &ControlPlane) -> Result<JoinSet<()>> {
     let listener = TcpListener::bind("127.0.0.1:0").await?;
     let address = listener.local_addr()?;
-    // Nobody simulates it, so that it keeps this address.
+    // Without labels kwok does not manage the node, so it retains this address.
     let mut disks = node("disks");
     disks["metadata"]["labels"] = json!({});
     plane.api().apply(&disks).await?;
@@ -128,7 +128,7 @@ async fn mount_claim(plane: &ControlPlane) -> Result<JoinSet<()>> {
     Ok(kubelet)
 }
 
-/// Waits until a source is well, or not, and says so of itself.
+/// Waits until a source's health reason satisfies the predicate.
 async fn until(node: &Node, source: &str, says: impl Fn(&str) -> bool) -> Result<()> {
     eventually(source, PATIENCE, async || {
         let row = node.client().resource(&format!("source:{source}")).await?;
@@ -155,7 +155,7 @@ async fn the_manifest_permits_what_a_source_needs_and_nothing_else() -> Result<(
     for right in &rights {
         until(&node, &right.name(), |reason| reason.contains(&right.text())).await?;
     }
-    // By now whatever it lacks would be told, too.
+    // By now, any missing permission would have been reported too.
     let all = " kinds, metrics.k8s.io is not installed";
     until(&node, ACCOUNT, |reason| reason.ends_with(all)).await?;
     let row = node.client().resource(&format!("source:{ACCOUNT}")).await?;

@@ -1,4 +1,4 @@
-//! A cluster with a namespace `shop`, and Bellwether on it.
+//! A fixture with a node that monitors a Kubernetes cluster with the namespace `shop`.
 
 use std::time::Duration;
 
@@ -16,10 +16,10 @@ use crate::{
     support::{PATIENCE, Plane, add_nodes, plane},
 };
 
-/// Once nothing was reported for so long, nothing more comes of what was done.
+/// After this long without a change, an action is assumed to have no further effects.
 const QUIET: Duration = Duration::from_secs(4);
 
-/// See the module.
+/// The control plane, the Bellwether node and the recorded changes.
 pub(crate) struct Scene {
     pub(crate) plane: Plane,
     node: Node,
@@ -27,12 +27,13 @@ pub(crate) struct Scene {
 }
 
 impl Scene {
-    /// Some nodes that are known to be well; none where this machine cannot have a control plane.
+    /// Starts with these Kubernetes nodes and waits until they are HEALTHY. Returns `None` if no control plane is
+    /// available.
     pub(crate) async fn open(nodes: &[&str]) -> Result<Option<Self>> {
         Self::beside(nodes, "", &[]).await
     }
 
-    /// The same with another source, and what that needs in the environment.
+    /// Like [`Scene::open`], with a second source and the environment variables that it needs.
     pub(crate) async fn beside(
         nodes: &[&str],
         other: &str,
@@ -54,25 +55,25 @@ impl Scene {
         Ok(Some(scene))
     }
 
-    /// Makes an object, and waits until it is known to be well.
+    /// Creates an object and waits until its resource is HEALTHY.
     pub(crate) async fn run(&self, object: &Value, id: &str) -> Result<()> {
         self.plane.api().apply(object).await?;
         self.until(id, "HEALTHY").await
     }
 
-    /// Waits until a resource has a health.
+    /// Waits until a resource has this status.
     pub(crate) async fn until(&self, id: &str, status: &str) -> Result<()> {
         self.row(&format!("{id} is {status}"), id, |row| row["health_status"] == status).await
     }
 
-    /// Waits until the reason for its health has these words.
+    /// Waits until a resource's reason contains `words`.
     pub(crate) async fn until_said(&self, id: &str, words: &str) -> Result<()> {
         let says =
             |row: &Value| row["reason"].as_str().is_some_and(|reason| reason.contains(words));
-        self.row(&format!("{id} says {words:?}"), id, says).await
+        self.row(&format!("the reason of {id} contains {words:?}"), id, says).await
     }
 
-    /// Waits until it is known that a resource will be so if something lasts that has these words.
+    /// Waits until a resource has a pending problem with this status and `words` in its reason.
     pub(crate) async fn until_pending(&self, id: &str, status: &str, words: &str) -> Result<()> {
         let is_it = |one: &Value| {
             one["health_status"] == status
@@ -80,20 +81,20 @@ impl Scene {
         };
         let will_be =
             |row: &Value| row["pending"].as_array().is_some_and(|all| all.iter().any(is_it));
-        self.row(&format!("{id} will be {status} for {words:?}"), id, will_be).await
+        self.row(&format!("{id} is pending {status} with {words:?}"), id, will_be).await
     }
 
-    /// Waits until there is no such resource.
+    /// Waits until a resource no longer exists.
     pub(crate) async fn until_gone(&self, id: &str) -> Result<()> {
         eventually(&format!("{id} is gone"), PATIENCE, async || {
             let rows = self.node.client().list("cluster_id=test").await?;
-            ensure!(rows.iter().all(|row| row["resource_id"] != id), "it is there");
+            ensure!(rows.iter().all(|row| row["resource_id"] != id), "it still exists");
             Ok::<_, anyhow::Error>(())
         })
         .await
     }
 
-    /// Waits until a resource is so.
+    /// Waits until a resource satisfies the predicate.
     pub(crate) async fn row(
         &self,
         what: &str,
@@ -109,7 +110,7 @@ impl Scene {
         .await
     }
 
-    /// From now on everything that is reported counts.
+    /// Starts recording health changes.
     pub(crate) async fn listen(&mut self) -> Result<()> {
         let mut watch = self.node.client().watch(None, "cluster_id=test").await?;
         watch.snapshot(PATIENCE).await?;
@@ -117,16 +118,16 @@ impl Scene {
         Ok(())
     }
 
-    /// Waits until nothing more is reported. People were then told of these resources by themselves, and of no others.
+    /// Waits until changes stop, then checks that exactly the `expected` resources would have paged.
     pub(crate) async fn told(&self, title: &str, expected: &[&str]) -> Result<()> {
-        let reports = self.reports.as_ref().expect("the scene was listened to");
-        eventually("nothing more is reported", PATIENCE, async || {
+        let reports = self.reports.as_ref().expect("recording was started");
+        eventually("the changes stop", PATIENCE, async || {
             ensure!(reports.quiet() >= QUIET, "{}", reports.table());
             Ok::<_, anyhow::Error>(())
         })
         .await?;
         note(&format!("{title}:\n{}", reports.table()));
-        ensure!(reports.pages() == expected, "{:?}, not {expected:?}", reports.pages());
+        ensure!(reports.pages() == expected, "paged for {:?}, expected {expected:?}", reports.pages());
         Ok(())
     }
 }

@@ -1,4 +1,4 @@
-//! Pods are scraped by their annotations.
+//! Scraping of pods based on their annotations.
 
 use std::{fs, time::Duration};
 
@@ -24,7 +24,7 @@ async fn a_pod_is_scraped_where_its_annotations_say_and_another_is_not() -> Resu
     });
     plane.api().apply(&namespace("shop")).await?;
     for (name, scrape) in [("cart", "true"), ("quiet", "false")] {
-        // No kubelet has this node, so the status stays as it is set.
+        // No kubelet manages this node, so the status is not overwritten.
         let mut object = pod("shop", name, "nowhere");
         object["metadata"]["labels"] = json!({"app.kubernetes.io/name": "web"});
         object["metadata"]["annotations"] = json!({"prometheus.io/scrape": scrape, "prometheus.io/port": port, "prometheus.io/path": "/own"});

@@ -1,4 +1,4 @@
-//! The control plane of these tests, and waiting for what it does.
+//! The shared control plane of these tests, and helpers that wait for its objects.
 
 use std::time::Duration;
 
@@ -11,13 +11,13 @@ use bellwether_tests::{
 use serde_json::Value;
 use tokio::sync::{MappedMutexGuard, Mutex, MutexGuard};
 
-/// Long enough for a busy machine.
+/// Wait timeout, with headroom for a busy machine.
 pub(crate) const PATIENCE: Duration = Duration::from_secs(90);
 
-/// The one control plane, for one test at a time: each leaves all parts running.
+/// Exclusive access to the shared control plane. Each test must leave all components running.
 pub(crate) type Plane = MappedMutexGuard<'static, ControlPlane>;
 
-/// Takes the control plane, and clears it; none where this machine cannot have it.
+/// Locks and clears the control plane, starting it on first use. Returns `None` if it is not available.
 pub(crate) async fn plane() -> Result<Option<Plane>> {
     static PLANE: Mutex<Option<ControlPlane>> = Mutex::const_new(None);
     let mut plane = PLANE.lock().await;
@@ -36,7 +36,7 @@ pub(crate) async fn plane() -> Result<Option<Plane>> {
     Ok(Some(plane))
 }
 
-/// What former tests have left would be told to the next one.
+/// Deletes the objects of earlier tests, which the next test's node would otherwise discover.
 fn clear(plane: &ControlPlane) -> Result<()> {
     let at_once = ["--grace-period=0", "--force"];
     let all =
@@ -57,12 +57,12 @@ pub(crate) async fn add_nodes(plane: &ControlPlane, names: &[&str]) -> Result<()
     Ok(())
 }
 
-/// Whether an object says this of a condition.
+/// Returns true if an object's condition has this status.
 pub(crate) fn is(object: &Value, name: &str, status: &str) -> bool {
     bellwether_tests::kubernetes::objects::condition(object, name)["status"] == status
 }
 
-/// Waits until an object is so.
+/// Waits until an object satisfies the predicate.
 pub(crate) async fn until(
     plane: &ControlPlane,
     path: &str,

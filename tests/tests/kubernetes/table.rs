@@ -1,8 +1,8 @@
-//! The table of health, row by row, on an API server without controllers: each object has the status that the test
-//! gives it, as the server has validated, completed and sent it.
+//! Checks each row of the health table on an API server without controllers. Each object has the status that the test
+//! sets, as validated, defaulted and served by the API server.
 //!
-//! How full a volume is comes from a kubelet, and `healthStatus` of a claim from a later Kubernetes. The source's own
-//! tests have those two rows.
+//! Volume usage comes from a kubelet, and a claim's `healthStatus` needs a later Kubernetes version. The source's own
+//! tests cover those two rows.
 
 mod machines;
 mod workloads;
@@ -23,7 +23,7 @@ use crate::support::PATIENCE;
 
 const SPACE: &str = "default";
 
-/// An object, and what is to be said of it.
+/// An object and its expected health.
 struct Row {
     object: Value,
     status: Value,
@@ -34,7 +34,8 @@ struct Row {
 struct Expected {
     health: &'static str,
     words: &'static str,
-    /// Only the API server sets the time from which it counts.
+    /// True if the status is expected as pending: only the API server can set its start time, so it cannot be
+    /// backdated.
     is_pending: bool,
 }
 
@@ -43,7 +44,7 @@ impl Row {
         Self { object, status, is_deleted: false, expected: None }
     }
 
-    /// The same with another value at a path such as `spec.paused`.
+    /// Sets the value at a path such as `spec.paused`.
     fn with(mut self, path: &str, value: impl Into<Value>) -> Self {
         *path.split('.').fold(&mut self.object, |object, key| &mut object[key]) = value.into();
         self
@@ -62,7 +63,7 @@ impl Row {
     }
 
     async fn make(&self, plane: &ControlPlane) -> Result<()> {
-        let path = path(&self.object).context("it has no name")?;
+        let path = path(&self.object).context("the object has no name")?;
         plane.api().apply(&self.object).await?;
         if !self.status.is_null() {
             plane.api().patch(&format!("{path}/status"), &json!({"status": self.status})).await?;
@@ -73,7 +74,7 @@ impl Row {
         Ok(())
     }
 
-    /// How its resource differs from what is expected. No two objects have the same name.
+    /// Describes how the object's resource differs from the expectation. Object names are unique.
     fn difference(&self, resources: &[Value]) -> Option<String> {
         let Expected { health, words, is_pending } = self.expected.as_ref()?;
         let name = self.object["metadata"]["name"].as_str().unwrap_or_default();
@@ -90,7 +91,7 @@ impl Row {
             says(found) && (*health != "HEALTHY" || pending.is_empty())
         };
         let seen = json!([found["health_status"], found["reason"], pending]);
-        (!is_so).then(|| format!("{name}: {seen}, not {health} with {words:?}"))
+        (!is_so).then(|| format!("{name}: {seen}, expected {health} with {words:?}"))
     }
 }
 
@@ -99,7 +100,7 @@ fn object(version: &str, kind: &str, name: &str) -> Value {
 }
 
 fn ago(minutes: i64) -> Value {
-    let now = SystemTime::UNIX_EPOCH.elapsed().expect("it is after 1970").as_secs().cast_signed();
+    let now = SystemTime::UNIX_EPOCH.elapsed().expect("the clock is after 1970").as_secs().cast_signed();
     json!(WallTime((now - minutes * 60) * 1_000))
 }
 
@@ -130,7 +131,7 @@ async fn every_row_holds_for_an_object_of_a_real_api_server() -> Result<()> {
     let kubeconfig = plane.kubeconfig(User::Admin, None)?;
     let source = json!({"kubernetes": {"name": "test", "kubeconfig_file": kubeconfig}});
     let node = Node::start(&Config::new().extra(&format!("sources: [{source}]"))).await?;
-    eventually("all are as the table says", PATIENCE, async || {
+    eventually("all resources match the table", PATIENCE, async || {
         let resources = node.client().list("limit=500").await?;
         let wrong: Vec<String> = rows.iter().filter_map(|row| row.difference(&resources)).collect();
         ensure!(wrong.is_empty(), "{}", wrong.join("\n"));
@@ -138,7 +139,7 @@ async fn every_row_holds_for_an_object_of_a_real_api_server() -> Result<()> {
     })
     .await?;
     note(&format!(
-        "{} objects are judged rightly",
+        "{} objects have the expected health",
         rows.iter().flat_map(|row| &row.expected).count()
     ));
     Ok(())

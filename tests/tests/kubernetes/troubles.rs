@@ -1,7 +1,7 @@
-//! What people are told when something goes wrong in a cluster: one cause each.
+//! Each failure in a cluster pages for exactly one root cause.
 //!
-//! Some faults count after minutes. The control plane makes them, and they are pending. Then the test sets back since
-//! when they last, as the cluster itself tells it.
+//! Some problems only count after several minutes. The control plane produces them, and they are first pending. The
+//! test then backdates their start time in the cluster's own conditions.
 
 use std::time::Duration;
 
@@ -21,7 +21,7 @@ const fn minutes(count: u64) -> Duration {
     Duration::from_secs(60 * count)
 }
 
-/// Lets all pods of which a condition does not hold have lacked it for so long.
+/// Backdates the condition `name` by `lacked` on all pods where it is false.
 async fn age(scene: &Scene, name: &str, lacked: Duration) -> Result<()> {
     let api = scene.plane.api();
     let listed = api.get(PODS).await?;
@@ -46,7 +46,7 @@ async fn a_rollout_of_an_image_that_is_missing() -> Result<()> {
     scene.until_pending(WEB_ID, "WARNING", "cannot pull").await?;
     age(&scene, "Ready", minutes(6)).await?;
     scene.until_said(WEB_ID, "cannot pull").await?;
-    scene.told("a rollout of an image that is missing", &[WEB_ID]).await
+    scene.told("a rollout of a missing image", &[WEB_ID]).await
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -61,7 +61,7 @@ async fn more_pods_than_the_nodes_can_have() -> Result<()> {
     age(&scene, "PodScheduled", minutes(11)).await?;
     scene.plane.api().age(WEB, "Available", minutes(11)).await?;
     scene.until_said(WEB_ID, "Insufficient cpu").await?;
-    scene.told("more pods than the nodes can have", &[WEB_ID]).await
+    scene.told("more pods than the nodes can run", &[WEB_ID]).await
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -71,7 +71,7 @@ async fn a_stateful_set_that_loses_a_node() -> Result<()> {
     scene.run(&stateful_set("shop", "db", 3), id).await?;
     scene.until(pod, "HEALTHY").await?;
     let placed = scene.plane.api().get(&format!("{PODS}/db-0")).await?;
-    let node = placed["spec"]["nodeName"].as_str().context("it has no node")?;
+    let node = placed["spec"]["nodeName"].as_str().context("the pod has no node")?;
     scene.listen().await?;
     scene.plane.kubectl(&["label", "node", node, "power=off", "--overwrite"])?;
     scene.until(&format!("node:test:{node}"), "WARNING").await?;

@@ -1,4 +1,4 @@
-//! The consumer in Python of `deploy/examples`, as a person runs it.
+//! Runs the example Python consumer in `deploy/examples` as a user would.
 
 use std::{
     collections::BTreeSet,
@@ -13,7 +13,7 @@ use bellwether_tests::{
 
 use super::support::PATIENCE;
 
-/// Has it read a topic of `wanted` events, each of another resource: it prints each of them once.
+/// Checks that the example prints each event once, from a topic with `wanted` events for distinct resources.
 pub(crate) async fn prints_each_event_once(
     broker: &Broker,
     topic: &str,

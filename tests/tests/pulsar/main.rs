@@ -1,4 +1,4 @@
-//! The Pulsar sink on a real broker: what a consumer finds in the topic.
+//! Tests of the Pulsar sink on a real broker, based on what a consumer reads from the topic.
 
 mod example;
 mod prefix;
@@ -33,13 +33,13 @@ async fn each_event_is_in_the_topic_in_order_and_a_stop_in_order_repeats_none() 
     }
     for shard in 0..SHARDS {
         let all: Vec<u64> = (1..=head(&shards, shard).await?).collect();
-        ensure!(all.len() > 10, "shard {shard} has few events");
+        ensure!(all.len() > 10, "shard {shard} has too few events");
         assert_eq!(offsets(broker, "planned", shard).await?, all);
     }
     let cursor = shards.sink_cursor(ShardId(0), "pulsar").context("no cursor")?;
-    // One of the shard's beginning, and one for each of three publishers.
+    // One session from the shard's creation, and one for each of the three publishers.
     ensure!(cursor.session == 4 && cursor.position.is_some(), "{cursor:?}");
-    // A takeover reads on from the cursor's place, and takes nothing for lost.
+    // After a failover, reading resumes at the cursor's position and reports no loss.
     let sink = PulsarSink::new(settings(broker, "planned"), shards.cluster().clone())?;
     let reach = sink.connect(ShardId(0)).await?.read(&cursor).await?;
     ensure!(!reach.lost && reach.held.offset == cursor.offset, "{reach:?}");
@@ -69,7 +69,7 @@ async fn semantics_10_nothing_is_lost_whatever_is_killed() -> Result<()> {
     }
     for shard in 0..SHARDS {
         let all: Vec<u64> = (1..=head(&shards, shard).await?).collect();
-        // Read as a consumer: after a kill, the broker's admin API can answer several positions with its last message.
+        // Read as a consumer: after a kill, the broker's admin API may return its last message for several positions.
         let (raw, _) = apart(&broker, &shards, "killed", usize::try_from(shard)?).await?;
         assert_eq!(first_seen(&raw), all, "shard {shard}: {raw:?}");
     }
@@ -96,7 +96,7 @@ async fn semantics_10_a_broker_that_comes_back_empty_is_sent_everything_again() 
     Ok(())
 }
 
-/// The offsets of our events in a partition, and how many messages there are of others.
+/// Returns the offsets of this cluster's events in a partition, and the number of other messages.
 async fn apart(
     broker: &Broker,
     shards: &Shards,
@@ -116,7 +116,7 @@ async fn apart(
         })
         .await?;
     let number = |offset: &Value| offset.as_str()?.parse().ok();
-    let offsets = offsets.iter().map(|offset| number(offset).context("it is no number"));
+    let offsets = offsets.iter().map(|offset| number(offset).context("the offset is not a number"));
     Ok((offsets.collect::<Result<_>>()?, foreign))
 }
 
@@ -139,7 +139,7 @@ async fn what_others_send_into_the_topic_is_passed_over() -> Result<()> {
         declare(&shards, round * 60..round * 60 + 30).await?;
         caught_up(&shards).await?;
         declare(&shards, round * 60 + 30..round * 60 + 60).await?;
-        // What is in the topic and not in the cursor is read among what others have sent.
+        // The next publisher must find the events beyond its cursor among the foreign messages.
         publishing.kill().await;
         let (python, url, partitions) = (python.clone(), broker.url(), partitions.clone());
         let send = move || Consumer::send_foreign(&python, &url, &partitions);
@@ -147,13 +147,13 @@ async fn what_others_send_into_the_topic_is_passed_over() -> Result<()> {
     }
     let publishing = Publishing::start(&shards, settings(broker, "shared"))?;
     caught_up(&shards).await?;
-    ensure!(publishing.monitor.health().state == SinkState::Ok, "it is in trouble");
+    ensure!(publishing.monitor.health().state == SinkState::Ok, "the sink is unhealthy");
     publishing.stop().await?;
     for shard in 0..SHARDS {
         let (ours, foreign) = apart(broker, &shards, "shared", usize::try_from(shard)?).await?;
         let all: Vec<u64> = (1..=head(&shards, shard).await?).collect();
         assert_eq!(first_seen(&ours), all, "shard {shard}: {ours:?}");
-        ensure!(foreign >= 3 * 10, "there are {foreign} messages of others");
+        ensure!(foreign >= 3 * 10, "only {foreign} foreign messages");
     }
     Ok(())
 }
@@ -172,11 +172,11 @@ async fn subscriptions_are_made_moved_and_ended() -> Result<()> {
     let (name, oldest) = ("report a/b", SubscribeFrom::Oldest);
     subscriptions.change(name, SubscriptionChange::Create(oldest)).await?;
     let backlog = async |wanted: u64| {
-        eventually("the backlog is told", PATIENCE, async || {
+        eventually("the backlog is reported", PATIENCE, async || {
             let found = subscriptions.list().await?;
             let [only] = &found[..] else { bail!("{found:?}") };
             let is_so = only.name == name && only.consumers == 0 && only.backlog == wanted;
-            if is_so { Ok(()) } else { bail!("{only:?}, not {wanted}") }
+            if is_so { Ok(()) } else { bail!("{only:?}, expected a backlog of {wanted}") }
         })
         .await
     };
@@ -193,11 +193,11 @@ async fn subscriptions_are_made_moved_and_ended() -> Result<()> {
         let gone = subscriptions.change(name, change).await;
         ensure!(matches!(gone, Err(SubscriptionError::NoSuch(_))), "{gone:?}");
     }
-    // Somebody reads one partition alone.
+    // A subscription that exists on only one partition.
     let part = broker.admin("persistent/public/default/subscribed-partition-1/subscription/part");
     reqwest::Client::new().put(part).send().await?.error_for_status()?;
     let refused = subscriptions.change("part", SubscriptionChange::Reset(oldest)).await;
-    let refused = refused.err().context("some of it would be reset")?.to_string();
+    let refused = refused.err().context("a partial subscription was reset")?.to_string();
     ensure!(refused.contains("1 of the topic's partitions"), "{refused}");
     subscriptions.change("part", SubscriptionChange::Delete).await?;
     ensure!(subscriptions.list().await?.is_empty());

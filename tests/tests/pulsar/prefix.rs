@@ -1,4 +1,4 @@
-//! Where a namespace lets a role in only under subscriptions whose names begin with it.
+//! Subscription prefixes, for namespaces that only let a role use subscription names that start with the role.
 
 use std::ops::ControlFlow;
 
@@ -12,10 +12,10 @@ use crate::support::{Publishing, SHARDS, caught_up, declare, reset, settings, sh
 const PREFIX: &str = "monitor-";
 const TOPIC: &str = "public/default/prefixed";
 
-/// How many subscriptions there were; more than before, and each with the prefix.
+/// Checks that there are more subscriptions than `before` and that all have the prefix. Returns their number.
 fn all_begin_with_it(broker: &Broker, before: usize, when: &str) -> Result<usize> {
     let names = broker.subscribed(TOPIC)?;
-    ensure!(names.len() > before, "{when}: no subscription was made after {names:?}");
+    ensure!(names.len() > before, "{when}: no subscription was created after {names:?}");
     for name in &names {
         ensure!(name.starts_with(PREFIX) && name.len() > PREFIX.len(), "{when}: {name:?}");
     }
@@ -58,6 +58,6 @@ async fn every_subscription_of_a_sink_begins_with_the_prefix_also_after_a_reset_
             .await?;
     }
     ensure!(events == 30, "{events} of 30 events are in the new topic");
-    all_begin_with_it(broker, made, "by who reads the events")?;
+    all_begin_with_it(broker, made, "after reading the events")?;
     Ok(())
 }

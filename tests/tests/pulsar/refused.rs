@@ -1,4 +1,4 @@
-//! Topics that do not fit, and who gets in.
+//! Incompatible topics, broker deduplication, TLS and authentication.
 
 use std::{fs, time::Duration};
 
@@ -29,11 +29,11 @@ async fn a_topic_that_does_not_fit_is_refused_with_the_remedy() -> Result<()> {
     Ok(())
 }
 
-/// A broker that drops repeated messages counts them by the producer's name, and ours is new each time.
+/// Broker deduplication is keyed by producer name, and the sink uses a new name for each session.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_broker_that_drops_repeated_messages_drops_no_event() -> Result<()> {
     let Some(broker) = shared().await? else { return Ok(()) };
-    // A namespace of its own, since the others on this broker are to go on as they were.
+    // Use a separate namespace, so that the other tests on this broker are not affected.
     let namespace = broker.admin("namespaces/public/dropping");
     let http = reqwest::Client::new();
     for asked in
@@ -68,9 +68,9 @@ async fn error_with(shards: &Shards, settings: PulsarSettings) -> Result<String>
     let told = || async {
         let health = publishing.monitor.health();
         let error = health.last_error.filter(|_| health.state != SinkState::Ok);
-        error.context("all is well")
+        error.context("the sink is healthy")
     };
-    let error = eventually("the sink says why", PATIENCE, told).await?;
+    let error = eventually("the sink reports an error", PATIENCE, told).await?;
     publishing.stop().await?;
     Ok(error)
 }
@@ -85,7 +85,7 @@ async fn over_tls_a_token_that_is_renewed_is_shown_again_when_it_expires() -> Re
     let target = &mut settings.target;
     (target.url, target.admin_url) = (gate.url(), Some(gate.admin_url()));
     target.auth = PulsarAuth::TokenFile(token_file.clone());
-    // It is known which authority the certificate is of, or nothing is sent.
+    // Nothing is sent until the broker's certificate can be verified against a CA.
     let shards = Shards::open(Options::in_memory("home", SHARDS)).await?;
     show(Duration::ZERO)?;
     let refused = error_with(&shards, settings.clone()).await?;
@@ -94,7 +94,7 @@ async fn over_tls_a_token_that_is_renewed_is_shown_again_when_it_expires() -> Re
     let refused = error_with(&shards, settings.clone()).await?;
     ensure!(refused.contains("token that is valid"), "{refused}");
 
-    // One that is not renewed ends the session when the broker asks for it again.
+    // A token that is not renewed ends the session when the broker re-authenticates it.
     show(Duration::from_secs(15))?;
     let session = |shard| {
         anyhow::Ok(shards.sink_cursor(ShardId(shard), "pulsar").context("no cursor")?.session)
@@ -105,12 +105,12 @@ async fn over_tls_a_token_that_is_renewed_is_shown_again_when_it_expires() -> Re
     let told = || async {
         let health = publishing.monitor.health();
         let error = health.last_error.filter(|_| health.state != SinkState::Ok);
-        error.context("all is well")
+        error.context("the sink is healthy")
     };
-    eventually("the token is asked for again", PATIENCE, told).await?;
-    // One that is renewed in time does not.
+    eventually("the expired token is rejected", PATIENCE, told).await?;
+    // A token that is renewed in time does not end the session.
     show(Duration::from_secs(20))?;
-    eventually("the sink is let in again", PATIENCE, async || {
+    eventually("the sink is authenticated again", PATIENCE, async || {
         ensure!(publishing.monitor.health().state == SinkState::Ok, "not yet");
         Ok(())
     })
@@ -119,11 +119,11 @@ async fn over_tls_a_token_that_is_renewed_is_shown_again_when_it_expires() -> Re
     caught_up(&shards).await?;
     let before = (session(0)?, session(1)?);
     show(Duration::from_secs(3_600))?;
-    // Until the former one has expired, and was asked for again.
+    // Wait until the previous token has expired and the broker has re-authenticated.
     tokio::time::sleep(Duration::from_secs(23)).await;
     declare(&shards, 30..50).await?;
     caught_up(&shards).await?;
-    ensure!((session(0)?, session(1)?) == before, "the connections were kept");
+    ensure!((session(0)?, session(1)?) == before, "the sessions were restarted");
     publishing.stop().await?;
     for shard in 0..SHARDS {
         let all: Vec<u64> = (1..=head(&shards, shard).await?).collect();

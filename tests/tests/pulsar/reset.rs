@@ -1,4 +1,4 @@
-//! What a reset does, and what it must not do.
+//! The effects and limits of resetting a sink's cursor.
 
 use std::{fs, ops::Range, path::Path, process, sync::Arc};
 
@@ -21,17 +21,17 @@ async fn a_reset_sends_what_is_asked_for_again_and_passes_over_the_rest() -> Res
     declare(&shards, 0..40).await?;
     caught_up(&shards).await?;
     let head = head(&shards, 0).await?;
-    // While its publisher runs: its session ends, and the next sends what the cursor lacks.
+    // Reset while the publisher is running: its session ends, and the next one sends everything after the new cursor.
     reset(&shards, "oldest").await?;
     caught_up(&shards).await?;
     let twice: Vec<u64> = (1..=head).chain(1..=head).collect();
-    eventually("all came twice", PATIENCE, async || {
+    eventually("every event is in the topic twice", PATIENCE, async || {
         let found = offsets(broker, "reset", 0).await?;
         if found == twice { Ok(()) } else { bail!("{found:?}") }
     })
     .await?;
     publishing.stop().await?;
-    // While none runs, and then one does.
+    // Reset while no publisher is running, then start one.
     declare(&shards, 40..60).await?;
     reset(&shards, "latest").await?;
     declare(&shards, 60..80).await?;
@@ -69,13 +69,13 @@ async fn a_reset_does_not_let_a_shard_that_went_back_publish_other_events() -> R
     fs::rename(&older, &data)?;
     let before = offsets(broker, "went-back", 0).await?;
     let shards = open().await?;
-    // First its shards end before what the topic holds, then they have come further.
+    // First the shards are behind the topic; then they have passed it with different events.
     for (numbers, trouble) in [(100..101, "ends at"), (101..300, "another event at offset")] {
         declare(&shards, numbers).await?;
         for to in ["oldest", "latest"] {
             reset(&shards, to).await?;
             let publishing = Publishing::start(&shards, settings(broker, "went-back"))?;
-            eventually("the sink says what is wrong", PATIENCE, async || {
+            eventually("the sink reports the problem", PATIENCE, async || {
                 let health = publishing.monitor.health();
                 let error = health.last_error.unwrap_or_default();
                 ensure!(health.state == SinkState::Broken && error.contains(trouble), "{error}");
@@ -91,7 +91,7 @@ async fn a_reset_does_not_let_a_shard_that_went_back_publish_other_events() -> R
 
 fn copy(from: &Path, to: &Path) -> Result<()> {
     let copied = process::Command::new("cp").arg("-r").args([from, to]).status()?;
-    ensure!(copied.success(), "{} is not copied", from.display());
+    ensure!(copied.success(), "cannot copy {}", from.display());
     Ok(())
 }
 
@@ -116,7 +116,7 @@ async fn events_verify_finds_that_a_topic_lacks_the_last_events() -> Result<()> 
         anyhow::Ok((run.status.code(), told, noted))
     };
     declare(0..50).await?;
-    eventually("the topic has all", PATIENCE, async || {
+    eventually("the topic has all events", PATIENCE, async || {
         let found = verify()?;
         ensure!(found.0 == Some(0) && found.1.contains("50 events of 50"), "{found:?}");
         Ok(())
@@ -127,7 +127,7 @@ async fn events_verify_finds_that_a_topic_lacks_the_last_events() -> Result<()> 
     let reset = node.cli(&["sinks", "reset", "pulsar", "--to", "latest", "--yes"])?;
     ensure!(reset.status.success(), "{reset:?}");
     broker.launch().await?;
-    // Its store may yet have to come.
+    // Retry, because the broker's storage may not be ready yet.
     eventually("the gap is found", PATIENCE, async || {
         let found = verify()?;
         ensure!(found.0 == Some(1) && found.1.contains("is missing after this"), "{found:?}");

@@ -26,10 +26,10 @@ use tokio::{
 use tokio_util::sync::CancellationToken;
 
 pub(crate) const SHARDS: u32 = 2;
-/// Long enough for a broker that starts again on a busy machine.
+/// Wait timeout, long enough for a broker restart on a busy machine.
 pub(crate) const PATIENCE: Duration = Duration::from_secs(120);
 
-/// Where there is Pulsar at all.
+/// Locates Pulsar. Reports a skip and returns `None` if it is not available.
 async fn program() -> Result<Option<PathBuf>> {
     match Broker::available().await {
         Ok(program) => Ok(Some(program)),
@@ -40,7 +40,7 @@ async fn program() -> Result<Option<PathBuf>> {
     }
 }
 
-/// The broker of all tests that only want a topic of their own.
+/// The broker shared by all tests that only need their own topic.
 pub(crate) async fn shared() -> Result<Option<&'static Broker>> {
     static SHARED: OnceCell<Option<Broker>> = OnceCell::const_new();
     let start = async || match program().await? {
@@ -50,10 +50,10 @@ pub(crate) async fn shared() -> Result<Option<&'static Broker>> {
     Ok(SHARED.get_or_try_init(start).await?.as_ref())
 }
 
-/// The broker of the tests that hurt it, one at a time: each leaves it running.
+/// Exclusive access to the broker for tests that kill or wipe it. Each test must leave it running.
 pub(crate) async fn hurt() -> Result<Option<MappedMutexGuard<'static, Broker>>> {
-    static HURT: Mutex<Option<Broker>> = Mutex::const_new(None);
-    let mut broker = HURT.lock().await;
+    static EXCLUSIVE: Mutex<Option<Broker>> = Mutex::const_new(None);
+    let mut broker = EXCLUSIVE.lock().await;
     if broker.as_ref().is_none_or(|broker| broker.pid().is_none()) {
         let Some(program) = program().await? else { return Ok(None) };
         *broker = Some(Broker::start(program).await?);
@@ -61,7 +61,7 @@ pub(crate) async fn hurt() -> Result<Option<MappedMutexGuard<'static, Broker>>> 
     Ok(MutexGuard::try_map(broker, Option::as_mut).ok())
 }
 
-/// A broker that lets in only whom it knows.
+/// Starts a broker that requires authentication.
 pub(crate) async fn secured() -> Result<Option<Broker>> {
     let Some(program) = program().await? else { return Ok(None) };
     Broker::secured(program).await.map(Some)
@@ -95,11 +95,11 @@ pub(crate) fn registration(number: u64) -> Registration {
         secrets: &BTreeSet::new(),
     };
     let spec = decoder.decode(&declaration, "", None, &Problems::default());
-    let spec = spec.expect("the declaration is sound");
+    let spec = spec.expect("the declaration is valid");
     Registration { spec, owner: Owner::Config, precondition: Precondition::None }
 }
 
-/// Declares resources: one event each.
+/// Declares resources, which produces one event each.
 pub(crate) async fn declare(shards: &Shards, numbers: std::ops::Range<u64>) -> Result<()> {
     let all = numbers.map(|n| shards.declare(registration(n), None));
     try_join_all(all).await?;
@@ -143,7 +143,7 @@ impl Publishing {
         Ok(())
     }
 
-    /// As when the process is killed.
+    /// Aborts the publishers, as if the process had been killed.
     pub(crate) async fn kill(self) {
         for task in self.tasks {
             task.abort();
@@ -152,7 +152,7 @@ impl Publishing {
     }
 }
 
-/// Returns once the cursors of all shards are at their outbox's head.
+/// Waits until every shard's cursor has reached the head of its outbox.
 pub(crate) async fn caught_up(shards: &Shards) -> Result<()> {
     let is_level = async || {
         for shard in 0..SHARDS {
@@ -162,14 +162,14 @@ pub(crate) async fn caught_up(shards: &Shards) -> Result<()> {
         }
         anyhow::Ok(())
     };
-    eventually("the sink has everything", PATIENCE, is_level).await
+    eventually("the sink has caught up", PATIENCE, is_level).await
 }
 
 pub(crate) async fn offsets(broker: &Broker, topic: &str, shard: u32) -> Result<Vec<u64>> {
     offsets_of(broker, &format!("public/default/{topic}"), shard).await
 }
 
-/// The offsets of a partition's messages, in the order in which a consumer gets them.
+/// Returns the offsets of a partition's messages, in delivery order.
 pub(crate) async fn offsets_of(broker: &Broker, topic: &str, shard: u32) -> Result<Vec<u64>> {
     let partition = format!("{topic}-partition-{shard}");
     let mut found = Vec::new();
@@ -179,17 +179,17 @@ pub(crate) async fn offsets_of(broker: &Broker, topic: &str, shard: u32) -> Resu
     Ok(found)
 }
 
-/// What is left for a consumer that drops what it has seen.
+/// Removes duplicate offsets, as a deduplicating consumer would.
 pub(crate) fn first_seen(offsets: &[u64]) -> Vec<u64> {
     let mut seen = BTreeSet::new();
     offsets.iter().copied().filter(|offset| seen.insert(*offset)).collect()
 }
 
-/// As `bellwether sinks reset` has it done.
+/// Resets the sink's cursors, as `bellwether sinks reset` does.
 pub(crate) async fn reset(shards: &Shards, to: &str) -> Result<()> {
     let to: ResetTo = to.parse()?;
     for shard in shards.shard_ids() {
-        let change = to.change(shard).context("all shards change")?;
+        let change = to.change(shard).context("the reset applies to every shard")?;
         let change = SinkChange { sink: "pulsar".to_owned(), from: Offset(0), change };
         let answer = shards.propose(shard, Command::ChangeSink(change)).await?;
         ensure!(matches!(answer.reply, Reply::Sink(_)), "{:?}", answer.reply);

@@ -1,4 +1,4 @@
-//! An audit log that somebody has changed.
+//! Detection of a tampered audit log.
 
 use std::fs;
 

@@ -8,7 +8,7 @@ use bellwether_tests::{
     flood::{CONNECTIONS, Flood, PATH},
 };
 
-/// Requests per second and token. A tenth of it may come in a burst.
+/// Requests per second per token. The burst size is a tenth of this.
 const RATE: u64 = 20;
 /// The minimum delay of a 429 response is half a second.
 const REJECTIONS_PER_SECOND: u64 = 2;

@@ -1,4 +1,4 @@
-//! What others may try with a node on a network, each with what answers; and what its users do instead.
+//! Security tests: how a node responds to hostile requests, and how legitimate users authenticate.
 
 mod audit;
 mod credentials;
@@ -15,10 +15,10 @@ mod tls;
 use anyhow::Result;
 use bellwether_tests::{Client, Config, Node};
 
-/// A node that asks everybody for credentials.
+/// A node that requires authentication.
 struct Guarded {
     node: Node,
-    /// The token of its administrator.
+    /// An admin token.
     admin: String,
 }
 

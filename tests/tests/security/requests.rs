@@ -1,4 +1,4 @@
-//! Requests that no client of ours sends.
+//! Malformed and hostile HTTP requests.
 
 use std::time::Duration;
 
@@ -25,33 +25,33 @@ async fn requests_that_are_made_to_mislead_are_refused() -> Result<()> {
         format!("POST {RESOURCES} HTTP/1.1\r\nHost: {host}\r\n{admin}\r\n{lines}\r\n\r\n[]")
     };
     for (tried, request, answered) in [
-        ("a path out of the node", get("/../../../../etc/passwd"), "404"),
-        ("the same, encoded", get("/%2e%2e/%2e%2e/%2e%2e/etc/passwd"), "404"),
-        ("the same as an id", get(&format!("{RESOURCES}/..%2F..%2F..%2Fetc%2Fpasswd")), "400"),
-        ("the same below the pages", get("/docs/..%2f..%2fetc/passwd"), "404"),
+        ("path traversal", get("/../../../../etc/passwd"), "404"),
+        ("encoded path traversal", get("/%2e%2e/%2e%2e/%2e%2e/etc/passwd"), "404"),
+        ("path traversal in an id", get(&format!("{RESOURCES}/..%2F..%2F..%2Fetc%2Fpasswd")), "400"),
+        ("path traversal under /docs", get("/docs/..%2f..%2fetc/passwd"), "404"),
         (
-            "a page of another site",
+            "a cross-origin request",
             post("Origin: https://evil.example\r\nContent-Length: 2"),
             "403",
         ),
-        ("a name of another site", get("/docs").replace(&host, "evil.example"), "421"),
-        ("two lengths", post("Content-Length: 2\r\nContent-Length: 40"), "400"),
-        ("a line that begins another header", get("/docs\r\n Folded: a"), "400"),
-        ("a head of 100 KiB", get("/docs") + "\r\nA: " + &"a".repeat(100 * 1024), "431"),
+        ("a foreign Host header", get("/docs").replace(&host, "evil.example"), "421"),
+        ("two Content-Length headers", post("Content-Length: 2\r\nContent-Length: 40"), "400"),
+        ("a folded header line", get("/docs\r\n Folded: a"), "400"),
+        ("100 KiB of headers", get("/docs") + "\r\nA: " + &"a".repeat(100 * 1024), "431"),
     ] {
         let answer = raw(node, &request).await?;
         ensure!(answer.starts_with(&format!("HTTP/1.1 {answered}")), "{tried}: {answer}");
         ensure!(!answer.contains("root:"), "{tried}: {answer}");
     }
-    ensure!(guarded.admin()?.get(RESOURCES).await?.status == 200, "others are served");
+    ensure!(guarded.admin()?.get(RESOURCES).await?.status == 200, "valid requests are no longer served");
     Ok(())
 }
 
-/// Sends a request as it stands, with an end if it has none, and reads the answer.
+/// Sends a raw request, terminating its headers if needed, and reads the response head.
 async fn raw(node: &Node, request: &str) -> Result<String> {
     let mut stream = TcpStream::connect(node.address()).await?;
     let end = if request.contains("\r\n\r\n") { "" } else { "\r\nConnection: close\r\n\r\n" };
-    // A node that has seen enough closes before it has read all.
+    // Ignore errors: the node may reject the request and close before reading all of it.
     let _ = stream.write_all(format!("{request}{end}").as_bytes()).await;
     let mut answer = Vec::new();
     let mut piece = [0; 4096];

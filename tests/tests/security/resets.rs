@@ -1,4 +1,4 @@
-//! Requests over HTTP/2 that are taken back at once: they cost their sender nothing (CVE-2023-44487).
+//! HTTP/2 Rapid Reset (CVE-2023-44487): requests that are cancelled immediately cost their sender nothing.
 
 use std::time::Duration;
 
@@ -14,7 +14,7 @@ use crate::Guarded;
 
 const REQUESTS: u32 = 100_000;
 const PATIENCE: Duration = Duration::from_secs(20);
-/// Types of frames, and the reason of a server that has had enough (RFC 9113, sections 6 and 7).
+/// Frame types, and the error code for excessive load (RFC 9113, sections 6 and 7).
 const HEADERS: u8 = 1;
 const RST_STREAM: u8 = 3;
 const SETTINGS: u8 = 4;
@@ -30,16 +30,16 @@ async fn who_takes_back_what_they_ask_for_is_sent_away() -> Result<()> {
         let mut bytes = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n".to_vec();
         frame(&mut bytes, SETTINGS, 0, &[]);
         for stream in (1..=2 * REQUESTS).step_by(2) {
-            // GET, http, / by their numbers in the static table, and `:authority: a` (RFC 7541).
+            // GET, http and / by their static table indexes, and `:authority: a` (RFC 7541).
             frame(&mut bytes, HEADERS, stream, &[0x82, 0x86, 0x84, 0x01, 1, b'a']);
             frame(&mut bytes, RST_STREAM, stream, &8_u32.to_be_bytes());
         }
-        // A node that has had enough closes before it has read all.
+        // Ignore errors: the node closes the connection before reading everything.
         let _ = requests.write_all(&bytes).await;
         requests
     });
     let reason = timeout(PATIENCE, reason(&mut answers)).await??;
-    ensure!(reason == ENHANCE_YOUR_CALM, "the node goes away for reason {reason}");
+    ensure!(reason == ENHANCE_YOUR_CALM, "the node sent GOAWAY with error code {reason}");
     drop(flood.await?);
     guarded.admin()?.get("/api/v1/infrastructure/resources").await?.success()?;
     Ok(())
@@ -48,17 +48,17 @@ async fn who_takes_back_what_they_ask_for_is_sent_away() -> Result<()> {
 fn frame(bytes: &mut Vec<u8>, kind: u8, stream: u32, payload: &[u8]) {
     let length = u32::try_from(payload.len()).unwrap_or(u32::MAX).to_be_bytes();
     bytes.extend_from_slice(&length[1..]);
-    // A head that is whole, of a request without a body.
+    // Flags END_HEADERS and END_STREAM: a complete request without a body.
     bytes.extend([kind, if kind == HEADERS { 5 } else { 0 }]);
     bytes.extend(stream.to_be_bytes());
     bytes.extend_from_slice(payload);
 }
 
-/// Why the other side goes away.
+/// Reads frames until GOAWAY, and returns its error code.
 async fn reason(answers: &mut (impl AsyncReadExt + Unpin)) -> Result<u32> {
     loop {
         let mut head = [0; 9];
-        answers.read_exact(&mut head).await.context("the node says no reason")?;
+        answers.read_exact(&mut head).await.context("the connection closed without GOAWAY")?;
         let length = u32::from_be_bytes([0, head[0], head[1], head[2]]);
         let mut payload = vec![0; usize::try_from(length)?];
         answers.read_exact(&mut payload).await?;

@@ -1,4 +1,4 @@
-//! A run with secrets in every place that takes one, and a search for them in all that the node lets out.
+//! Configures a secret everywhere that accepts one, and searches all of the node's output for them.
 
 use std::{fs, time::Duration};
 
@@ -13,7 +13,7 @@ use tokio::{
 
 const RESOURCES: &str = "/api/v1/infrastructure/resources";
 const SOON: Duration = Duration::from_secs(30);
-/// What the files hold, by their names.
+/// The secrets, as (file name, content).
 const PLANTED: [(&str, &str); 5] = [
     ("key", "planted-1-api-key"),
     ("password", "planted-2-password"),
@@ -33,7 +33,7 @@ async fn nothing_that_leaves_a_node_has_a_secret_in_it() -> Result<()> {
     node.launch().await?;
     let admin = node.token(&["--role", "admin", "ann"])?;
     let client = node.client().with_token(&admin)?;
-    eventually("all checks have an answer", SOON, async || {
+    eventually("all checks have a result", SOON, async || {
         let rows = client.list("").await?;
         ensure!(
             rows.len() == 4 && rows.iter().all(|row| row["health_status"] != "UNKNOWN"),
@@ -50,7 +50,7 @@ async fn nothing_that_leaves_a_node_has_a_secret_in_it() -> Result<()> {
         let_out.push((command.join(" "), node.locally(command)?));
     }
     let echoed = let_out.iter().any(|(_, text)| text.contains("endpoint:json"));
-    ensure!(let_out.len() > 30 && echoed, "too little was searched");
+    ensure!(let_out.len() > 30 && echoed, "too little output was searched");
     let secrets = PLANTED.map(|(_, secret)| secret).into_iter().chain([admin.as_str()]);
     let forms = secrets.flat_map(|secret| [secret.to_owned(), BASE64_STANDARD.encode(secret)]);
     let forms: Vec<String> =
@@ -66,7 +66,7 @@ async fn nothing_that_leaves_a_node_has_a_secret_in_it() -> Result<()> {
     Ok(())
 }
 
-/// A check for each way to send a secret, to a server that repeats what it was sent.
+/// Configures one check for each way of sending a secret, against a server that echoes requests.
 fn config(echo: &str, broker: u16) -> Config {
     let web = |name: &str, check: Value| {
         let mut http = json!({"url": format!("http://{echo}/")});
@@ -76,7 +76,7 @@ fn config(echo: &str, broker: u16) -> Config {
         json!({"type": "ENDPOINT", "name": name, "check": {"http": http}})
     };
     let key = json!({"X-Api-Key": {"secret": "key"}});
-    // Every group adds to the debug log, which is slow to write.
+    // Use one shard: every Raft group adds to the debug log, which is slow to write.
     Config::new()
         .shards(1)
         .timing("1s", "900ms")
@@ -93,7 +93,7 @@ fn config(echo: &str, broker: u16) -> Config {
         )
 }
 
-/// A web server that answers with all that it was sent.
+/// Starts a web server that echoes each request in its response.
 async fn echo() -> Result<String> {
     let listener = TcpListener::bind("127.0.0.1:0").await?;
     let address = listener.local_addr()?.to_string();
@@ -108,14 +108,14 @@ async fn echo() -> Result<String> {
             let answer = format!(
                 "HTTP/1.1 200 {line}\r\nConnection: close\r\nContent-Length: {length}\r\n\r\n{body}"
             );
-            // Who reads no further has seen enough.
+            // Ignore errors: the client may stop reading early.
             let _ = stream.write_all(answer.as_bytes()).await;
         }
     });
     Ok(address)
 }
 
-/// What a node answers to somebody who writes a secret where none belongs.
+/// Returns the node's responses to requests with a misplaced secret.
 async fn mistakes(client: &Client, admin: &str) -> Result<Vec<(String, String)>> {
     let secret = PLANTED[0].1;
     let declared =
@@ -144,7 +144,7 @@ async fn mistakes(client: &Client, admin: &str) -> Result<Vec<(String, String)>>
     Ok(answers)
 }
 
-/// Everything that can be read without naming something, and one resource.
+/// Fetches every GET route without path parameters, and one resource.
 async fn answers(client: &Client) -> Result<Vec<(String, String)>> {
     let described = client.get("/openapi.json").await?.success()?.json();
     let paths = described["paths"].as_object().context("no paths")?;
@@ -154,7 +154,7 @@ async fn answers(client: &Client) -> Result<Vec<(String, String)>> {
     let mut answers = Vec::new();
     let quick = client.patient(Duration::from_secs(2));
     for path in plain.chain(one) {
-        // Streams do not end; what they tell is in the lists, too.
+        // Streams never end and time out here; their content is also in the lists.
         if let Ok(answer) = quick.get(&path).await {
             answers.push((path, answer.text));
         }

@@ -1,4 +1,4 @@
-//! Three nodes, secured as the manual says.
+//! Secures a three-node cluster by following the manual.
 
 use std::{
     fs,
@@ -17,7 +17,7 @@ const CERTS: &str = "bellwether certs --out certs n1=10.0.0.1 n2=10.0.0.2 n3=10.
 const RUN: &str = "bellwether run --config n1.yaml";
 const INIT: &str = "bellwether --server unix:/var/lib/bellwether cluster init --admin ann";
 
-/// Where a node is: the manual's addresses are nobody's here. Each run of the tests has its own.
+/// A loopback address for node `n`, unique to this test run. This machine does not have the manual's addresses.
 fn address(n: usize) -> Ipv4Addr {
     let [.., high, low] = std::process::id().to_be_bytes();
     Ipv4Addr::new(127, high.max(1), low, u8::try_from(n).unwrap_or(u8::MAX))
@@ -27,10 +27,10 @@ fn address(n: usize) -> Ipv4Addr {
 async fn three_nodes_are_secured_by_five_commands_of_the_manual() -> Result<()> {
     let page = fs::read_to_string(root().join("docs/operations.md"))?;
     for command in [CERTS, RUN, INIT] {
-        ensure!(page.lines().any(|line| line.trim().starts_with(command)), "it has no {command}");
+        ensure!(page.lines().any(|line| line.trim().starts_with(command)), "the manual does not contain {command}");
     }
     let written = page.split("```yaml\n").nth(1).and_then(|rest| rest.split("```").next());
-    let written = written.context("it shows no configuration")?;
+    let written = written.context("the manual has no configuration example")?;
     let directory = tempfile::tempdir()?;
     let at = |n: usize| directory.path().join(format!("n{n}"));
     run(directory.path(), &at_home(CERTS))?;
@@ -45,8 +45,8 @@ async fn three_nodes_are_secured_by_five_commands_of_the_manual() -> Result<()> 
         nodes.push(Process::start("a node", &mut node, &at(n).join("log"))?);
     }
     let told =
-        eventually("the cluster is founded", FORMED, async || run(&at(1), &at_home(INIT))).await?;
-    let token = told.lines().find(|line| line.starts_with("bw_")).context("it prints no token")?;
+        eventually("the cluster is bootstrapped", FORMED, async || run(&at(1), &at_home(INIT))).await?;
+    let token = told.lines().find(|line| line.starts_with("bw_")).context("`cluster init` printed no token")?;
 
     let authority = Certificate::from_pem(&fs::read(at(1).join("ca.pem"))?)?;
     let http = reqwest::Client::builder().no_proxy().tls_certs_only([authority]).build()?;
@@ -60,19 +60,19 @@ async fn three_nodes_are_secured_by_five_commands_of_the_manual() -> Result<()> 
             cluster::is_formed(&shown.success()?.json(), 3)
         })
         .await?;
-        ensure!(client.get("/api/v1/cluster").await?.status == 401, "n{n} asks for no credentials");
+        ensure!(client.get("/api/v1/cluster").await?.status == 401, "n{n} does not require credentials");
     }
     Ok(())
 }
 
-/// The manual's configuration for another node, at addresses that this machine has.
+/// Adapts the manual's configuration to node `n` and to local addresses.
 fn adapted(written: &str, n: usize) -> String {
     let mut text = written.replace("n1", &format!("n{n}"));
     text = text.replace("peer: \"10.0.0.1", &format!("peer: \"{}", address(n)));
     at_home(&text).replace("0.0.0.0", &address(n).to_string())
 }
 
-/// The same text with addresses that this machine has, and a data directory that is the node's own.
+/// Replaces the manual's addresses with local ones, and its data directory with the node's own.
 fn at_home(text: &str) -> String {
     (1..=3).fold(text.replace("/var/lib/bellwether", "data"), |text, n| {
         text.replace(&format!("10.0.0.{n}"), &address(n).to_string())

@@ -1,4 +1,5 @@
-//! Samples outlive their resource and its labels; a selector applies to the labels that they were recorded with.
+//! Samples outlive their resource and its labels. A token's selector applies to the labels that they were recorded
+//! with.
 
 use std::time::Duration;
 

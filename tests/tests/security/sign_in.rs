@@ -1,4 +1,4 @@
-//! People sign in at a real provider, and see what their groups may.
+//! Users sign in at a real OIDC provider and get the permissions of their groups.
 
 use std::fs;
 
@@ -61,13 +61,13 @@ async fn integration_oidc_people_sign_in_and_see_what_their_groups_may() -> Resu
     ensure!(status == 403 && told.contains("names no group of yours"), "{status} {told}");
 
     provider.kill()?;
-    // The node knows where the provider is, and sends people there: the browser says that nobody answers.
+    // The node still redirects to the provider, so it is the browser that reports the provider as unreachable.
     let answer = Browser::new()?.open(&url(&node, "/auth/sign-in")?).await?;
     ensure!(answer.status() == 303, "{}", answer.status());
     for browser in &mut signed_in {
         ensure!(
             read(&node, browser, RESOURCES).await?.is_array(),
-            "a session ends with the provider"
+            "a session ended when the provider went down"
         );
     }
     let admin = node.token(&["--role", "admin", "ann"])?;
@@ -79,7 +79,7 @@ fn url(node: &Node, path: &str) -> Result<Url> {
     Ok(format!("http://{}{path}", node.address()).parse()?)
 }
 
-/// The status that the node answers with in the end, and where it sends the browser, or what it says.
+/// Signs in, and returns the node's final status with its redirect target or response body.
 async fn sign_in(node: &Node, browser: &mut Browser, account: &str) -> Result<(u16, String)> {
     let (begin, back) = (url(node, "/auth/sign-in?to=/docs")?, url(node, "/auth/callback")?);
     let back = browser.sign_in(&begin, account, &back).await?;

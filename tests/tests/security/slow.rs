@@ -1,4 +1,4 @@
-//! Clients that keep connections busy by sending next to nothing.
+//! Slowloris: clients that hold connections open by sending headers very slowly.
 
 use std::time::{Duration, Instant};
 
@@ -14,9 +14,9 @@ use tokio::{
 use crate::Guarded;
 
 const CLIENTS: usize = 500;
-/// Between two bytes of a head that has no end.
+/// Delay between two bytes of a request head that never ends.
 const PAUSE: Duration = Duration::from_millis(500);
-/// A head has 30 s.
+/// Time limit for the disconnect; the node's header timeout is 30 s.
 const PATIENCE: Duration = Duration::from_secs(60);
 
 #[tokio::test(flavor = "multi_thread")]
@@ -33,13 +33,13 @@ async fn who_sends_a_head_for_ever_is_cut_off_and_others_are_served() -> Result<
         tokio::time::sleep(PAUSE / 10).await;
     }
     for ended in slow.await? {
-        ensure!(ended??, "a client still sends after {PATIENCE:?}");
+        ensure!(ended??, "a slow client is still connected after {PATIENCE:?}");
     }
-    ensure!(longest < Duration::from_secs(2), "another one waited for {longest:?}");
+    ensure!(longest < Duration::from_secs(2), "a normal request took {longest:?}");
     Ok(())
 }
 
-/// Sends a head byte by byte. Says whether the node has closed the connection.
+/// Sends a request head byte by byte. Returns true if the node closed the connection.
 async fn drip(address: String) -> Result<bool> {
     let mut stream = TcpStream::connect(address).await?;
     stream.write_all(b"GET / HTTP/1.1\r\nHost: a\r\nX: ").await?;

@@ -1,4 +1,4 @@
-//! TLS for clients, and a certificate that is renewed beneath them.
+//! TLS for clients, and certificate renewal while they are connected.
 
 use std::{fs, time::Duration};
 
@@ -12,7 +12,7 @@ use reqwest::{
 use serde_json::json;
 
 const READY: Duration = Duration::from_secs(60);
-/// Files are looked at every 10 s.
+/// Time limit for the renewal; the node checks the files every 10 s.
 const RENEWED: Duration = Duration::from_secs(30);
 
 #[tokio::test(flavor = "multi_thread")]
@@ -34,8 +34,8 @@ async fn a_renewed_certificate_ends_no_connection() -> Result<()> {
     watch.snapshot(READY).await?;
     let former = shown(&node, &url).await?;
     certify(&node, &["--renew"])?;
-    eventually("clients are shown the new certificate", RENEWED, async || {
-        ensure!(shown(&node, &url).await? != former, "they are shown the former one");
+    eventually("the node presents the new certificate", RENEWED, async || {
+        ensure!(shown(&node, &url).await? != former, "it still presents the old one");
         anyhow::Ok(())
     })
     .await?;
@@ -51,7 +51,7 @@ fn certify(node: &Node, more: &[&str]) -> Result<()> {
     Ok(())
 }
 
-/// A client that believes the node's authority, and shows a token if there is one.
+/// Builds a client that trusts the node's CA, and sends `token` unless it is empty.
 fn believing(node: &Node, token: &str) -> Result<reqwest::Client> {
     let authority = fs::read(node.dir().join("certs/ca.pem"))?;
     let mut headers = HeaderMap::new();
@@ -62,7 +62,7 @@ fn believing(node: &Node, token: &str) -> Result<reqwest::Client> {
     Ok(http.tls_certs_only([Certificate::from_pem(&authority)?]).build()?)
 }
 
-/// The certificate that a new connection is shown.
+/// Returns the certificate that the node presents to a new connection.
 async fn shown(node: &Node, url: &str) -> Result<Vec<u8>> {
     let answer = believing(node, "")?.get(format!("{url}/livez")).send().await?;
     let info = answer.extensions().get::<TlsInfo>().context("the connection has no TLS")?;

@@ -1,4 +1,4 @@
-//! The rows of nodes and pods.
+//! The rows for nodes and pods.
 
 use bellwether_tests::kubernetes::objects::{self, IMAGE};
 use serde_json::{Value, json};
@@ -45,7 +45,7 @@ fn pod(name: &str, status: Value) -> Row {
     Row::of(objects::pod(SPACE, name, "well"), status)
 }
 
-/// The status of a pod that has not been ready for long, with its container in this state.
+/// The status of a pod that has been unready for 11 minutes, with its container in this state.
 fn unready(phase: &str, state: &Value) -> Value {
     let main = json!({"name": "main", "image": IMAGE, "state": state, "ready": state.get("running").is_some()});
     let ready = condition("Ready", "False", "ContainersNotReady", 11);

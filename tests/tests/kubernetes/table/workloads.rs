@@ -1,4 +1,4 @@
-//! The rows of workloads, and of what belongs to them.
+//! The rows for workloads and related objects.
 
 use bellwether_tests::kubernetes::objects::{self, IMAGE, namespace, stateful_set};
 use serde_json::{Value, json};
