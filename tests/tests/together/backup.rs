@@ -1,4 +1,4 @@
-//! SEMANTICS 12: a cluster that has lost all its disks is founded anew from a backup, and one that is damaged is not.
+//! SEMANTICS 12: a cluster that has lost all its disks is restored from a backup, and a damaged backup is rejected.
 
 use std::{
     fs,
@@ -26,17 +26,17 @@ fn said(output: &Output) -> String {
     String::from_utf8_lossy(&output.stderr).into_owned()
 }
 
-/// What a command says that succeeds.
+/// Runs a CLI command that must succeed, and returns its stdout.
 fn done(node: &Node, arguments: &[&str]) -> Result<String> {
     let output = node.cli(arguments)?;
     ensure!(output.status.success(), "{arguments:?}: {}", said(&output));
     Ok(String::from_utf8(output.stdout)?)
 }
 
-/// Why a command fails.
+/// Runs a CLI command that must fail, and returns its stderr.
 fn refused(node: &Node, arguments: &[&str]) -> Result<String> {
     let output = node.cli(arguments)?;
-    ensure!(output.status.code() == Some(1), "{arguments:?} is taken: {}", said(&output));
+    ensure!(output.status.code() == Some(1), "{arguments:?} did not exit with 1: {}", said(&output));
     Ok(said(&output))
 }
 
@@ -45,12 +45,12 @@ async fn report(client: &Client, n: usize, outcome: &str) -> Result<()> {
     client.observe(&format!("push:{n}"), &body).await?.success().map(drop)
 }
 
-/// What is to come back: rows as far as they say how a resource is, its events, windows and tokens.
+/// Returns the state that a restore must preserve: resource health, events, maintenance windows and tokens.
 async fn told(client: &Client) -> Result<Value> {
     let (mut rows, mut events) = (client.list("limit=500").await?, Vec::new());
     for row in &mut rows {
         let id = row["resource_id"].as_str().context("no id")?.to_owned();
-        // Their ids name the cluster's life.
+        // Omit event ids: they contain the cluster incarnation, which a restore changes.
         let told = |event: &Value| {
             json!([
                 event["type"],
@@ -61,8 +61,8 @@ async fn told(client: &Client) -> Result<Value> {
             ])
         };
         events.push(client.events(&id, 0).await?.iter().map(told).collect::<Vec<_>>());
-        let fields = row.as_object_mut().context("no object")?;
-        // The rest tells which term has seen it last.
+        let fields = row.as_object_mut().context("not an object")?;
+        // The other fields depend on the Raft term of the last update.
         fields.retain(|key, _| {
             ["resource_id", "health_status", "reason", "sequence"].contains(&key.as_str())
         });
@@ -93,7 +93,7 @@ async fn live(client: &Client) -> Result<()> {
 async fn semantics_12_a_cluster_that_has_lost_all_disks_is_restored_by_any_of_its_nodes()
 -> Result<()> {
     let backups = tempfile::tempdir()?;
-    let place = backups.path().to_str().context("no text")?;
+    let place = backups.path().to_str().context("the path is not UTF-8")?;
     let mut cluster = Cluster::start(3, &Config::new().shards(4).timing("1s", "500ms")).await?;
     live(&cluster.nodes[0].client()).await?;
     done(&cluster.nodes[2], &["token", "create", "--role", "viewer", "dashboard"])?;
@@ -104,7 +104,7 @@ async fn semantics_12_a_cluster_that_has_lost_all_disks_is_restored_by_any_of_it
     report(&cluster.nodes[0].client(), 1, "critical").await?;
     lose_all_disks(&mut cluster)?;
 
-    // Not the one that had founded it.
+    // Restore on a node other than the one that bootstrapped the cluster.
     let config = cluster.nodes[1].config_file().display().to_string();
     let restoring = ["backup", "restore", place, "--config", config.as_str()];
     let restored = done(&cluster.nodes[1], &restoring)?;
@@ -112,7 +112,7 @@ async fn semantics_12_a_cluster_that_has_lost_all_disks_is_restored_by_any_of_it
     let why = refused(&cluster.nodes[1], &restoring)?;
     ensure!(why.contains("is not empty"), "{why}");
     cluster.nodes[1].launch().await?;
-    ensure!(told(&cluster.nodes[1].client()).await? == before, "it is not as it was");
+    ensure!(told(&cluster.nodes[1].client()).await? == before, "the restored state differs");
     for n in [0, 2] {
         cluster.nodes[n].start_process()?;
     }
@@ -120,7 +120,7 @@ async fn semantics_12_a_cluster_that_has_lost_all_disks_is_restored_by_any_of_it
     for client in cluster.clients() {
         let now = told(&client).await?;
         ensure!(now == before, "it was {before:#}, and is {now:#}");
-        ensure!(status(&client).await?["incarnation"].as_u64() > life, "it is the same life");
+        ensure!(status(&client).await?["incarnation"].as_u64() > life, "the cluster incarnation did not change");
     }
     let client = cluster.nodes[0].client();
     report(&client, 1, "critical").await?;
@@ -128,7 +128,7 @@ async fn semantics_12_a_cluster_that_has_lost_all_disks_is_restored_by_any_of_it
     let numbers: Vec<u64> =
         events.iter().filter_map(|event| event["sequence"].as_str()?.parse().ok()).collect();
     ensure!(numbers == (1..=events.len() as u64).collect::<Vec<_>>(), "{numbers:?}");
-    eventually("the sink has what came last", SOON, async || {
+    eventually("the sink has the last event", SOON, async || {
         let files: Vec<String> =
             cluster.nodes.iter().map(|node| node.events_file().display().to_string()).collect();
         let mut arguments = vec!["events", "verify"];
@@ -141,7 +141,7 @@ async fn semantics_12_a_cluster_that_has_lost_all_disks_is_restored_by_any_of_it
     })
     .await?;
 
-    // By now each node has a predecessor of its name, which must not bar it.
+    // Restore again: each node now has a predecessor of the same name, which must not block it from joining.
     let second = done(&cluster.nodes[2], &["backup", "create", place, "-o", "name"])?;
     lose_all_disks(&mut cluster)?;
     done(&cluster.nodes[1], &["backup", "restore", second.trim(), "--config", &config])?;
@@ -160,7 +160,7 @@ fn lose_all_disks(cluster: &mut Cluster) -> Result<()> {
     Ok(())
 }
 
-/// A node that is alone, with something in its configuration.
+/// Starts a single node with one resource in its configuration.
 async fn alone() -> Result<Node> {
     let resource =
         json!({"id": "push:a", "type": "SERVICE", "name": "a", "check": {"push": {"ttl": "1h"}}});
@@ -175,10 +175,10 @@ fn part(backup: &Path) -> PathBuf {
 async fn a_backup_that_is_not_whole_is_refused_and_says_what_to_do() -> Result<()> {
     let mut node = alone().await?;
     let backups = node.dir().join("backups");
-    let place = backups.to_str().context("no text")?;
+    let place = backups.to_str().context("the path is not UTF-8")?;
     let config = node.config_file().display().to_string();
     let restore = ["backup", "restore", place, "--config", config.as_str()];
-    let why = refused(&node, &["backup", "verify", node.dir().to_str().context("no text")?])?;
+    let why = refused(&node, &["backup", "verify", node.dir().to_str().context("the path is not UTF-8")?])?;
     ensure!(why.contains("holds no backup") && why.contains("backup create"), "{why}");
     let created = done(&node, &["backup", "create", place, "-o", "name"])?;
     let backup = Path::new(created.trim());
@@ -198,7 +198,7 @@ async fn a_backup_that_is_not_whole_is_refused_and_says_what_to_do() -> Result<(
             let why = refused(&node, arguments)?;
             ensure!(why.contains("shard-001.zst") && why.contains(expected), "{why}");
         }
-        ensure!(!node.data_dir().exists(), "something is left");
+        ensure!(!node.data_dir().exists(), "the failed restore left a data directory");
     }
     fs::write(part(backup), &sound)?;
     done(&node, &["backup", "verify", place])?;
@@ -216,7 +216,7 @@ async fn a_backup_that_is_not_whole_is_refused_and_says_what_to_do() -> Result<(
     Ok(())
 }
 
-/// A server like Amazon S3 on loopback with the bucket `backups`, and its URL.
+/// Starts an S3-compatible server on loopback with the bucket `backups`. Returns the process and its URL.
 async fn bucket(directory: &Path) -> Result<Result<(Process, String), Missing>> {
     let program = match component::find("moto").await {
         Ok(program) => program,
@@ -238,14 +238,14 @@ async fn integration_clouds_a_backup_in_a_bucket_brings_the_configuration_back()
     let (_server, url) = match bucket(node.dir()).await? {
         Ok(started) => started,
         Err(missing) => {
-            skip("a_backup_in_a_bucket_brings_the_configuration_back", &missing.to_string());
+            skip("a_backup_in_a_bucket_restores_the_configuration", &missing.to_string());
             return Ok(());
         }
     };
     let ask = |arguments: &[&str]| -> Result<String> {
         let mut command = node.command();
         command.args(["--server", &format!("http://{}", node.address())]).args(arguments);
-        // Without credentials it would look for those of a machine at Amazon.
+        // Without credentials, the client would query the EC2 metadata service.
         command.envs([("AWS_ACCESS_KEY_ID", "a"), ("AWS_SECRET_ACCESS_KEY", "b")]);
         command.envs([("AWS_ENDPOINT_URL", url.as_str()), ("AWS_REGION", "us-east-1")]);
         let output = command.output()?;
@@ -257,7 +257,7 @@ async fn integration_clouds_a_backup_in_a_bucket_brings_the_configuration_back()
     let created = ask(&["backup", "create", place])?;
     ensure!(created.contains("s3://backups/of/home/test-2"), "{created}");
     ask(&["backup", "verify", place])?;
-    ensure!(ask(&["backup", "list", place])?.contains("complete"), "it is not listed");
+    ensure!(ask(&["backup", "list", place])?.contains("complete"), "the backup is not listed as complete");
     let config = node.config_file().display().to_string();
     let to = node.disk().join("restored").display().to_string();
     ask(&["backup", "restore", place, "--config", &config, "--data-dir", &to])?;
@@ -269,6 +269,6 @@ async fn integration_clouds_a_backup_in_a_bucket_brings_the_configuration_back()
     for key in ["version", "digest", "loaded_at"] {
         ensure!(after[key] == before[key], "{key} was {} and is {}", before[key], after[key]);
     }
-    ensure!(node.client().resource("push:a").await?["sequence"] == 1, "it was declared again");
+    ensure!(node.client().resource("push:a").await?["sequence"] == 1, "the resource was declared again");
     Ok(())
 }

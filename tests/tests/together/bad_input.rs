@@ -1,4 +1,4 @@
-//! Bad input gets a problem that names the field: never a 5xx, never a dead node.
+//! Invalid input gets a problem response that names the field; it never causes a 5xx or a crash.
 
 use anyhow::{Context, Result, ensure};
 use bellwether_tests::{Answer, Client, Config, Node, oracle};
@@ -9,7 +9,7 @@ const RESOURCE: &str = "/api/v1/infrastructure/resources/endpoint:shop";
 const LIST: &str = "/api/v1/infrastructure/resources";
 const WATCH: &str = "/api/v1/infrastructure/watch";
 
-/// One wrong request and what its answer must say.
+/// One invalid request and the expected response.
 struct Case {
     what: &'static str,
     method: Method,
@@ -44,7 +44,7 @@ impl Case {
             answer.text
         );
         is_problem(&answer)?;
-        ensure!(answer.text.contains(self.names), "{:?} is not named: {}", self.names, answer.text);
+        ensure!(answer.text.contains(self.names), "the response does not mention {:?}: {}", self.names, answer.text);
         Ok(())
     }
 }
@@ -61,13 +61,13 @@ async fn every_bad_request_gets_a_problem_that_names_what_is_wrong() -> Result<(
         }
     }
     oracle::none("bad requests", &wrong)?;
-    ensure!(client.is_ready().await, "the node is not ready any more");
+    ensure!(client.is_ready().await, "the node is no longer ready");
     let rows = client.list("").await?;
-    ensure!(rows.is_empty(), "something was declared all the same: {rows:?}");
+    ensure!(rows.is_empty(), "an invalid request declared a resource: {rows:?}");
     Ok(())
 }
 
-/// Bodies that are no document at all.
+/// Bodies that cannot be parsed.
 fn unreadable() -> Vec<Case> {
     let put = |what, body: &str| case(what, Method::PUT, RESOURCE, "detail").with(body);
     let not_finite = json!({"type": "ENDPOINT", "name": "x",
@@ -75,17 +75,17 @@ fn unreadable() -> Vec<Case> {
     let huge = json!({"type": "ENDPOINT", "name": "x".repeat(1 << 20)});
     vec![
         put("malformed JSON", "{\"type\": "),
-        put("no object", "[1, 2]"),
+        put("not an object", "[1, 2]"),
         put("no body", ""),
         put("deep nesting", &"[".repeat(100_000)),
         put("half a surrogate", "{\"name\": \"\\ud800\"}"),
-        put("key twice", r#"{"type":"ENDPOINT","name":"x","name":"y"}"#),
+        put("duplicate key", r#"{"type":"ENDPOINT","name":"x","name":"y"}"#),
         put("number that is not finite", &not_finite.to_string().replace("\"N\"", "1e999")),
         put("oversized body", &huge.to_string()).status(&[413]),
     ]
 }
 
-/// Declarations in which one thing is wrong; null stands for a field that is not there.
+/// Declarations with one error each; null stands for a missing field.
 fn declarations() -> Vec<Case> {
     let sound = json!({"type": "ENDPOINT", "name": "x",
         "check": {"tcp": {"address": "127.0.0.1:1"}}});
@@ -101,14 +101,14 @@ fn declarations() -> Vec<Case> {
         put("unknown field", "/nmae", json!({"nmae": "x"})),
         put("missing field", "`name`", json!({"name": null})),
         put("unknown type", "/type", json!({"type": "ENDPIONT"})),
-        put("wrong kind", "/name", json!({"name": 7})),
+        put("wrong value type", "/name", json!({"name": 7})),
         put("unknown check", "/check/htp", json!({"check": {"htp": {}}})),
         put("no unit", "/interval", json!({"interval": 5})),
         put("negative interval", "/interval", json!({"interval": "-5s"})),
-        put("too short", "/timeout", json!({"interval": "1s", "timeout": "2s"})),
+        put("timeout longer than interval", "/timeout", json!({"interval": "1s", "timeout": "2s"})),
         put("bad label", "/labels", json!({"labels": {"a b": 7}})),
-        put("file of the node", "/check/http/ca_file", json!({"check": ca_file})),
-        put("other id", "/id", json!({"id": "endpoint:other"})),
+        put("path of a file on the node", "/check/http/ca_file", json!({"check": ca_file})),
+        put("mismatched id", "/id", json!({"id": "endpoint:other"})),
     ]
 }
 
@@ -118,18 +118,18 @@ fn queries() -> Vec<Case> {
         |what, query: &str, names| case(what, Method::GET, &format!("{WATCH}?{query}"), names);
     vec![
         get("unknown filter", "colour=red", "?colour"),
-        get("filter twice", "limit=1&limit=2", "?limit"),
+        get("duplicate filter", "limit=1&limit=2", "?limit"),
         get("bad selector", "labels=team%20in%20(", "?labels"),
         get("bad state", "health_status=ILL", "?health_status"),
         get("bad type", "resource_type=HOSTS", "?resource_type"),
-        get("limit of none", "limit=0", "?limit"),
+        get("zero limit", "limit=0", "?limit"),
         get("limit too high", "limit=1000000", "?limit"),
-        get("limit that is no number", "limit=ten", "?limit"),
+        get("non-numeric limit", "limit=ten", "?limit"),
         get("bad page", "continue=%21%21", "?continue"),
         get("bad consistency", "consistency=maybe", "?consistency"),
         watch("bad cursor", "cursor=nonsense", "?cursor"),
         watch("watch with unknown filter", "colour=red", "?colour"),
-        case("coverage of nonsense", Method::GET, "/api/v1/coverage?since=soon", "?since"),
+        case("bad coverage period", Method::GET, "/api/v1/coverage?since=soon", "?since"),
     ]
 }
 
@@ -160,17 +160,17 @@ fn other_bodies() -> Vec<Case> {
         case(what, Method::POST, &path, names).with(body.replace("NOW", "2026-01-01T00:00:00Z"))
     };
     vec![
-        maintenance("of nothing", "/selector", json!({"ends_at": end})),
-        maintenance("without an end", "`ends_at`", json!({"selector": "a=b"})),
-        maintenance("no selector", "/selector", json!({"selector": "a in (", "ends_at": end})),
+        maintenance("window without a target", "/selector", json!({"ends_at": end})),
+        maintenance("window without an end", "`ends_at`", json!({"selector": "a=b"})),
+        maintenance("bad window selector", "/selector", json!({"selector": "a in (", "ends_at": end})),
         observation("unknown", "endpoint:shop", r#"{"outcome":"ok","observed_at":"NOW"}"#)
             .status(&[404]),
         observation("not finite", "detail", r#"{"outcome":"ok","metrics":{"load":1e999}}"#),
-        observation("no outcome", "/outcome", r#"{"outcome":"fine","observed_at":"NOW"}"#),
+        observation("bad outcome", "/outcome", r#"{"outcome":"fine","observed_at":"NOW"}"#),
     ]
 }
 
-/// RFC 9457 with the fields of our contract.
+/// Checks that a response is an RFC 9457 problem with the fields of our contract.
 fn is_problem(answer: &Answer) -> Result<()> {
     let content = answer.header("content-type").unwrap_or_default();
     ensure!(content.starts_with("application/problem+json"), "content-type {content:?}");
@@ -207,18 +207,18 @@ async fn a_wrong_configuration_shows_all_its_problems_with_their_lines_and_start
     for arguments in [["check", "config", &file], ["run", "--config", &file]] {
         let output = node.cli(&arguments)?;
         let text = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
-        ensure!(output.status.code() == Some(1), "{arguments:?} ended with {}", output.status);
+        ensure!(output.status.code() == Some(1), "{arguments:?} exited with {}", output.status);
         for (part, line) in problems() {
             let place = format!(":{line}: ");
             let shown = text.lines().any(|l| l.contains(part) && l.contains(&place));
             ensure!(shown, "{arguments:?} does not show {part:?} at line {line}:\n{text}");
         }
     }
-    ensure!(!node.data_dir().exists(), "a node was started all the same");
+    ensure!(!node.data_dir().exists(), "a node was started despite the errors");
     Ok(())
 }
 
-/// Each line with a comment is wrong, and its problem contains the comment.
+/// Each line with a comment is invalid, and its error message must contain the comment.
 const WRONG: &str = "\
 cluster: { name: test, shards: 16 }
 node: { name: n1, data_dir: ./data, zoen: a } # did you mean `zone`?

@@ -1,4 +1,4 @@
-//! Programs in other languages, written against the API by others or made from its description, beside a real node.
+//! Runs generated and example API clients in other languages against a real node.
 
 use std::{
     fs,
@@ -14,7 +14,7 @@ use bellwether_tests::{
 };
 use serde_json::json;
 
-/// A component's program, or nothing where this machine cannot have it.
+/// Locates a component. Reports a skip and returns `None` if it is not available.
 async fn program(test: &str, name: &str) -> Option<PathBuf> {
     match component::find(name).await {
         Ok(program) => Some(program),
@@ -25,7 +25,7 @@ async fn program(test: &str, name: &str) -> Option<PathBuf> {
     }
 }
 
-/// Runs a program to its end, which comes by itself: each bounds its own waiting.
+/// Runs a program to completion. No timeout is needed, because each program has its own.
 async fn run(mut command: Command) -> Result<String> {
     command.stdin(Stdio::null());
     let shown = format!("{command:?}");
@@ -36,7 +36,7 @@ async fn run(mut command: Command) -> Result<String> {
     Ok(text)
 }
 
-/// Saves the node's description of itself.
+/// Saves the node's OpenAPI document.
 async fn description(node: &Node, to: &Path) -> Result<PathBuf> {
     let text = node.client().get("/openapi.json").await?.success()?.text;
     let path = to.join("openapi.json");
@@ -44,7 +44,7 @@ async fn description(node: &Node, to: &Path) -> Result<PathBuf> {
     Ok(path)
 }
 
-/// The program that uses a generated client; see its own text for what it does.
+/// Runs a script from `tests/clients` that exercises a generated client.
 async fn uses(python: &Path, script: &str, client: &Path, node: &Node) -> Result<()> {
     let mut command = Command::new(python);
     command
@@ -71,7 +71,7 @@ async fn integration_clients_a_client_of_openapi_generator_does_all_that_a_clien
     let description = description(&node, folder.path()).await?;
     let client = folder.path().join("client");
     let mut command = Command::new(generator);
-    // Strict: what is wrong with the description ends it.
+    // Validation is strict: any error in the OpenAPI document fails the generation.
     command.args(["generate", "-g", "python", "--package-name", "bellwether_client"]);
     command.arg("-i").arg(&description).arg("-o").arg(&client);
     run(command).await?;

@@ -1,5 +1,4 @@
-//! A cluster of three as its operator meets it: founded once, joined, drained, shrunk, and not
-//! by strangers.
+//! Operating a three-node cluster: bootstrap, join, drain and removal, and the rejection of foreign nodes.
 
 use std::time::Duration;
 
@@ -38,7 +37,7 @@ async fn declare(node: &Node, count: usize) -> Result<()> {
 async fn a_founder_founds_unasked_and_no_second_time_if_it_has_lost_its_disk() -> Result<()> {
     let mut cluster = Cluster::prepare(3, &config().founder("n2"))?;
     let waits = async |node: &Node, why: &str| {
-        eventually("it says why it does not found", SOON, async || {
+        eventually("the founder logs why it is not bootstrapping", SOON, async || {
             let log = node.log(usize::MAX);
             ensure!(
                 log.contains("is to found the cluster, and does not yet") && log.contains(why),
@@ -59,7 +58,7 @@ async fn a_founder_founds_unasked_and_no_second_time_if_it_has_lost_its_disk() -
     std::fs::remove_dir_all(cluster.nodes[1].data_dir())?;
     cluster.nodes[1].start_process()?;
     waits(&cluster.nodes[1], "is a node of cluster").await?;
-    ensure!(status(&cluster.nodes[0].client()).await?["id"] == id, "there is another cluster");
+    ensure!(status(&cluster.nodes[0].client()).await?["id"] == id, "a second cluster was bootstrapped");
     Ok(())
 }
 
@@ -67,7 +66,7 @@ async fn a_founder_founds_unasked_and_no_second_time_if_it_has_lost_its_disk() -
 async fn semantics_21_the_host_of_each_node_is_watched_whoever_leads() -> Result<()> {
     let mut cluster = Cluster::start(3, &config()).await?;
     let client = cluster.nodes[0].client();
-    // More than one for each node, so that none leads all that are about its own host.
+    // Declare several per node, so that no node leads all the resources about its own host.
     let ids: Vec<(String, String)> =
         (0..12).map(|n| (format!("host:{n}"), cluster::name(n % 3))).collect();
     for (id, node) in &ids {
@@ -75,7 +74,7 @@ async fn semantics_21_the_host_of_each_node_is_watched_whoever_leads() -> Result
         client.put_until_acknowledged(id, &body, id, SOON).await?;
     }
     let all = async |wanted: &dyn Fn(&str) -> &'static str| {
-        eventually("all hosts are seen as they are", SOON, async || {
+        eventually("all hosts have the expected health", SOON, async || {
             for (id, node) in &ids {
                 let row = client.resource(id).await?;
                 ensure!(row["health_status"] == wanted(node), "{row}");
@@ -96,7 +95,7 @@ async fn a_cluster_is_founded_once_and_answers_at_every_node() -> Result<()> {
     let mut cluster = Cluster::prepare(3, &config())?;
     cluster.nodes[0].start_process()?;
     let first = cluster.nodes[0].client();
-    let waits = eventually("a node that waits says so", SOON, async || {
+    let waits = eventually("the waiting node reports that it is not ready", SOON, async || {
         let answer = first.get("/readyz").await?;
         ensure!(answer.status == StatusCode::SERVICE_UNAVAILABLE, "{}", answer.text);
         Ok(answer)
@@ -104,7 +103,7 @@ async fn a_cluster_is_founded_once_and_answers_at_every_node() -> Result<()> {
     .await?;
     let detail = waits.json()["detail"].as_str().unwrap_or_default().to_owned();
     ensure!(detail.contains("waits to join") && detail.contains("cluster init"), "{detail}");
-    ensure!(first.get("/livez").await?.status.is_success(), "a node that waits lives");
+    ensure!(first.get("/livez").await?.status.is_success(), "a waiting node must be live");
 
     let early = cluster.nodes[0].cli(&["cluster", "init"])?;
     let said = text(&early.stderr);
@@ -125,13 +124,13 @@ async fn a_cluster_is_founded_once_and_answers_at_every_node() -> Result<()> {
         let shown = node.cli(&["cluster", "status"])?;
         ensure!(shown.status.success(), "{}", text(&shown.stderr));
         let table = text(&shown.stdout);
-        // In the order of their ids, which is that in which they joined.
+        // Nodes are listed by id, which is the order in which they joined.
         let meta = table.lines().find(|line| line.starts_with("meta ")).context("no meta")?;
         ensure!(["n1", "n2", "n3"].iter().all(|name| meta.contains(name)), "{table}");
     }
     declare(&cluster.nodes[1], 40).await?;
     for client in cluster.clients() {
-        ensure!(client.list("limit=500").await?.len() == 40, "a node shows another list");
+        ensure!(client.list("limit=500").await?.len() == 40, "a node returns a different list");
     }
     Ok(())
 }
@@ -141,11 +140,11 @@ async fn a_node_of_the_same_name_or_with_anothers_certificate_does_not_get_in() 
     let mut cluster = Cluster::start(3, &config()).await?;
     cluster.add()?;
     let twin = cluster.membership(3, "n2");
-    let mut node = cluster.nodes.pop().context("it was just added")?;
+    let mut node = cluster.nodes.pop().context("a node was just added")?;
     node.configure(&config().member(twin))?;
     node.start_process()?;
     let client = node.client();
-    eventually("the twin is told why it has to wait", SOON, async || {
+    eventually("the node with a duplicate name reports why it cannot join", SOON, async || {
         let said = client.get("/readyz").await?.text;
         ensure!(
             said.contains("node 2 is named n2 already")
@@ -165,7 +164,7 @@ async fn a_node_of_the_same_name_or_with_anothers_certificate_does_not_get_in() 
     }
     node.configure(&config().member(impostor))?;
     node.start_process()?;
-    eventually("the impostor ends", SOON, async || {
+    eventually("the impostor logs the certificate mismatch", SOON, async || {
         ensure!(node.log_tail().contains("the certificate of tls.cert_file is for n4"), "not yet");
         Ok(())
     })
@@ -189,7 +188,7 @@ async fn a_cluster_of_another_authority_is_refused_and_counted() -> Result<()> {
     let mut node = Node::prepare(&config().member(stranger))?;
     node.start_process()?;
     let (client, first) = (node.client(), ours.nodes[0].client());
-    eventually("both sides say why", SOON, async || {
+    eventually("both sides report the rejection", SOON, async || {
         let said = client.get("/readyz").await?.text;
         ensure!(said.contains("same cluster?"), "{said}");
         let shown = first.get("/metrics").await?.success()?.text;
@@ -224,7 +223,7 @@ async fn a_drained_node_holds_nothing_and_one_that_was_removed_stays_out() -> Re
         .collect();
     ensure!(names == ["n1", "n2", "n4"], "{names:?}");
     let mut gone = cluster.nodes.remove(2);
-    eventually("the removed node is told so", SOON, async || {
+    eventually("the removed node logs its removal", SOON, async || {
         ensure!(gone.log_tail().contains("was removed from the cluster"), "not yet");
         Ok(())
     })
@@ -248,7 +247,7 @@ async fn a_drained_node_holds_nothing_and_one_that_was_removed_stays_out() -> Re
 
     let allowed = cluster.nodes[0].cli(&["cluster", "allow", "n3"])?;
     ensure!(allowed.status.success(), "{}", text(&allowed.stderr));
-    eventually("it has joined as a new node", SOON, async || {
+    eventually("n3 has joined as a new node", SOON, async || {
         let shown = status(&client).await?;
         let nodes = shown["nodes"].as_array().context("no nodes")?;
         ensure!(nodes.iter().any(|n| n["name"] == "n3" && n["node_id"] == 5), "{shown}");
@@ -257,12 +256,13 @@ async fn a_drained_node_holds_nothing_and_one_that_was_removed_stays_out() -> Re
     .await
 }
 
-/// With its certificate and an empty directory a removed node asks, and is told what it takes.
+/// Checks that a removed node with its certificate and an empty data directory cannot rejoin, and reports the command
+/// that allows it.
 async fn stays_out_until_it_is_let_in(gone: &mut Node) -> Result<()> {
     std::fs::remove_dir_all(gone.data_dir())?;
     gone.start_process()?;
     let client = gone.client();
-    eventually("it is told that it was removed", SOON, async || {
+    eventually("the node reports that it was removed", SOON, async || {
         let said = client.get("/readyz").await?.text;
         ensure!(said.contains("bellwether cluster allow n3"), "{said}");
         Ok(())
@@ -288,7 +288,7 @@ async fn renewed_certificates_are_shown_without_an_election() -> Result<()> {
         let renewed = certs.arg(&name).output()?;
         ensure!(renewed.status.success(), "{}", text(&renewed.stderr));
     }
-    eventually("each connection was opened again", SOON, async || {
+    eventually("every connection was reopened", SOON, async || {
         declare(&cluster.nodes[2], 1).await?;
         for node in &cluster.nodes {
             let log = node.log(1_000);
@@ -298,11 +298,11 @@ async fn renewed_certificates_are_shown_without_an_election() -> Result<()> {
         Ok(())
     })
     .await?;
-    ensure!(terms().await? == before, "a group has elected anew");
+    ensure!(terms().await? == before, "a group held a new election");
     Ok(())
 }
 
-/// Pushes one observation on a stream that is never ended.
+/// Pushes one observation on a stream that the client never closes.
 async fn push_and_wait(grpc: String, id: &str) -> Result<v1::PushObservationsResponse> {
     let observation = v1::PushObservationsRequest {
         resource_id: id.to_owned(),
@@ -322,7 +322,7 @@ async fn without_a_majority_a_node_says_that_it_is_unready_and_how_old_its_answe
     cluster.nodes[1].kill()?;
     cluster.nodes[2].kill()?;
     let client = cluster.nodes[0].client();
-    eventually("the node turns unready", SOON, async || {
+    eventually("the node becomes unready", SOON, async || {
         let answer = client.get("/readyz").await?;
         ensure!(answer.status == StatusCode::SERVICE_UNAVAILABLE, "{}", answer.text);
         Ok(())
@@ -330,25 +330,25 @@ async fn without_a_majority_a_node_says_that_it_is_unready_and_how_old_its_answe
     .await?;
     let stale =
         client.get("/api/v1/infrastructure/resources?consistency=stale").await?.success()?;
-    let told = stale.header("bellwether-consistency").context("no consistency")?;
+    let told = stale.header("bellwether-consistency").context("no consistency header")?;
     let age = told.strip_prefix("stale; age=").and_then(|age| age.strip_suffix("ms"));
     let age: u64 = age.with_context(|| told.to_owned())?.parse()?;
     ensure!(age >= 500, "{told}");
     ensure!(stale.json().as_array().map(Vec::len) == Some(5), "{}", stale.text);
     let synced = client.watch(None, "").await?.find(SOON, |told| told.kind == "synced").await?;
-    ensure!(synced.data["age_ms"].as_u64() >= Some(500), "a watch says so, too: {}", synced.data);
+    ensure!(synced.data["age_ms"].as_u64() >= Some(500), "the watch does not report its staleness: {}", synced.data);
     let fresh = client.get("/api/v1/infrastructure/resources").await?;
     ensure!(fresh.status == StatusCode::SERVICE_UNAVAILABLE, "{}", fresh.text);
     let body = json!({"type": "SERVICE", "name": "x", "check": {"push": {"ttl": "1h"}}});
     let write = client.put("push:late", &body, "late").await?;
     ensure!(write.status == StatusCode::SERVICE_UNAVAILABLE, "{}", write.text);
     let told = timeout(SOON, push_and_wait(cluster.grpc(0), "push:0")).await??;
-    ensure!((told.accepted, told.refused) == (0, 1), "an open stream is told, too: {told:?}");
+    ensure!((told.accepted, told.refused) == (0, 1), "the open stream did not report the rejection: {told:?}");
 
     cluster.nodes[1].start_process()?;
-    eventually("two of three are enough", SOON, async || {
+    eventually("two of three nodes form a quorum", SOON, async || {
         ensure!(client.is_ready().await, "unready");
-        ensure!(client.list("limit=500").await?.len() >= 5, "too few");
+        ensure!(client.list("limit=500").await?.len() >= 5, "too few resources");
         Ok(())
     })
     .await

@@ -1,4 +1,4 @@
-//! One configuration for a whole cluster, as its people apply, compare and undo it.
+//! Applying, diffing and rolling back the cluster-wide configuration.
 
 use std::{path::PathBuf, time::Duration};
 
@@ -8,7 +8,7 @@ use serde_json::Value;
 
 const SOON: Duration = Duration::from_secs(60);
 
-/// What `bellwether config` prints, and whether it succeeds.
+/// Runs `bellwether config`, and returns its success and output.
 fn config(node: &Node, arguments: &[&str]) -> Result<(bool, String)> {
     let said = node.cli(&[&["config"], arguments].concat())?;
     let text = [said.stdout, said.stderr].concat();
@@ -27,7 +27,7 @@ fn refused(node: &Node, arguments: &[&str], why: &str) -> Result<()> {
     Ok(())
 }
 
-/// Without what moves by itself: the end of a slot gives a row a new revision, in the term of that moment.
+/// Lists the resources without `revision` and `term`, which change whenever a slot ends.
 async fn rows(node: &Node) -> Result<Vec<Value>> {
     let mut rows = node.client().list("limit=500").await?;
     for row in &mut rows {
@@ -52,7 +52,7 @@ async fn semantics_19_a_cluster_has_one_configuration_that_any_node_takes() -> R
     let many: String = (0..40).map(|n| push(&format!("job{n}"))).collect();
     let first = write("first.yaml", &format!("resources:\n{many}"))?;
     let first = first.to_str().unwrap_or_default();
-    let [one, two, three] = &cluster.nodes[..] else { unreachable!("there are three") };
+    let [one, two, three] = &cluster.nodes[..] else { unreachable!("there are three nodes") };
 
     let dry = done(one, &["apply", first, "--dry-run"])?;
     ensure!(dry.contains("Added     service:job0") && dry.contains("nothing was changed"), "{dry}");
@@ -66,10 +66,10 @@ async fn semantics_19_a_cluster_has_one_configuration_that_any_node_takes() -> R
     let before = rows(one).await?;
     let again = done(three, &["apply", first])?;
     ensure!(again.contains("Unchanged 40") && again.contains("version 1"), "{again}");
-    ensure!(rows(one).await? == before, "the same again writes nothing");
+    ensure!(rows(one).await? == before, "applying the same file again changed a resource");
     done(one, &["diff", first])?;
 
-    // Mistakes are found in the file, all at once, and change nothing.
+    // All errors in the file are reported at once, and nothing is changed.
     let wrong = write(
         "wrong.yaml",
         "node: { name: n1 }\n\nresources:\n- { type: HOST, name: n1, check: { host: {} } }\n- { type: HOSTS, name: a }\n",
@@ -80,7 +80,7 @@ async fn semantics_19_a_cluster_has_one_configuration_that_any_node_takes() -> R
     {
         ensure!(!ok && text.contains(part), "{part}: {text}");
     }
-    // A file that was cut off ends the watching of nothing.
+    // A truncated file must not remove resources by accident.
     let short = write("short.yaml", &format!("resources:\n{}", push("job0")))?;
     let short = short.to_str().unwrap_or_default();
     refused(one, &["apply", short], "would remove 39 of 40")?;
@@ -97,10 +97,10 @@ async fn semantics_19_a_cluster_has_one_configuration_that_any_node_takes() -> R
     ensure!(one.client().resource("service:job39").await?["managed_by"] == "config");
     refused(two, &["rollback", "9"], "there are: 3, 2, 1")?;
 
-    // Whoever is asked may stop.
+    // The configuration can still be applied after a node fails.
     cluster.nodes[0].kill()?;
     let two = &cluster.nodes[1];
-    eventually("two of three take it", SOON, async || {
+    eventually("two of three nodes accept the configuration", SOON, async || {
         done(two, &["apply", short, "--allow-removals"]).map(drop)
     })
     .await

@@ -1,5 +1,4 @@
-//! gRPC under a client that others wrote and that knows nothing of us: grpcurl finds every method by
-//! reflection, and calls it.
+//! Tests gRPC with a third-party client: grpcurl discovers every method by reflection and calls it.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -14,8 +13,8 @@ use serde_json::json;
 
 const PATIENCE: Duration = Duration::from_secs(30);
 
-/// What each method is sent, and what is in its answer or in the error that it rightly gives. In this
-/// order: the later ones ask for what the earlier ones have made.
+/// Each call's method, request, and text expected in its response or error. Order matters: later calls use what earlier
+/// ones created.
 const CALLS: [(&str, &str, &str); 26] = [
     (
         "ResourceService/PutResource",
@@ -78,7 +77,7 @@ impl Grpcurl {
         let mut command = Command::new(&self.program);
         command.args(["-plaintext", "-max-time", "10"]).args(arguments).arg(&self.address);
         command.args(rest).stdin(Stdio::null());
-        // It ends by itself: its time is limited.
+        // No timeout is needed: `-max-time` limits the run.
         Ok(tokio::task::spawn_blocking(move || command.output()).await??)
     }
 
@@ -88,9 +87,9 @@ impl Grpcurl {
         Ok(String::from_utf8(listed.stdout)?.lines().map(str::to_owned).collect())
     }
 
-    /// What a call prints, errors included.
+    /// Calls a method, and returns stdout and stderr.
     async fn call(&self, method: &str, message: &str) -> Result<String> {
-        // A watch goes on until somebody ends it.
+        // A watch never ends by itself, so cut it short.
         let most = if method.ends_with("WatchResources") { "2" } else { "10" };
         let name = format!("bellwether.v1.{method}");
         let flags = ["-max-time", most, "-d", message];
@@ -123,7 +122,7 @@ async fn integration_clients_grpcurl_finds_every_method_by_reflection_and_calls_
     assert_eq!(
         described,
         called.collect(),
-        "a method that is described is called here, and no other"
+        "the calls must cover exactly the methods that reflection lists"
     );
     let mut answers = BTreeMap::new();
     for (method, message, expected) in CALLS {
@@ -135,7 +134,7 @@ async fn integration_clients_grpcurl_finds_every_method_by_reflection_and_calls_
     ensure!(watched.contains("svc:a") && watched.contains("host:n"), "{watched}");
     let health = grpcurl.run(&["-d", "{}"], &["grpc.health.v1.Health/Check"]).await?;
     ensure!(String::from_utf8_lossy(&health.stdout).contains("SERVING"), "{health:?}");
-    // The details of an error are shown as well.
+    // Error details are included too.
     let refused =
         grpcurl.call("ResourceService/GetResource", r#"{"resource_id": "svc:a"}"#).await?;
     ensure!(refused.contains(r#""reason": "NOT_FOUND""#), "{refused}");

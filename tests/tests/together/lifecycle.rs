@@ -1,4 +1,4 @@
-//! Starting, stopping and reloading; and data directories that are not this node's to use.
+//! Startup, shutdown and reload, and data directories that a node must not use.
 
 use std::{
     fs,
@@ -20,7 +20,7 @@ use serde_json::{Value, json};
 const RELOADED: &str = "bellwether_config_last_reload_successful";
 const STOPPED: Duration = Duration::from_secs(10);
 const SOON: Duration = Duration::from_secs(15);
-/// The user `nobody` of every common system.
+/// The conventional user id of `nobody`.
 const NOBODY: u32 = 65_534;
 
 #[tokio::test(flavor = "multi_thread")]
@@ -39,7 +39,7 @@ async fn a_node_that_is_told_to_stop_ends_well_within_ten_seconds() -> Result<()
     let watch = node.client().watch(None, "").await?;
     let asked = Instant::now();
     let status = node.terminate(STOPPED).await?;
-    ensure!(status.success(), "the node ended with {status}:\n{}", node.log_tail());
+    ensure!(status.success(), "the node exited with {status}:\n{}", node.log_tail());
     drop(watch);
     bellwether_tests::control::note(&format!("lifecycle: stopped in {:?}", asked.elapsed()));
 
@@ -57,13 +57,13 @@ async fn a_reload_is_whole_or_not_at_all() -> Result<()> {
     let node = Node::start(&first).await?;
     let client = node.client();
     let before = client.resource("service:a").await?;
-    ensure!((client.metric(RELOADED).await? - 1.0).abs() < 0.1, "a good start counts");
+    ensure!((client.metric(RELOADED).await? - 1.0).abs() < 0.1, "a successful start must count as a successful reload");
 
     node.configure(&first.clone().resource(push("b")))?;
     node.signal(Signal::HUP)?;
     declared(&node, &["service:a", "service:b"]).await?;
     let after = client.resource("service:a").await?;
-    ensure!(before["incarnation"] == after["incarnation"], "a was declared anew: {after}");
+    ensure!(before["incarnation"] == after["incarnation"], "service:a was declared again: {after}");
 
     let bad = first.clone().resource(push("c")).extra("colour: red");
     node.configure(&bad)?;
@@ -71,8 +71,8 @@ async fn a_reload_is_whole_or_not_at_all() -> Result<()> {
     reload_is(&node, 0.0).await?;
     declared(&node, &["service:a", "service:b"]).await?;
     let answer = client.send(reqwest::Method::POST, "/-/reload", &[], None).await?;
-    ensure!(!answer.status.is_success(), "a bad reload was answered {}", answer.status);
-    ensure!(answer.text.contains("colour"), "the problem is not named: {}", answer.text);
+    ensure!(!answer.status.is_success(), "an invalid reload returned {}", answer.status);
+    ensure!(answer.text.contains("colour"), "the response does not name the invalid key: {}", answer.text);
 
     node.configure(&first)?;
     node.signal(Signal::HUP)?;
@@ -82,7 +82,7 @@ async fn a_reload_is_whole_or_not_at_all() -> Result<()> {
 
 async fn declared(node: &Node, wanted: &[&str]) -> Result<()> {
     let client = node.client();
-    eventually("the declarations are in force", SOON, async || {
+    eventually("the declarations are applied", SOON, async || {
         let rows = client.list("").await?;
         let found: Vec<&str> = rows.iter().filter_map(|row| row["resource_id"].as_str()).collect();
         ensure!(found == wanted, "found {found:?}, wanted {wanted:?}");
@@ -109,7 +109,7 @@ async fn a_second_process_on_a_data_directory_is_refused() -> Result<()> {
     command.args(["run", "--config"]).arg(second.config_file());
     command.arg("--data-dir").arg(first.data_dir());
     refused(&second, command, &["in use", &first.data_dir().display().to_string()])?;
-    ensure!(first.client().is_ready().await, "the first node suffered");
+    ensure!(first.client().is_ready().await, "the first node is no longer ready");
     Ok(())
 }
 
@@ -141,7 +141,7 @@ async fn other_users_read_the_events_alone_also_after_a_release_that_let_them_re
     let mut node = Node::start(&Config::new()).await?;
     let data = node.data_dir();
     ensure!(open_to_others(&data)?.is_empty(), "open: {:?}", open_to_others(&data)?);
-    ensure!(mode(&node.events_file())? & 0o044 != 0, "whoever ships the events cannot read them");
+    ensure!(mode(&node.events_file())? & 0o044 != 0, "a log shipper could not read the event file");
     node.terminate(STOPPED).await?;
 
     for path in tree(&data)? {
@@ -151,11 +151,11 @@ async fn other_users_read_the_events_alone_also_after_a_release_that_let_them_re
     node.launch().await?;
     ensure!(open_to_others(&data)?.is_empty(), "open: {:?}", open_to_others(&data)?);
     let told = node.log(1_000).matches("was open to other users").count();
-    ensure!(told == 1, "told {told} times:\n{}", node.log_tail());
+    ensure!(told == 1, "logged {told} times:\n{}", node.log_tail());
     Ok(())
 }
 
-/// A directory and all that is in it.
+/// Lists a directory and its contents recursively.
 fn tree(directory: &Path) -> Result<Vec<PathBuf>> {
     let mut found = vec![directory.to_owned()];
     for entry in fs::read_dir(directory)? {
@@ -171,7 +171,7 @@ fn mode(path: &Path) -> Result<u32> {
 
 fn open_to_others(directory: &Path) -> Result<Vec<PathBuf>> {
     let mut found = tree(directory)?;
-    // RocksDB may delete a file meanwhile.
+    // RocksDB may delete a file in the meantime.
     found.retain(|path| mode(path).is_ok_and(|mode| mode & 0o077 != 0));
     Ok(found)
 }
@@ -189,7 +189,7 @@ async fn a_data_directory_that_cannot_be_written_is_refused() -> Result<()> {
     refused(&node, command, &["ermission denied", &node.dir().display().to_string()])
 }
 
-/// Permissions do not bind root: somebody else runs a copy that everybody can reach.
+/// Root ignores permissions, so run a world-readable copy of the binary as `nobody`.
 fn as_nobody(node: &Node) -> Result<Command> {
     let copy = node.dir().join("bellwether");
     fs::copy(binary::path()?, &copy)?;
@@ -208,17 +208,17 @@ fn run(node: &Node) -> Command {
     command
 }
 
-/// The command ends by itself, soon, with 1 and a message that has all the parts.
+/// Checks that the command exits promptly with code 1 and a message that contains all `parts`.
 fn refused(node: &Node, command: Command, parts: &[&str]) -> Result<()> {
     let output = ended(node, command)?;
     let text = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
-    ensure!(output.status.code() == Some(1), "ended with {}:\n{text}", output.status);
-    // A log may quote the quotes of a message.
+    ensure!(output.status.code() == Some(1), "exited with {}:\n{text}", output.status);
+    // Logs may escape the quotes in a message.
     let plain = text.replace("\\\"", "\"");
     for part in parts {
         ensure!(plain.contains(part), "{part:?} is not in:\n{text}");
     }
-    ensure!(!text.contains("panicked"), "a panic is no message:\n{text}");
+    ensure!(!text.contains("panicked"), "the node panicked instead of reporting an error:\n{text}");
     Ok(())
 }
 

@@ -1,4 +1,4 @@
-//! End-to-end tests that bear others beside them.
+//! End-to-end tests that can run in parallel.
 
 mod backup;
 mod bad_input;

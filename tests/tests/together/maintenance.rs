@@ -1,5 +1,5 @@
-//! SEMANTICS 18: once the PUT has answered, no transition of a matching resource is anything
-//! but MAINTENANCE, whatever its target does.
+//! SEMANTICS 18: once the PUT has returned, a matching resource transitions only to MAINTENANCE, whatever its target
+//! does.
 
 use std::time::{Duration, SystemTime};
 
@@ -50,20 +50,20 @@ async fn semantics_18_after_the_answer_there_is_no_transition_but_maintenance() 
         .filter(|event| is_shop(event) && is_after(event, answered) && pages(event))
         .map(ToString::to_string)
         .collect();
-    oracle::none("transitions after the answer", &wrong)?;
+    oracle::none("transitions after the response", &wrong)?;
     let rows = client.list("labels=team%3Dshop").await?;
-    ensure!(rows.len() == SHOP + 1, "{} resources of the shop", rows.len());
+    ensure!(rows.len() == SHOP + 1, "{} resources with team=shop", rows.len());
     for row in &rows {
         ensure!(row["health_status"] == "MAINTENANCE", "not in maintenance: {row}");
     }
     what_lies_beneath_comes_back(&node, &targets).await
 }
 
-/// After the window every resource shows the state of its target again.
+/// Ends the window, and checks that every resource shows its target's state again.
 async fn what_lies_beneath_comes_back(node: &Node, targets: &Targets) -> Result<()> {
     let client = node.client();
     client.end_maintenance("upgrade").await?.success()?;
-    eventually("the health beneath comes back", SOON, async || {
+    eventually("the underlying health is restored", SOON, async || {
         for n in 0..SHOP {
             let row = client.resource(&format!("endpoint:{n}")).await?;
             let wanted = if targets.target(n).is_up() { "HEALTHY" } else { "CRITICAL" };
@@ -84,15 +84,15 @@ fn renamed(mut declaration: serde_json::Value) -> serde_json::Value {
     declaration
 }
 
-/// Waits until all resources of a filter have published more than `sequence` events.
+/// Waits until all resources that match a filter have published more than `sequence` events.
 async fn everybody_has_changed(node: &Node, filter: &str, sequence: u64) -> Result<()> {
     let client = node.client();
-    eventually("everybody has changed", SOON, async || {
+    eventually("every resource has changed", SOON, async || {
         let rows = client.list(filter).await?;
-        ensure!(!rows.is_empty(), "nobody is there");
+        ensure!(!rows.is_empty(), "no resource matches");
         let fewest = rows.iter().filter_map(|row| row["sequence"].as_u64()).min();
         let fewest = fewest.context("no sequences")?;
-        ensure!(fewest > sequence, "somebody has {fewest} events, wanted more than {sequence}");
+        ensure!(fewest > sequence, "a resource has {fewest} events, wanted more than {sequence}");
         Ok(())
     })
     .await
@@ -103,7 +103,7 @@ fn is_shop(event: &Told) -> bool {
     number.is_some_and(|n| n == "late" || n.parse::<usize>().is_ok_and(|n| n < SHOP))
 }
 
-/// Events carry milliseconds: one of the very millisecond of the answer may lie before it.
+/// Timestamps have millisecond precision, so an event in the same millisecond as the response may precede it.
 fn is_after(event: &Told, moment: WallTime) -> bool {
     WallTime::parse_rfc3339(&event.time).is_some_and(|time| time.0 > moment.0)
 }
@@ -145,7 +145,7 @@ async fn a_window_says_that_its_past_does_not_count_for_uptime() -> Result<()> {
     }
     let uptime = client.get("/api/v1/uptime/summary?since=1d").await?.success()?.json();
     let counted = uptime["overall"]["seconds"]["MAINTENANCE"].as_f64().context("no seconds")?;
-    ensure!(counted < 1_800.0, "the past was counted after all: {uptime}");
+    ensure!(counted < 1_800.0, "the past part of the window was counted: {uptime}");
     let from_now = json!({"resource_ids": ["service:job"], "ends_at": now().plus(hour)});
     let window = client.put_maintenance("work", &from_now).await?.success()?.json();
     ensure!(window.get("warning").is_none(), "{window}");

@@ -1,4 +1,4 @@
-//! The manual: short enough to be read, and its links lead somewhere.
+//! Checks the length of the manual and its internal links.
 
 use std::{
     collections::BTreeSet,
@@ -10,12 +10,12 @@ use std::{
 use anyhow::{Context, Result, ensure};
 use bellwether_tests::component::root;
 
-/// Of all pages together, so that whoever adds something says something else shorter.
+/// Word limit for all pages together, so that additions are offset by cuts.
 const MAX_WORDS: usize = 22_600;
 /// Generated reference pages, which grow with the kinds and keys.
 const GENERATED: [&str; 2] = ["docs/checks.md", "docs/configuration.md"];
 
-/// All pages with their text, as git knows them.
+/// Returns the path and text of every Markdown file that git does not ignore.
 fn pages() -> Result<Vec<(PathBuf, String)>> {
     let mut git = Command::new("git");
     git.args(["ls-files", "--cached", "--others", "--exclude-standard", "*.md"]);
@@ -36,7 +36,7 @@ fn prose(text: &str) -> impl Iterator<Item = &str> {
     })
 }
 
-/// The names that GitHub gives to the headings of a page.
+/// The anchors that GitHub generates for a page's headings.
 fn anchors(text: &str) -> BTreeSet<String> {
     let headings = prose(text).filter_map(|line| line.strip_prefix('#'));
     let name = |heading: &str| {
@@ -47,7 +47,7 @@ fn anchors(text: &str) -> BTreeSet<String> {
     headings.map(name).collect()
 }
 
-/// Where the links of a page lead, those to other sites left out.
+/// The targets of a page's links, except external ones.
 fn links(text: &str) -> Vec<&str> {
     let targets = prose(text).flat_map(|line| {
         line.split("](").skip(1).filter_map(|rest| rest.split_once(')').map(|(link, _)| link))
@@ -76,11 +76,11 @@ fn every_link_of_the_manual_leads_somewhere() -> Result<()> {
 
 #[test]
 fn the_manual_is_short_enough_to_be_read() -> Result<()> {
-    // The lines of tables are no words.
+    // Table separators do not count as words.
     let words = |text: &str| text.split_whitespace().filter(|word| *word != "|").count();
     let read =
         pages()?.into_iter().filter(|(page, _)| !GENERATED.iter().any(|name| page.ends_with(name)));
     let all: usize = read.map(|(_, text)| words(&text)).sum();
-    ensure!(all <= MAX_WORDS, "it has {all} words; say something shorter, or once");
+    ensure!(all <= MAX_WORDS, "the manual has {all} words; shorten it or remove repetition");
     Ok(())
 }

@@ -1,4 +1,4 @@
-//! Show 2: a watched server stops and comes back, and every reader sees it alike.
+//! A monitored server stops and comes back, and the CLI, a watch and the event file all report the same outage.
 
 use std::time::Duration;
 
@@ -48,7 +48,7 @@ async fn an_outage_is_seen_alike_by_the_command_line_a_watch_and_the_event_file(
 }
 
 async fn the_file_shows_it(node: &Node) -> Result<()> {
-    let file = eventually("the event file shows it all", SOON, async || {
+    let file = eventually("the event file has the outage and the recovery", SOON, async || {
         let file = EventFile::read(&node.events_file())?;
         let told: Vec<_> = file.of(ID).iter().map(|e| e.status.clone()).collect();
         let tail = told[told.len().saturating_sub(3)..].to_vec();

@@ -1,4 +1,4 @@
-//! Show 1: the quick start watches its host within a minute, and tells the truth about it.
+//! The quick start monitors its host within a minute and reports accurate metrics.
 
 use std::{
     sync::{Arc, Mutex},
@@ -14,7 +14,7 @@ use model::WallTime;
 use serde_json::Value;
 use tokio::task::JoinHandle;
 
-/// How far a figure may be from what the host itself says, in points.
+/// Allowed difference between a metric and the host's own value, in percentage points.
 const TOLERANCE: f64 = 2.0;
 const MINUTE: Duration = Duration::from_secs(60);
 
@@ -35,9 +35,9 @@ async fn the_quick_start_shows_all_that_it_watches_as_it_is_within_a_minute() ->
     let hosts = client.list("resource_type=HOST").await?;
     let first = hosts.first().context("no host in the list")?;
     let id = first["resource_id"].as_str().context("no resource_id")?;
-    let second = eventually("a second look at the host", MINUTE, async || {
+    let second = eventually("the host is checked a second time", MINUTE, async || {
         let row = client.resource(id).await?;
-        ensure!(row["last_updated"] != first["last_updated"], "still the first look");
+        ensure!(row["last_updated"] != first["last_updated"], "still the first observation");
         Ok(row)
     })
     .await?;
@@ -49,18 +49,18 @@ async fn the_quick_start_shows_all_that_it_watches_as_it_is_within_a_minute() ->
 
 fn near(row: &Value, metric: &str, truth: f64) -> Result<()> {
     let shown = row["metrics"][metric].as_f64().with_context(|| format!("no {metric}: {row}"))?;
-    ensure!((shown - truth).abs() <= TOLERANCE, "{metric}: shown {shown:.2}, truly {truth:.2}");
+    ensure!((shown - truth).abs() <= TOLERANCE, "{metric}: reported {shown:.2}, actual {truth:.2}");
     Ok(())
 }
 
-/// When the row's observation was made, in milliseconds since 1970.
+/// The Unix time of the row's observation, in milliseconds.
 fn updated(row: &Value) -> Result<i64> {
     let text = row["last_updated"].as_str().context("no last_updated")?;
-    Ok(WallTime::parse_rfc3339(text).with_context(|| format!("{text} is no time"))?.0)
+    Ok(WallTime::parse_rfc3339(text).with_context(|| format!("{text} is not a timestamp"))?.0)
 }
 
-/// Reads the processors' time all along, so that any window can be looked up afterwards: the
-/// host check shows the use since its look before.
+/// Samples CPU time continuously, so that usage can be computed for any window afterwards. The host check reports usage
+/// since its previous run.
 struct Processors {
     readings: Arc<Mutex<Vec<(i64, CpuTime)>>>,
     reader: JoinHandle<()>,
@@ -77,17 +77,17 @@ impl Processors {
         loop {
             let now = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default().as_millis();
             if let (Ok(now), Ok(time)) = (i64::try_from(now), CpuTime::now()) {
-                readings.lock().expect("nobody panics with the lock").push((now, time));
+                readings.lock().expect("the lock is not poisoned").push((now, time));
             }
             tokio::time::sleep(Duration::from_millis(50)).await;
         }
     }
 
     fn percent_between(&self, from: i64, to: i64) -> Result<f64> {
-        let readings = self.readings.lock().expect("nobody panics with the lock");
+        let readings = self.readings.lock().expect("the lock is not poisoned");
         let near = |moment: i64| {
             let nearest = readings.iter().min_by_key(|(at, _)| (at - moment).abs());
-            nearest.map(|(_, time)| *time).context("nothing was read")
+            nearest.map(|(_, time)| *time).context("no CPU samples")
         };
         Ok(near(to)?.percent_since(near(from)?))
     }

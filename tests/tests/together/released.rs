@@ -22,7 +22,7 @@ use bellwether_tests::{
 };
 use serde_json::Value;
 
-/// Unix time just after the fixtures of 0.1.0 were made; later ones record it as `made_at`.
+/// Unix time just after the 0.1.0 fixtures were created; later fixtures record it as `made_at`.
 const MADE_AT_0_1_0: i64 = 1_797_867_465;
 const MINUTE: i64 = 60;
 

@@ -1,5 +1,4 @@
-//! SEMANTICS 3: stored transitions are decided again from their inputs, as they were, and by other
-//! thresholds.
+//! SEMANTICS 3: stored transitions are re-evaluated from their inputs, with the original or other thresholds.
 
 use std::process::Output;
 
@@ -25,9 +24,9 @@ async fn semantics_3_what_was_decided_is_decided_again_over_a_kill_and_by_other_
 
     let file = node.dir().join("new.yaml");
     std::fs::write(&file, "thresholds: { cpu_usage_percent: { warning: 95 } }\n")?;
-    let path = file.to_str().context("a path")?;
+    let path = file.to_str().context("the path is not UTF-8")?;
     let found = replayed(&node, &["--thresholds", path, ID, "-o", "json"])?;
-    // Of 91.2 and 86.1, which were beyond 85; 99.9 is beyond both.
+    // Those for 91.2 and 86.1, which exceeded only 85; 99.9 exceeds both thresholds.
     ensure!(found.len() == 2, "{found:?}");
     ensure!(found.iter().all(|one| one["would_be"]["health_status"] == "HEALTHY"), "{found:?}");
 
@@ -48,7 +47,7 @@ async fn declare(node: &Node, warning: f64, key: &str) -> Result<()> {
 }
 
 async fn report(node: &Node, second: u64, cpu: f64) -> Result<()> {
-    let at = WallTime::parse_rfc3339("2026-01-01T00:00:00Z").context("a time")?;
+    let at = WallTime::parse_rfc3339("2026-01-01T00:00:00Z").context("invalid timestamp")?;
     let at = at.plus(Millis::from_secs(second));
     let observation = json!({"outcome": "ok", "observed_at": at.to_string(),
         "metrics": {"cpu_usage_percent": cpu}});

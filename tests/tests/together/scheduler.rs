@@ -1,4 +1,4 @@
-//! What a scheduler such as Kubernetes needs of the nodes of a cluster, which it restarts and replaces as it likes.
+//! Behaviour that an orchestrator such as Kubernetes relies on when it restarts and replaces cluster nodes.
 
 use std::{process::Output, time::Duration};
 
@@ -36,7 +36,7 @@ async fn semantics_16_a_node_is_ready_once_it_has_what_was_committed_when_it_sta
     client.send(Method::PUT, path, &[], Some(body)).await?.success()?;
     cluster.nodes[2].launch().await?;
     let there = cluster.nodes[2].client().list("limit=5000&consistency=stale").await?;
-    ensure!(there.len() == COUNT, "it is ready with {} resources", there.len());
+    ensure!(there.len() == COUNT, "the node is ready with only {} resources", there.len());
     Ok(())
 }
 
@@ -46,9 +46,9 @@ async fn nodes_are_restarted_one_after_another() -> Result<()> {
     let client = cluster.nodes[0].client();
     let given = cluster.nodes[1].cli(&["cluster", "turn"])?;
     ensure!(given.status.success() && said(&given).contains("n2 may be stopped"), "{given:?}");
-    // Each node shows its own replica, which may be a moment behind.
+    // Each node reads its local replica, which may lag slightly.
     let is_held = async |held: bool| {
-        eventually("the turn is shown", SOON, async || {
+        eventually("the status shows the restart lock's state", SOON, async || {
             let turns = &status(&client).await?["turns"];
             ensure!(turns["node_id"].is_u64() == held, "{turns}");
             Ok(())
@@ -72,7 +72,7 @@ async fn nodes_are_restarted_one_after_another() -> Result<()> {
     ensure!(released.status.success(), "{released:?}");
     is_held(false).await?;
 
-    // Nobody waits for a majority that only restarts may bring back.
+    // Without a quorum the lock is not awaited, because only restarts may restore the quorum.
     cluster.nodes[1].kill()?;
     cluster.nodes[2].kill()?;
     let last = cluster.nodes[0].cli(&["cluster", "turn", "--wait", "1m"])?;
@@ -129,7 +129,7 @@ async fn semantics_21_a_resource_is_checked_from_the_region_that_it_names() -> R
         client.put_until_acknowledged(id, &from("us-1"), id, SOON).await?;
     }
     let all_are = async |status: &str, why: &str| {
-        eventually("all are as the region sees them", SOON, async || {
+        eventually("all resources have the health observed from their region", SOON, async || {
             for id in &ids {
                 let row = client.resource(id).await?;
                 let is_so = row["health_status"] == status && row["probe_region"] == "us-1";

@@ -1,5 +1,4 @@
-//! The API under a fuzzer that others wrote: schemathesis, by the node's own description of
-//! itself. No 5xx, nothing that the description does not say, no hang.
+//! Fuzzes the API with schemathesis, based on the node's OpenAPI document: no 5xx, no undocumented responses, no hangs.
 
 use std::{
     fs::{self, File},
@@ -15,22 +14,21 @@ use bellwether_tests::{
 };
 use serde_json::json;
 
-/// Requests of each sort for each call.
+/// Generated requests of each kind per operation.
 const EXAMPLES: &str = "10";
-/// The seed of every run, unless `BELLWETHER_SEED` gives another.
+/// The default seed; `BELLWETHER_SEED` overrides it.
 const SEED: &str = "20261121";
-/// The longest that a run may take on a machine that does other things too; usually it takes
-/// well under a minute.
+/// Time limit for a run on a busy machine. It usually takes well under a minute.
 const PATIENCE: Duration = Duration::from_secs(240);
-/// The longest that the program may take to be installed.
+/// Time limit for installing schemathesis.
 const INSTALLATION: Duration = Duration::from_secs(180);
-/// The exit status of a script where the machine cannot have what it is asked for.
+/// The exit code of a script when its program is not available on this machine.
 const UNAVAILABLE: i32 = 3;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn integration_clients_schemathesis_finds_nothing() -> Result<()> {
     let Some(program) = program().await? else { return Ok(()) };
-    // Two resources, so that there is a second page, whose token requests can carry.
+    // Two resources, so that there is a second page and requests can carry its continuation token.
     let config = ["shop", "api"].into_iter().fold(Config::new(), |config, name| {
         config.resource(json!({"type": "HOST", "name": name, "labels": {"team": "shop"},
             "cluster_id": "c1", "check": {"push": {"ttl": "1h"}}}))
@@ -38,12 +36,12 @@ async fn integration_clients_schemathesis_finds_nothing() -> Result<()> {
     let node = Node::start(&config).await?;
     let (report, passed) = judged(&program, &node).await?;
     note(&summary(&report));
-    ensure!(passed, "schemathesis found something:\n{report}");
-    ensure!(node.client().is_ready().await, "the node is not ready any more");
+    ensure!(passed, "schemathesis found failures:\n{report}");
+    ensure!(node.client().is_ready().await, "the node is no longer ready");
     Ok(())
 }
 
-/// The program, or nothing where this machine cannot have it.
+/// Locates schemathesis. Reports a skip and returns `None` if it is not available.
 async fn program() -> Result<Option<PathBuf>> {
     let folder = tempfile::tempdir()?;
     let script = Command::new(root().join("scripts/schemathesis"));
@@ -57,7 +55,7 @@ async fn program() -> Result<Option<PathBuf>> {
     Ok(Some(PathBuf::from(last)))
 }
 
-/// What the fuzzer printed, and whether it found nothing.
+/// Runs the fuzzer. Returns its report, and true if it found no failures.
 async fn judged(program: &Path, node: &Node) -> Result<(String, bool)> {
     let server = format!("http://{}", node.address());
     let seed = std::env::var("BELLWETHER_SEED").unwrap_or_else(|_| SEED.to_owned());
@@ -68,14 +66,14 @@ async fn judged(program: &Path, node: &Node) -> Result<(String, bool)> {
         .args(["--max-examples", EXAMPLES, "--seed", &seed, "--no-color"])
         .current_dir(root().join("tests/schemathesis"))
         .env("BELLWETHER_SERVER", &server)
-        // What it keeps between runs would make them differ, and lie in the clone.
+        // A persistent example database would make runs differ and litter the checkout.
         .env("HYPOTHESIS_STORAGE_DIRECTORY", node.dir())
         .env("PYTHONDONTWRITEBYTECODE", "1");
     let (status, report) = run(command, node.dir(), PATIENCE).await?;
     Ok((report, status.success()))
 }
 
-/// Runs a command to its end, and returns what it printed.
+/// Runs a command to completion, and returns its exit status and output.
 async fn run(mut command: Command, folder: &Path, limit: Duration) -> Result<(ExitStatus, String)> {
     let (path, started) = (folder.join("output"), Instant::now());
     let output = File::create(&path)?;
@@ -92,7 +90,7 @@ async fn run(mut command: Command, folder: &Path, limit: Duration) -> Result<(Ex
     Ok((status, String::from_utf8_lossy(&fs::read(&path)?).into_owned()))
 }
 
-/// A process that ends with the test.
+/// A process that is killed on drop.
 struct Running(Child);
 
 impl Drop for Running {
@@ -102,7 +100,7 @@ impl Drop for Running {
     }
 }
 
-/// The end of the report, which counts.
+/// Extracts the summary at the end of the report.
 fn summary(report: &str) -> String {
     let from = report.find("= SUMMARY =").unwrap_or_default();
     let lines = report[from..].lines().skip(1).map(str::trim).filter(|line| !line.is_empty());

@@ -1,4 +1,4 @@
-//! What the scripts install: said before, and only where nobody who is asked says no.
+//! The scripts list packages before installing them, and ask for confirmation on a terminal.
 
 use std::{
     fs,
@@ -14,7 +14,7 @@ use tempfile::TempDir;
 
 const INSTALL: &str = ". scripts/lib.sh && install_packages setup protobuf-compiler make";
 
-/// A folder with an `apt-get` and a `sudo` that change nothing; the first notes what it is asked.
+/// Creates a directory with mock `apt-get` and `sudo` commands. The `apt-get` mock logs its arguments.
 fn pretended() -> Result<TempDir> {
     let folder = tempfile::tempdir()?;
     let note = format!("echo \"$*\" >>'{}/ran'", folder.path().display());
@@ -35,12 +35,12 @@ fn run(folder: &Path, mut command: Command, input: &str) -> Result<Output> {
     command.current_dir(component::root()).env("PATH", format!("{}:{path}", folder.display()));
     command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
     let mut child = command.spawn()?;
-    // Who asks nothing may have ended already.
-    let _ = child.stdin.take().context("it is piped")?.write_all(input.as_bytes());
+    // Ignore errors: a script that does not prompt may have exited already.
+    let _ = child.stdin.take().context("stdin is piped")?.write_all(input.as_bytes());
     Ok(child.wait_with_output()?)
 }
 
-/// At a terminal of its own, whose person types `input`.
+/// Runs the installation on a pseudo-terminal, with `input` typed by the user.
 fn at_a_terminal(folder: &Path, yes: &str, input: &str) -> Result<(bool, String)> {
     let mut command = Command::new("script");
     command.args(["-qec", &format!("bash -c '{INSTALL}'"), "/dev/null"]);

@@ -1,4 +1,4 @@
-//! The sinks of a cluster, as any of its nodes shows them: what others publish, and who does not answer.
+//! Every node reports the cluster-wide sink status, including other nodes' progress and unreachable nodes.
 
 use std::time::Duration;
 
@@ -12,18 +12,18 @@ const RESOURCES: usize = 40;
 async fn sink(client: &Client) -> Result<Value> {
     let sinks = client.get("/api/v1/sinks").await?.success()?.json();
     let [sink] = sinks.as_array().map_or(&[][..], Vec::as_slice) else {
-        anyhow::bail!("there is another number of sinks: {sinks}")
+        anyhow::bail!("expected exactly one sink: {sinks}")
     };
     Ok(sink.clone())
 }
 
-/// How it does on each node.
+/// The sink's state on each node.
 fn states(sink: &Value) -> Vec<(&str, Option<&str>)> {
     let nodes = sink["nodes"].as_array().into_iter().flatten();
     nodes.map(|on| (on["node"].as_str().unwrap_or_default(), on["state"].as_str())).collect()
 }
 
-/// Events decided and acknowledged in all shards, and how many shards are shown.
+/// Returns the events produced and acknowledged across all shards, and the number of shards listed.
 fn progress(sink: &Value) -> (u64, u64, usize) {
     let shards = sink["shards"].as_array().map_or(&[][..], Vec::as_slice);
     let sum = |key: &str| shards.iter().filter_map(|shard| shard[key].as_u64()).sum::<u64>();
@@ -40,7 +40,7 @@ async fn every_node_shows_what_all_of_them_publish_and_who_is_silent() -> Result
     }
     let all = [("n1", Some("ok")), ("n2", Some("ok")), ("n3", Some("ok")), ("n4", Some("ok"))];
     for client in cluster.clients() {
-        eventually("a node shows all of it", SOON, async || {
+        eventually("the node reports the progress of all shards", SOON, async || {
             let sink = sink(&client).await?;
             let (head, cursor, shards) = progress(&sink);
             ensure!(head >= RESOURCES as u64 && cursor == head && shards == 16, "{sink}");
@@ -53,7 +53,7 @@ async fn every_node_shows_what_all_of_them_publish_and_who_is_silent() -> Result
     }
     cluster.nodes[3].kill()?;
     let client = cluster.nodes[0].client();
-    eventually("the node that was killed is silent", SOON, async || {
+    eventually("the killed node is reported as unreachable", SOON, async || {
         let sink = sink(&client).await?;
         ensure!(states(&sink)[3] == ("n4", None), "{sink}");
         ensure!(sink["nodes"][3]["last_error"].is_string() && sink["state"] == "ok", "{sink}");

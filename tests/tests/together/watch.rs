@@ -1,4 +1,4 @@
-//! A watch resumes by its cursor, also over a kill: it misses nothing and repeats nothing.
+//! A watch resumes from its cursor, even after a kill, without missing or repeating anything.
 
 use std::{
     collections::BTreeMap,
@@ -76,7 +76,7 @@ async fn semantics_13_a_list_and_the_watch_from_its_cursor_make_a_whole() -> Res
     };
     find_both.await?;
     let again = seen.iter().any(of("declared", "service:a"));
-    ensure!(!again, "what the list had is told again: {seen:?}");
+    ensure!(!again, "a change already in the list was delivered again: {seen:?}");
     Ok(())
 }
 
@@ -109,12 +109,12 @@ async fn semantics_13_a_row_that_leaves_the_filter_is_told_as_removed() -> Resul
     Ok(())
 }
 
-/// What an outsider knows who reads nothing but the watch.
+/// The state that a client builds from the watch alone.
 struct View {
     cursor: String,
     /// Sequence and health by resource.
     rows: BTreeMap<String, (u64, String)>,
-    /// The sequences of the snapshot: what changed while it was read may be told again.
+    /// The sequence numbers in the snapshot. Changes made while it was read may be delivered again.
     snapshot: BTreeMap<String, u64>,
 }
 
@@ -125,13 +125,13 @@ impl View {
             Some((id, (row["sequence"].as_u64()?, row["health_status"].as_str()?.to_owned())))
         };
         let rows: Option<_> = snapshot.iter().map(row).collect();
-        let rows: BTreeMap<String, (u64, String)> = rows.context("a row lacks a field")?;
+        let rows: BTreeMap<String, (u64, String)> = rows.context("a row is missing a field")?;
         ensure!(rows.len() == TARGETS, "the snapshot has {} rows", rows.len());
         let snapshot = rows.iter().map(|(id, (sequence, _))| (id.clone(), *sequence)).collect();
         Ok(Self { cursor, rows, snapshot })
     }
 
-    /// Takes one change in. Says whether it was a transition.
+    /// Applies one change. Returns true if it was a transition.
     fn take(&mut self, change: Change) -> Result<bool> {
         let is_transition = change.kind == "transition";
         if is_transition {
@@ -163,7 +163,7 @@ impl View {
         Ok(())
     }
 
-    /// What the node had sent before its death counts; then the stream breaks.
+    /// Applies what the node sent before it was killed, until the stream breaks.
     async fn read_to_the_end(&mut self, watch: &mut Watch) -> Result<()> {
         while let Ok(change) = watch.next(SOON).await {
             self.take(change)?;
@@ -171,8 +171,7 @@ impl View {
         Ok(())
     }
 
-    /// Reads on until the watch shows what the list shows. Measurements keep moving, so the
-    /// stream never falls silent.
+    /// Reads until the view matches the list. Metrics change continuously, so the stream never goes idle.
     async fn catches_up(&mut self, node: &Node, watch: &mut Watch) -> Result<()> {
         let (client, started) = (node.client(), Instant::now());
         loop {

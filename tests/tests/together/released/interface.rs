@@ -68,10 +68,10 @@ fn breaks(old: &Value, now: &Value, path: &str) -> Vec<String> {
 fn field_breaks(old: &Value, now: &Value, key: &str, path: &str) -> Vec<String> {
     let (was, is) = (&old[key], &now[key]);
     let is_compatible = match key {
-        // A property of such a name is an object, and is compared.
+        // A schema property with one of these names is an object, and is still compared.
         "description" | "summary" | "title" | "version" => was.is_string(),
         "example" | "examples" => true,
-        // Durations have gained two units.
+        // Duration patterns also accept `y` and `w`, which 0.2.0 did not.
         "pattern" => was.as_str().is_some_and(|was| {
             ["(d|h|m|s|ms)", "(ms|s|m|h|d)"]
                 .iter()
@@ -114,7 +114,7 @@ fn removed(old: &str, now: &str) -> Vec<String> {
     declarations(old).difference(&declarations(now)).cloned().collect()
 }
 
-/// Whether the help of a command documents a line of `commands.txt`, from its flag on.
+/// Returns true if a command's help documents `option`, a line of `commands.txt` from its flag onward.
 fn has_option(help: &str, option: &str) -> bool {
     let (flag, detail) = option.split_once([' ', '=']).unwrap_or((option, ""));
     let is_heading = |line: &&str| line.starts_with("  -") || line.starts_with("      --");
@@ -137,7 +137,7 @@ fn has_option(help: &str, option: &str) -> bool {
     }
 }
 
-/// Whether an exposition has a line of `metrics.txt`: `NAME TYPE` or `SERIES{LABEL}`.
+/// Returns true if a metrics exposition has a line of `metrics.txt`: `NAME TYPE` or `SERIES{LABEL}`.
 fn has_metric(exposition: &str, wanted: &str) -> bool {
     let Some((series, label)) = wanted.trim_end_matches('}').split_once('{') else {
         return exposition.contains(&format!("# TYPE {wanted}\n"));
@@ -228,7 +228,7 @@ async fn integration_clouds_a_node_keeps_the_routes_graphql_schema_and_metrics_o
         ensure!(![404, 405].contains(&status.as_u16()), "{route} returns {status}");
     }
     let metrics = read("metrics.txt")?;
-    // The others appear only after a fault.
+    // The other metrics appear only after an error.
     let always = || metrics.lines().filter(|line| !line.ends_with("when it has something to tell"));
     eventually("all metrics are exported", Duration::from_secs(60), || async {
         let mut text = String::new();

@@ -26,7 +26,7 @@ fn same(old: &Value, now: &Value, ignored: &[&str]) -> Result<()> {
     }
 }
 
-/// The same for a list that may have grown at its end.
+/// Like [`same`], for a list that may have been appended to.
 fn starts_with(old: &[Value], now: &Value, ignored: &[&str]) -> Result<()> {
     let mut items = old.iter().enumerate();
     items.try_for_each(|(n, old)| same(old, &now[n], ignored).with_context(|| format!("item {n}")))
@@ -44,7 +44,7 @@ fn find<'a>(list: &'a Value, old: &Value, keys: &[&str]) -> Result<&'a Value> {
     found.with_context(|| format!("missing: {old}"))
 }
 
-/// The targets of probes are gone, so their health changes after the start.
+/// Returns true for probed resources, whose targets no longer exist, so their health changes after startup.
 fn is_probed(id: &Value) -> bool {
     id.as_str().is_some_and(|id| id.starts_with("endpoint:"))
 }
@@ -54,7 +54,7 @@ impl Fixture {
         Ok(self.expected[key].as_object().with_context(|| format!("no {key}"))?.iter())
     }
 
-    /// Everything of 0.2.0 that a backup holds, except events.
+    /// Checks all state in a 0.2.0 backup, except events.
     pub(super) async fn check_replicated_state(&self) -> Result<()> {
         self.check_resources(27).await.context("resources")?;
         self.check_coverage().await.context("coverage")?;
@@ -62,7 +62,7 @@ impl Fixture {
         self.check_tokens().await.context("tokens")?;
         self.check_dashboards().await.context("dashboards")?;
         self.check_uptime().await.context("uptime")?;
-        eventually("alerting has its state", TIMEOUT, || self.check_alerting()).await?;
+        eventually("the alerting state is loaded", TIMEOUT, || self.check_alerting()).await?;
         self.check_next_event().await?;
         self.check_next_incident().await?;
         self.check_audit().await.context("audit")
@@ -111,7 +111,7 @@ impl Fixture {
     }
 
     pub(super) async fn check_configuration(&self) -> Result<()> {
-        // The file is loaded from another directory now, which may add a version.
+        // The file is loaded from a different directory, which may add a version.
         let history = self.get("/api/v1/config/history").await?;
         for old in items(&self.expected["configurations"])? {
             same(old, find(&history, old, &["version"])?, &[])?;
@@ -210,7 +210,7 @@ impl Fixture {
         self.node.client().get(link).await?.success().map(drop)
     }
 
-    /// A new report is the next event of a stored resource.
+    /// Checks that a new observation continues a stored resource's event sequence.
     pub(super) async fn check_next_event(&self) -> Result<()> {
         let healthy = json!({"managed_by": "api", "health_status": "HEALTHY"});
         let row = find(&self.expected["resources"], &healthy, &["managed_by", "health_status"])?;
@@ -243,7 +243,7 @@ impl Fixture {
         Ok(())
     }
 
-    /// All entries are there, and a new one continues the hash chain.
+    /// Checks that all audit entries are present, and that a new one continues the hash chain.
     async fn check_audit(&self) -> Result<()> {
         self.client.end_maintenance("later").await?.success()?;
         let (old, now) =
