@@ -1,4 +1,4 @@
-//! The commands about alerts, incidents, routes and rules.
+//! The CLI commands for alerts, incidents, routes and rules.
 
 mod incidents;
 mod route;
@@ -21,44 +21,41 @@ use super::{
     text::{age, now, printable},
 };
 
-/// They stand among the other commands.
+/// The alerting commands, which are flattened into the top level.
 #[derive(Debug, Clone, Subcommand)]
 pub(crate) enum AlertingCommand {
-    /// List the alerts that fire, and who is told of them
+    /// List firing alerts and their receivers
     Alerts(AlertsArgs),
-    /// List, show and acknowledge incidents: the alerts of one cause
-    #[command(after_help = "Examples:\n  \
-        bellwether incidents                   the latest\n  \
-        bellwether incidents show 12           its timeline, impact and runbook\n  \
-        bellwether incidents ack 12 --for 2h   stop repeats and escalation")]
+    /// List, show and acknowledge incidents (alerts grouped by root cause)
+    #[command(after_help = "Examples:\n  bellwether incidents                   list the latest incidents\n  bellwether incidents show 12           show the timeline, impact and runbook\n  bellwether incidents ack 12 --for 2h   stop repeats and escalation")]
     Incidents {
-        /// Only those that are not resolved
+        /// Only unresolved incidents
         #[arg(long)]
         open: bool,
-        /// The most incidents
+        /// Maximum number of incidents
         #[arg(long, default_value_t = 30, value_parser = clap::value_parser!(u16).range(1..=1_000))]
         limit: u16,
         #[command(subcommand)]
         command: Option<IncidentsCommand>,
     },
-    /// Say why somebody was not paged: what has muted, inhibited, grouped or routed an alert
+    /// Explain why an alert sent no notification: silences, inhibition, grouping and routing
     #[command(
         after_help = "Examples:\n  bellwether why-not database:orders\n  bellwether why-not HighErrorRate"
     )]
     WhyNot {
-        /// A resource, the name or fingerprint of an alert, or the number of an incident
+        /// A resource ID, an alert name or fingerprint, or an incident number
         #[arg(value_name = "ID")]
         id: String,
     },
     /// Show who is on call
     #[command(after_help = "Example:\n  bellwether on-call")]
     OnCall,
-    /// Show how long resources were up, and for how much of the time that is known
+    /// Show the uptime of resources, and how much of the period was monitored
     Uptime(uptime::UptimeArgs),
-    /// Try routes before they are in force
+    /// Test alert routing before you apply it
     #[command(subcommand)]
     Route(RouteCommand),
-    /// Run unit tests
+    /// Run unit tests for alerting rules
     #[command(subcommand)]
     Test(TestCommand),
 }
@@ -95,7 +92,7 @@ pub(super) async fn run(
     }
 }
 
-/// The values of a key in a list, or its texts if the key is empty.
+/// Returns the value of `key` for each object in a list. String items are returned as they are.
 fn texts(list: &Value, key: &str) -> Vec<String> {
     items(list)
         .iter()
@@ -103,7 +100,7 @@ fn texts(list: &Value, key: &str) -> Vec<String> {
         .collect()
 }
 
-/// Shows a list as a table, or says that it is empty.
+/// Prints a list as a table, or `if_empty` if it has no items.
 fn listed(
     all: &Value,
     names: Vec<String>,
@@ -146,7 +143,7 @@ async fn alerts(args: &AlertsArgs, client: &Client, output: &Output) -> Result<V
         let state = match &row.acknowledged_by {
             _ if !row.status.silenced_by.is_empty() => "silenced".to_owned(),
             _ if !row.status.inhibited_by.is_empty() => "inhibited".to_owned(),
-            Some(by) => format!("taken by {by}"),
+            Some(by) => format!("acknowledged by {by}"),
             None => "firing".to_owned(),
         };
         table.row([
@@ -159,7 +156,7 @@ async fn alerts(args: &AlertsArgs, client: &Client, output: &Output) -> Result<V
             row.annotations.get("summary").unwrap_or(&alerts::shown(&row.labels)),
         ]);
     }
-    listed(&all, fingerprints, (&table, "No alert fires."), output)
+    listed(&all, fingerprints, (&table, "No alerts are firing."), output)
 }
 
 fn label<'a>(alert: &'a AlertView, name: &str) -> &'a str {
@@ -181,7 +178,7 @@ async fn why_not(id: &str, client: &Client, output: &Output) -> Result<Verdict, 
     }
     if parts.is_empty() {
         return Err(CliError::Failed(format!(
-            "no resource, rule, alert or incident is called {id:?}; see `bellwether alerts`"
+            "no resource, rule, alert or incident matches {id:?}; see `bellwether alerts`"
         )));
     }
     output.show(
@@ -206,7 +203,7 @@ async fn on_call(client: &Client, output: &Output) -> Result<Verdict, CliError> 
     listed(
         &all,
         names(&shifts, |shift| &shift.receiver),
-        (&table, "There is no schedule; add one to alerts.schedules."),
+        (&table, "No on-call schedule is configured; add one to alerts.schedules."),
         output,
     )
 }

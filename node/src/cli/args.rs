@@ -1,4 +1,4 @@
-//! What can be typed.
+//! The commands and flags of the CLI.
 
 #[cfg(test)]
 mod tests;
@@ -32,7 +32,7 @@ pub(crate) use super::token::TokenCommand;
 use crate::config::Origins;
 pub(crate) use topic::TopicArgs;
 
-/// Monitors infrastructure and reports what happens to it, in order and without gaps.
+/// Monitors infrastructure and reports health changes as ordered events without gaps.
 #[derive(Debug, Parser)]
 #[command(
     name = "bellwether",
@@ -40,13 +40,7 @@ pub(crate) use topic::TopicArgs;
     propagate_version = false,
     subcommand_required = true,
     arg_required_else_help = true,
-    after_help = "Examples:\n  \
-        bellwether run                        watch this host, without any configuration\n  \
-        bellwether get                        what is watched, and its health\n  \
-        bellwether get endpoint -w            the endpoints, then every change of them\n  \
-        bellwether describe host:n1           all that is known of one resource\n  \
-        bellwether coverage --since 1h        how many scheduled checks were made\n\n\
-        Exit codes: 0 success, 1 failure, 2 wrong usage, 3 the node cannot be reached."
+    after_help = "Examples:\n  bellwether run                        monitor this host, without any configuration\n  bellwether get                        list resources and their health\n  bellwether get endpoint -w            list endpoints, then watch for changes\n  bellwether describe host:n1           show the details of one resource\n  bellwether coverage --since 1h        show how many scheduled checks ran\n\nExit codes: 0 success, 1 failure, 2 usage error, 3 the node is unreachable."
 )]
 pub(crate) struct Cli {
     #[command(flatten)]
@@ -55,130 +49,124 @@ pub(crate) struct Cli {
     pub(crate) command: Command,
 }
 
-/// The heading of flags that every command has.
+/// The help heading of the global flags.
 const COMMON: &str = "Common options";
 
-/// Flags of every command.
+/// The global flags.
 #[derive(Debug, Clone, Args)]
 pub(crate) struct Common {
-    /// The node to ask
-    // A password may be in the variable.
+    /// URL of the node, or unix:PATH for its local socket
+    // The variable may contain a password, so help does not show its value.
     #[arg(help_heading = COMMON, long, global = true, env = "BELLWETHER_SERVER", value_name = "URL",
         hide_env_values = true, default_value = "http://127.0.0.1:7420", value_parser = server)]
     pub(crate) server: Url,
     #[command(flatten)]
     pub(crate) credentials: Credentials,
-    /// How to print results
+    /// Output format
     #[arg(help_heading = COMMON, short, long, global = true, value_enum, default_value_t = Format::Table)]
     pub(crate) output: Format,
-    /// Print without colour, also on a terminal (NO_COLOR does the same)
+    /// Disable coloured output (same as setting NO_COLOR)
     #[arg(help_heading = COMMON, long, global = true)]
     pub(crate) no_color: bool,
 }
 
-/// How results are printed.
+/// The output format.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub(crate) enum Format {
-    /// For people
+    /// Human-readable table
     Table,
-    /// The same, with nothing cut to the terminal
+    /// Table that is not truncated to the terminal width
     Wide,
-    /// What the node sent, indented; one object a line if changes are followed
+    /// The node's response as indented JSON; one object per line when watching
     Json,
-    /// The same as YAML
+    /// The node's response as YAML
     Yaml,
-    /// Names or ids only
+    /// Names or IDs only
     Name,
 }
 
-/// What to do.
+/// The top-level commands.
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
     /// Run a node
     Run(RunArgs),
-    /// Check a configuration, rules or routes without running them
+    /// Validate a configuration, rules or routes without running them
     #[command(subcommand)]
     Check(CheckCommand),
     /// Show the keys of the configuration, and the keys and metrics of checks, sources and sinks
-    #[command(after_help = "Examples:\n  \
-        bellwether explain                    all sections, and the kinds of check, source, sink and receiver\n  \
-        bellwether explain http               its keys, defaults and metrics\n  \
-        bellwether explain history            the keys of a configuration section\n  \
-        bellwether explain node.memory_limit  one key")]
+    #[command(after_help = "Examples:\n  bellwether explain                    all sections, and the kinds of check, source, sink and receiver\n  bellwether explain http               the keys, defaults and metrics of the http check\n  bellwether explain history            the keys of a configuration section\n  bellwether explain node.memory_limit  one key")]
     Explain {
         /// A configuration section or a kind of check, source, sink or receiver, optionally followed by .KEY
         #[arg(value_name = "NAME")]
         kind: Option<String>,
-        /// Print all of them as a page of the documentation: that of the kinds, or with NAME `configuration` the other
+        /// Print the Markdown reference of all kinds, or of the configuration if NAME is `configuration`
         #[arg(long, hide = true)]
         page: bool,
     },
     /// List resources and their health
     Get(GetArgs),
-    /// Show all that is known of one resource, with its last events and its coverage
+    /// Show the details of a resource, with its recent events and coverage
     #[command(after_help = "Example:\n  bellwether describe endpoint:shop")]
     Describe {
-        /// The resource
+        /// Resource ID
         #[arg(value_name = "ID")]
         id: ResourceId,
     },
-    /// Read, follow, verify and replay events
+    /// List, follow, verify and replay events
     #[command(subcommand)]
     Events(EventsCommand),
-    /// Show how many scheduled checks were made, and why others were not
+    /// Show how many scheduled checks ran, and why others were missed
     Coverage(CoverageArgs),
-    /// Announce maintenance windows, in which resources are shown as MAINTENANCE
+    /// Manage maintenance windows, during which resources are shown as MAINTENANCE
     #[command(subcommand)]
     Maintenance(MaintenanceCommand),
-    /// Begin a configuration, and look at the one that the node runs by
+    /// Generate, apply, compare and roll back the configuration
     #[command(subcommand)]
     Config(ConfigCommand),
-    /// Show where events are sent, and how far each sink is
-    #[command(after_help = "Examples:\n  \
-        bellwether sinks                                 where events are sent, and how far each sink is\n  \
-        bellwether sinks reset pulsar --to oldest        send all stored events again")]
+    /// List event sinks with their state and lag
+    #[command(after_help = "Examples:\n  bellwether sinks                                 list sinks with their state and lag\n  bellwether sinks reset pulsar --to oldest        send all stored events again")]
     Sinks {
         #[command(subcommand)]
         command: Option<SinksCommand>,
     },
-    /// Show what finds resources by itself, how well it sees, and how many it manages; exits 1 if one does not see
+    /// List discovery sources (Kubernetes, clouds) and their state; exits 1 if one is failing
     Sources(SourcesArgs),
-    /// Ask the history in PromQL, and draw the answer
+    /// Run a PromQL query, and show the result as a table or chart
     Query(QueryArgs),
-    /// Show who makes series
+    /// Show which metrics and labels have the most time series
     #[command(subcommand)]
     Series(SeriesCommand),
     #[command(flatten)]
     Alerting(AlertingCommand),
-    /// Show what clouds charge, by owner, resource or day, and what costs money for nothing
+    /// Show cloud cost by owner, resource or day, and list wasted spend
     Cost(CostArgs),
-    /// Show and change who consumes events in Apache Pulsar
+    /// Manage the subscriptions of an Apache Pulsar sink
     Subscriptions(SubscriptionsArgs),
-    /// Found a cluster of several nodes, show its state, and add or remove nodes
+    /// Create a cluster, show its state, and add or remove nodes
     #[command(subcommand)]
     Cluster(ClusterCommand),
-    /// Say who may do what: make, list and revoke tokens
+    /// Create, list and revoke API tokens
     #[command(subcommand)]
     Token(TokenCommand),
-    /// Show who you are to the node, and what you may do
+    /// Show your identity, role and scope
     #[command(after_help = "Example:\n  bellwether whoami")]
     Whoami,
-    /// Show who has changed what, and prove that nobody has changed that
+    /// List, export and verify the audit log of changes
     #[command(subcommand)]
     Audit(AuditCommand),
-    /// Save the whole cluster, and found it anew from there
+    /// Back up and restore the cluster
     #[command(subcommand)]
     Backup(BackupCommand),
     /// Create a certificate authority for a cluster, and a certificate for each node
     Certs(CertsArgs),
-    /// Measure how fast this machine's disk makes writes durable
+    /// Measure the latency and throughput of durable writes on this machine's disk
     Bench(BenchArgs),
-    /// Print a completion script for a shell
+    /// Print a shell completion script
     #[command(
         after_help = "Example:\n  bellwether completion bash > /etc/bash_completion.d/bellwether"
     )]
     Completion {
-        /// The shell
+        /// Shell to generate the script for
         shell: Shell,
     },
     /// Print the version
@@ -188,31 +176,28 @@ pub(crate) enum Command {
 
 /// `bellwether run`.
 #[derive(Debug, Clone, Args)]
-#[command(after_help = "Examples:\n  \
-    bellwether run                                 the embedded quick start\n  \
-    bellwether run --config bellwether.yaml        a file of your own, and conf.d/*.yaml beside it\n  \
-    BELLWETHER_NODE__NAME=n2 bellwether run --config bellwether.yaml --data-dir /var/lib/n2")]
+#[command(after_help = "Examples:\n  bellwether run                                 run the embedded quick start\n  bellwether run --config bellwether.yaml        load this file and the conf.d/*.yaml next to it\n  BELLWETHER_NODE__NAME=n2 bellwether run --config bellwether.yaml --data-dir /var/lib/n2")]
 pub(crate) struct RunArgs {
-    /// The configuration; without it the node watches this host and itself
+    /// Configuration file; without one, the node monitors this host and itself
     #[arg(short, long, env = "BELLWETHER_CONFIG", value_name = "FILE")]
     pub(crate) config: Option<PathBuf>,
-    /// Listen on addresses that other machines can reach, without TLS and authentication
+    /// Allow listening on non-loopback addresses without TLS and authentication
     #[arg(long)]
     pub(crate) insecure: bool,
-    /// Listen on this address for HTTP, whatever the configuration says
+    /// HTTP listen address; overrides listen.http
     #[arg(long, value_name = "ADDRESS")]
     pub(crate) listen_http: Option<String>,
-    /// Keep the node's state in this directory, whatever the configuration says
+    /// Directory for the node's state; overrides node.data_dir
     #[arg(long, value_name = "DIRECTORY")]
     pub(crate) data_dir: Option<String>,
-    /// Start a node that is alone, once, although it has lost acknowledged data: its log ends too early, or a sink has
-    /// events that the node lacks. What is missing stays lost; the cluster begins a new incarnation
+    /// Start a single node once despite the loss of acknowledged data (its log is truncated, or a sink has events that
+    /// the node does not have). The data stays lost, and the cluster starts a new incarnation
     #[arg(long)]
     pub(crate) accept_data_loss: bool,
 }
 
 impl RunArgs {
-    /// Where the configuration comes from, the environment of this process included.
+    /// Returns the configuration inputs, including this process's environment.
     pub(crate) fn origins(&self) -> Origins {
         Origins {
             file: self.config.clone(),
@@ -226,16 +211,13 @@ impl RunArgs {
 /// `bellwether check`.
 #[derive(Debug, Subcommand)]
 pub(crate) enum CheckCommand {
-    /// Print every problem of a configuration with file, line and key
-    #[command(after_help = "Examples:\n  \
-        bellwether check config bellwether.yaml\n  \
-        bellwether check config bellwether.yaml -o json    for programs\n  \
-        bellwether check config --schema                   a JSON Schema for editors")]
+    /// Validate a configuration, and print every problem with its file, line and key
+    #[command(after_help = "Examples:\n  bellwether check config bellwether.yaml\n  bellwether check config bellwether.yaml -o json    machine-readable output\n  bellwether check config --schema                   print the JSON Schema for editors")]
     Config {
-        /// The configuration; conf.d/*.yaml beside it and the environment are read, too
+        /// Configuration file; the conf.d/*.yaml next to it and the environment are also read
         #[arg(value_name = "FILE", required_unless_present = "schema")]
         file: Option<PathBuf>,
-        /// Print the JSON Schema of configurations
+        /// Print the JSON Schema of the configuration
         #[arg(long, conflicts_with = "file")]
         schema: bool,
     },
@@ -245,15 +227,9 @@ pub(crate) enum CheckCommand {
 
 /// `bellwether get`.
 #[derive(Debug, Clone, Args)]
-#[command(after_help = "Examples:\n  \
-    bellwether get                                all resources\n  \
-    bellwether get endpoint -l team=shop          of one type, with a label\n  \
-    bellwether get pods -n web                    as kubectl calls them: nodes, deploy, svc, pvc …\n  \
-    bellwether get host:n1 -o json                one resource, as the node sent it\n  \
-    bellwether get --status critical -w           critical resources, then every change of them\n  \
-    bellwether get -l team=shop --exit-status     exit 1 unless all of them are HEALTHY")]
+#[command(after_help = "Examples:\n  bellwether get                                all resources\n  bellwether get endpoint -l team=shop          filter by type and label\n  bellwether get pods -n web                    kubectl names work: nodes, deploy, svc, pvc …\n  bellwether get host:n1 -o json                one resource as JSON\n  bellwether get --status critical -w           critical resources, then watch for changes\n  bellwether get -l team=shop --exit-status     exit 1 unless all of them are HEALTHY")]
 pub(crate) struct GetArgs {
-    /// A resource type such as ENDPOINT or pods, or the id of one resource; all resources if absent
+    /// A resource type such as ENDPOINT or pods, or a resource ID [default: all resources]
     #[arg(value_name = "TYPE|ID")]
     pub(crate) what: Option<String>,
     /// Only resources with these labels, such as `team=shop,tier in (web,api),!test`
@@ -262,17 +238,17 @@ pub(crate) struct GetArgs {
     /// Only resources in this namespace
     #[arg(short, long, value_name = "NAMESPACE")]
     pub(crate) namespace: Option<String>,
-    /// Resources of all namespaces; always so, accepted out of habit
+    /// List all namespaces (the default; accepted for compatibility with kubectl)
     #[arg(short = 'A', long, hide = true, conflicts_with = "namespace")]
     pub(crate) all_namespaces: bool,
     /// Only resources with this health
     #[arg(long, value_name = "STATUS", ignore_case = true,
         value_parser = status)]
     pub(crate) status: Option<HealthStatus>,
-    /// Print every change afterwards, until interrupted
+    /// After listing, watch for changes until interrupted
     #[arg(short, long, conflicts_with = "exit_status")]
     pub(crate) watch: bool,
-    /// Exit 1 unless there are such resources and all of them are HEALTHY
+    /// Exit 1 unless at least one resource matches and all matches are HEALTHY
     #[arg(long)]
     pub(crate) exit_status: bool,
 }
@@ -280,43 +256,32 @@ pub(crate) struct GetArgs {
 /// `bellwether events`.
 #[derive(Debug, Subcommand)]
 pub(crate) enum EventsCommand {
-    /// List past events, the newest last
-    #[command(after_help = "Examples:\n  \
-        bellwether events list --since 1h                 all resources\n  \
-        bellwether events list --type removed --since 7d  what was deleted, when, and whose it was\n  \
-        bellwether events list host:n1 --after 17 -o json")]
+    /// List past events, oldest first
+    #[command(after_help = "Examples:\n  bellwether events list --since 1h                 events of all resources\n  bellwether events list --type removed --since 7d  deleted resources, with time and owner\n  bellwether events list host:n1 --after 17 -o json")]
     List(ListArgs),
-    /// Print events as they happen, until interrupted; goes on without a gap after a disconnect
-    #[command(after_help = "Examples:\n  \
-        bellwether events tail\n  \
-        bellwether events tail -l team=shop -o json | jq .data.reason\n  \
-        bellwether events tail --pulsar pulsar://broker:6650 --oldest    what the topic holds, then new events")]
+    /// Print events as they happen, until interrupted; resumes without a gap after a disconnect
+    #[command(after_help = "Examples:\n  bellwether events tail\n  bellwether events tail -l team=shop -o json | jq .data.reason\n  bellwether events tail --pulsar pulsar://broker:6650 --oldest    the topic's stored events, then new ones")]
     Tail(TailArgs),
-    /// Check files of events, or a topic, for gaps, wrong order, repeats and incomplete lines
-    #[command(after_help = "Examples:\n  \
-        bellwether events verify                                  the file of the node's own sink\n  \
-        bellwether events verify data/events.jsonl                one file\n  \
-        bellwether events verify n1/events*.jsonl n2/events*.jsonl  all nodes, rotated files, too\n  \
-        bellwether events verify --pulsar pulsar://broker:6650     all that a topic holds\n\n\
-        After a crash a topic may hold an event more than once: this is counted, and is no error.")]
+    /// Check event files or a topic for gaps, wrong order, duplicates and incomplete lines
+    #[command(after_help = "Examples:\n  bellwether events verify                                  the files of the node's file sink\n  bellwether events verify data/events.jsonl                one file\n  bellwether events verify n1/events*.jsonl n2/events*.jsonl  all nodes, including rotated files\n  bellwether events verify --pulsar pulsar://broker:6650     all events in a topic\n\nAfter a crash, a topic may contain an event more than once. Such duplicates are counted but are not errors.")]
     Verify {
-        /// Files of JSON lines, in any order; if absent, those of the node's file sink, if the node is alone
+        /// JSON Lines files, in any order [default: the files of a single node's file sink]
         #[arg(value_name = "FILE", conflicts_with = "pulsar")]
         files: Vec<PathBuf>,
         #[command(flatten)]
         topic: Box<TopicArgs>,
     },
-    /// Decide stored transitions again, also with other thresholds, or send stored events to a sink again
+    /// Re-evaluate past health changes, optionally with other thresholds, or resend stored events to a sink
     Replay(ReplayArgs),
 }
 
 /// `bellwether events list`.
 #[derive(Debug, Clone, Args)]
 pub(crate) struct ListArgs {
-    /// One resource; all of them if absent
+    /// Resource ID [default: all resources]
     #[arg(value_name = "ID")]
     pub(crate) id: Option<ResourceId>,
-    /// How far back to look
+    /// Only events within this duration
     #[arg(long, value_name = "DURATION", conflicts_with = "id")]
     pub(crate) since: Option<Millis>,
     /// Only events of this kind
@@ -334,7 +299,7 @@ pub(crate) struct ListArgs {
     /// Only events after this sequence number of the resource
     #[arg(long, value_name = "SEQUENCE", default_value_t = 0, requires = "id")]
     pub(crate) after: u64,
-    /// List at most this many: the newest, or for one resource the first ones after --after
+    /// Maximum number of events: the newest, or for one resource the first ones after --after
     #[arg(long, value_name = "N", default_value_t = 500,
         value_parser = clap::value_parser!(u32).range(1..=1_000_000))]
     pub(crate) limit: u32,
@@ -343,7 +308,7 @@ pub(crate) struct ListArgs {
 /// `bellwether events tail`.
 #[derive(Debug, Clone, Args)]
 pub(crate) struct TailArgs {
-    /// Follow; always so, accepted out of habit
+    /// Follow new events (the default; accepted for compatibility with tail)
     #[arg(short, long, hide = true)]
     pub(crate) follow: bool,
     /// Only resources with these labels
@@ -356,7 +321,7 @@ pub(crate) struct TailArgs {
     /// Only this resource
     #[arg(long, value_name = "ID")]
     pub(crate) resource: Option<ResourceId>,
-    /// Begin with the oldest event that the topic holds
+    /// Start with the oldest event in the topic
     #[arg(long, requires = "pulsar")]
     pub(crate) oldest: bool,
     #[command(flatten)]
@@ -365,19 +330,15 @@ pub(crate) struct TailArgs {
 
 /// `bellwether coverage`.
 #[derive(Debug, Clone, Args)]
-#[command(after_help = "Examples:\n  \
-    bellwether coverage --since 1h\n  \
-    bellwether coverage --since 7d endpoint:shop\n  \
-    bellwether coverage --missed            which resources were not checked, and why\n\n\
-    Exits 1 if the counts do not add up to the scheduled checks.")]
+#[command(after_help = "Examples:\n  bellwether coverage --since 1h\n  bellwether coverage --since 7d endpoint:shop\n  bellwether coverage --missed            list resources with missed checks, and the reasons\n\nExits 1 if the counts do not add up to the scheduled checks.")]
 pub(crate) struct CoverageArgs {
-    /// One resource; all of them if absent
+    /// Resource ID [default: all resources]
     #[arg(value_name = "ID")]
     pub(crate) id: Option<ResourceId>,
-    /// How far back to look
+    /// Length of the period
     #[arg(long, value_name = "DURATION", default_value = "1h")]
     pub(crate) since: Millis,
-    /// List the resources that were not checked when they were due, the worst first
+    /// List the resources with missed checks, worst first
     #[arg(long, conflicts_with = "id")]
     pub(crate) missed: bool,
     /// Only resources with these labels
@@ -388,18 +349,19 @@ pub(crate) struct CoverageArgs {
 /// `bellwether maintenance`.
 #[derive(Debug, Subcommand)]
 pub(crate) enum MaintenanceCommand {
-    /// Announce a window. Once this command has returned and the window has begun, its resources are in MAINTENANCE
+    /// Schedule a maintenance window. Once this command has returned and the window has started, its resources are in
+    /// MAINTENANCE
     #[command(after_help = "Examples:\n  \
         bellwether maintenance add upgrade -l team=shop --for 2h --reason \"database upgrade\"\n  \
         bellwether maintenance add move host:n1 host:n2 --starts 2027-01-31T22:00:00Z --for 4h")]
     Add(AddArgs),
-    /// List windows
+    /// List maintenance windows
     #[command(after_help = "Example:\n  bellwether maintenance list")]
     List,
-    /// End a window now
+    /// End a maintenance window now
     #[command(after_help = "Example:\n  bellwether maintenance end upgrade")]
     End {
-        /// The window
+        /// Name of the window
         name: String,
     },
 }
@@ -408,37 +370,37 @@ pub(crate) enum MaintenanceCommand {
 #[derive(Debug, Clone, Args)]
 #[command(group(clap::ArgGroup::new("end").required(true)))]
 pub(crate) struct AddArgs {
-    /// A name for the window
+    /// Name of the window
     pub(crate) name: String,
-    /// Resources by id
+    /// Resource IDs
     #[arg(value_name = "ID", required_unless_present = "selector")]
     pub(crate) resources: Vec<ResourceId>,
-    /// Resources by label, including those that are declared later
+    /// Select resources by label, including those that are declared later
     #[arg(short = 'l', long, value_name = "SELECTOR", value_parser = selector)]
     pub(crate) selector: Option<String>,
-    /// When it begins; now if absent. Time in the past does not count as maintenance
+    /// Start time in RFC 3339; time in the past does not count as maintenance [default: now]
     #[arg(long, value_name = "TIME", value_parser = time)]
     pub(crate) starts: Option<WallTime>,
-    /// How long it lasts
+    /// Length of the window
     #[arg(long = "for", value_name = "DURATION", group = "end")]
     pub(crate) lasts: Option<Millis>,
-    /// When it ends
+    /// End time in RFC 3339
     #[arg(long, value_name = "TIME", group = "end", value_parser = time)]
     pub(crate) until: Option<WallTime>,
-    /// Why, for people
+    /// Reason for the maintenance
     #[arg(long, value_name = "TEXT")]
     pub(crate) reason: Option<String>,
-    /// Do not ask for confirmation if the window covers no resource yet, or names an unknown id
+    /// Skip the confirmation when the window matches no resource yet or names an unknown ID
     #[arg(short, long)]
     pub(crate) yes: bool,
 }
 
 fn server(text: &str) -> Result<Url, String> {
     if text.starts_with(SOCKET) {
-        return Url::parse(text).map_err(|e| format!("this is no path of a socket: {e}"));
+        return Url::parse(text).map_err(|e| format!("invalid socket path: {e}"));
     }
     let full = if text.contains("://") { text.to_owned() } else { format!("http://{text}") };
-    let url = Url::parse(&full).map_err(|e| format!("this is not a URL: {e}"))?;
+    let url = Url::parse(&full).map_err(|e| format!("invalid URL: {e}"))?;
     if !matches!(url.scheme(), "http" | "https") || !url.has_host() {
         return Err(
             "expected a URL such as http://127.0.0.1:7420, or unix: and the path of a socket"
@@ -448,7 +410,7 @@ fn server(text: &str) -> Result<Url, String> {
     Ok(url)
 }
 
-/// Checked here, so that a mistake is a usage error; sent as it was typed.
+/// Validates a selector locally, so that a mistake is a usage error. The text is sent unchanged.
 pub(crate) fn selector(text: &str) -> Result<String, String> {
     text.parse::<Selector>().map(|_| text.to_owned()).map_err(|e| e.to_string())
 }

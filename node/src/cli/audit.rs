@@ -30,38 +30,33 @@ const PAGE: usize = 5_000;
 /// `bellwether audit`.
 #[derive(Debug, Subcommand)]
 pub(crate) enum AuditCommand {
-    /// List changes, the newest first: who, what, from where
-    #[command(after_help = "Examples:\n  \
-        bellwether audit list --since 24h\n  \
-        bellwether audit list -o json | jq '.[] | select(.deed.object==\"host:n1\")'    with what was before and after")]
+    /// List changes, newest first, with the caller, action and source address
+    #[command(after_help = "Examples:\n  bellwether audit list --since 24h\n  bellwether audit list -o json | jq '.[] | select(.deed.object==\"host:n1\")'    with the old and new values")]
     List {
-        /// How far back to look
+        /// Only changes within this duration
         #[arg(long, value_name = "DURATION")]
         since: Option<Millis>,
-        /// The most changes
+        /// Maximum number of changes
         #[arg(long, value_name = "N", default_value_t = 100, value_parser = clap::value_parser!(u32).range(1..=1_000))]
         limit: u32,
     },
-    /// Print all entries as they are stored, a JSON line each
+    /// Print all entries in their stored form, as JSON Lines
     #[command(after_help = "Example:\n  bellwether audit export > audit.jsonl")]
     Export,
-    /// Prove that no entry was changed or taken out; exits 1 if one was, and names it
-    #[command(after_help = "Examples:\n  \
-        bellwether audit verify                            what the node keeps\n  \
-        bellwether audit verify audit.jsonl                what was exported\n  \
-        bellwether audit verify -o json > known.json       keep this elsewhere, and later:\n  \
-        bellwether audit verify --known known.json         nothing of what was there then is missing or another")]
+    /// Verify that no entry was modified or removed; otherwise names the entry and exits 1
+    #[command(after_help = "Examples:\n  bellwether audit verify                            verify the node's audit log\n  bellwether audit verify audit.jsonl                verify an export\n  bellwether audit verify -o json > known.json       save a checkpoint on another machine, and later:\n  bellwether audit verify --known known.json         verify that no entry up to the checkpoint was removed or modified")]
     Verify {
-        /// Exported entries; those of the node if absent
+        /// Files from `audit export` [default: the node's audit log]
         #[arg(value_name = "FILE")]
         files: Vec<PathBuf>,
-        /// What an earlier `audit verify -o json` has printed: the end of a log can be cut off without a trace in it
+        /// Checkpoint from an earlier `audit verify -o json`; without one, truncation at the end of a log is
+        /// undetectable
         #[arg(long, value_name = "FILE")]
         known: Option<PathBuf>,
     },
 }
 
-/// Lists, exports or verifies.
+/// Runs an `audit` subcommand against a node.
 pub(super) async fn run(
     command: &AuditCommand,
     client: &Client,
@@ -112,7 +107,7 @@ pub(super) fn verify_files(
     told(chains, known.is_some(), output)
 }
 
-/// Shows all that the node keeps: `meta`'s log, and that of each shard.
+/// Calls `show` for every stored entry: the log of `meta` first, then the log of each shard.
 async fn each_line(
     client: &Client,
     mut show: impl FnMut(&str) -> Result<(), CliError>,
@@ -124,7 +119,7 @@ async fn each_line(
             let mut query: Query = vec![("after", after.to_string()), ("limit", PAGE.to_string())];
             query.extend(log.map(|shard: u32| ("shard", shard.to_string())));
             let page = match client.text(&EXPORT, &query).await {
-                // There is no further shard.
+                // There are no more shards.
                 Err(CliError::Refused(refusal))
                     if refusal.status == StatusCode::NOT_FOUND && log.is_some() =>
                 {
@@ -172,8 +167,8 @@ fn told(chains: Chains, is_joined: bool, output: &Output) -> Result<Verdict, Cli
     if faults.is_empty() {
         let entries = items(&heads).iter().filter_map(|head| head["entries"].as_u64()).sum::<u64>();
         let rest =
-            if is_joined { "" } else { "; whether their end was cut off, only `--known` can tell" };
-        note(&format!("{} entries follow on each other{rest}", grouped(entries)));
+            if is_joined { "" } else { "; use `--known` to also detect truncation at the end" };
+        note(&format!("{} entries form an unbroken hash chain{rest}", grouped(entries)));
         return Ok(Verdict::Good);
     }
     Ok(Verdict::Bad)

@@ -1,6 +1,6 @@
-//! `bellwether backup`: saves a cluster into a directory or a bucket, and founds it anew from there.
+//! `bellwether backup`: backs up a cluster to a directory or a bucket, and restores it.
 //!
-//! Invariant: a backup is whole if it has a manifest, which is written last and names the digest of every file.
+//! Invariant: a backup is complete if it has a manifest, which is written last and lists the digest of every file.
 
 #[cfg(feature = "s3")]
 mod bucket;
@@ -27,24 +27,20 @@ use super::{
 /// `bellwether backup`.
 #[derive(Debug, Subcommand)]
 pub(crate) enum BackupCommand {
-    /// Save all that the cluster holds while it runs
-    #[command(after_help = "Examples:\n  \
-        bellwether backup create /var/backups/bellwether\n  \
-        bellwether backup create s3://backups/bellwether    with the AWS_* variables; AWS_ENDPOINT_URL for other servers\n  \
-        bellwether backup create DIR --stale                what one node still has, if there is no majority\n\n\
-        Each backup is a folder of its own. It holds the secrets of declarations, and digests of tokens.")]
+    /// Back up a running cluster
+    #[command(after_help = "Examples:\n  bellwether backup create /var/backups/bellwether\n  bellwether backup create s3://backups/bellwether    uses the AWS_* variables; set AWS_ENDPOINT_URL for other servers\n  bellwether backup create DIR --stale                back up one node's replicas when there is no quorum\n\nEach backup gets its own directory. It contains the secrets in resource declarations, and the digests of tokens.")]
     Create {
         /// A directory, or s3://BUCKET/PREFIX
         #[arg(value_name = "DIR-OR-URL")]
         place: String,
-        /// Save what the node has itself, without asking a majority: the last writes may be missing
+        /// Back up the node's own replicas without a quorum; the latest writes may be missing
         #[arg(long)]
         stale: bool,
     },
-    /// Check that a backup is whole and can be restored; exits 1 if it is not
+    /// Check that a backup is complete and can be restored; exits 1 if not
     #[command(after_help = "Example:\n  bellwether backup verify /var/backups/bellwether")]
     Verify {
-        /// A backup, or a directory or s3://BUCKET/PREFIX with backups: then the newest
+        /// A backup, or a directory or s3://BUCKET/PREFIX of backups (the newest is used)
         #[arg(value_name = "DIR-OR-URL")]
         place: String,
     },
@@ -55,23 +51,23 @@ pub(crate) enum BackupCommand {
         #[arg(value_name = "DIR-OR-URL")]
         place: String,
     },
-    /// Found the cluster anew from a backup, on a node that does not run and whose data_dir is empty
+    /// Restore the cluster from a backup, on a stopped node with an empty data_dir
     #[command(after_help = "Example:\n  \
         bellwether backup restore /var/backups/bellwether --config /etc/bellwether/bellwether.yaml")]
     Restore {
-        /// A backup, or a directory or s3://BUCKET/PREFIX with backups: then the newest
+        /// A backup, or a directory or s3://BUCKET/PREFIX of backups (the newest is used)
         #[arg(value_name = "DIR-OR-URL")]
         place: String,
-        /// The node's configuration
+        /// The node's configuration file
         #[arg(short, long, env = "BELLWETHER_CONFIG", value_name = "FILE")]
         config: PathBuf,
-        /// Restore into this directory, whatever the configuration says
+        /// Directory to restore into; overrides node.data_dir
         #[arg(long, value_name = "DIRECTORY")]
         data_dir: Option<String>,
     },
 }
 
-/// The commands that ask a node.
+/// Runs the subcommands that need a node.
 pub(super) async fn run(
     command: &BackupCommand,
     client: &Client,
@@ -79,14 +75,14 @@ pub(super) async fn run(
 ) -> Result<Verdict, CliError> {
     match command {
         BackupCommand::Create { place, stale } => create::run(place, *stale, client, output).await,
-        _ => unreachable!("these ask no node"),
+        _ => unreachable!("handled by `offline`"),
     }
 }
 
-/// Those that ask none.
+/// Runs the subcommands that need no node.
 pub(super) async fn offline(command: &BackupCommand, output: &Output) -> Result<Verdict, CliError> {
     match command {
-        BackupCommand::Create { .. } => unreachable!("this asks a node"),
+        BackupCommand::Create { .. } => unreachable!("handled by `run`"),
         BackupCommand::Verify { place } => verify::run(place, output).await,
         BackupCommand::List { place } => list::run(place, output).await,
         BackupCommand::Restore { place, config, data_dir } => {

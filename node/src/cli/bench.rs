@@ -1,6 +1,6 @@
-//! `bellwether bench`: what this disk and this machine make of durable writes.
+//! `bellwether bench`: measures durable writes on this machine and disk.
 //!
-//! Everything happens in a directory of its own, which goes when the command ends, by Ctrl-C, too.
+//! All files are written to a temporary directory, which is removed when the command ends, including on Ctrl-C.
 
 mod disk;
 mod scratch;
@@ -19,20 +19,17 @@ use scratch::Scratch;
 
 /// `bellwether bench`.
 #[derive(Debug, Clone, Args)]
-#[command(after_help = "Examples:\n  \
-    bellwether bench                              the disk of this directory\n  \
-    bellwether bench --dir /var/lib -o json       another one, for programs\n\n\
-    This takes about 15 seconds, and writes to a directory of its own, which is removed.")]
+#[command(after_help = "Examples:\n  bellwether bench                              measure the disk of the current directory\n  bellwether bench --dir /var/lib -o json       measure another disk, with JSON output\n\nThis takes about 15 seconds. It writes to a temporary directory, which it removes afterwards.")]
 pub(crate) struct BenchArgs {
-    /// The directory to write to, on the disk that a node's data would be on
+    /// Directory to write to, on the disk intended for the node's data
     #[arg(long, value_name = "DIRECTORY", default_value = ".")]
     dir: PathBuf,
-    /// How many shards to write to
+    /// Number of shards to write to
     #[arg(long, value_name = "N", default_value_t = 16, value_parser = clap::value_parser!(u32).range(1..=256))]
     shards: u32,
 }
 
-/// Measures, and says what it means.
+/// Runs the benchmark and prints the results with an assessment.
 pub(super) fn run(args: &BenchArgs, output: &Output) -> Result<Verdict, CliError> {
     let failed = |e: std::io::Error| CliError::Failed(format!("cannot start: {e}"));
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build();
@@ -51,7 +48,7 @@ pub(super) fn run(args: &BenchArgs, output: &Output) -> Result<Verdict, CliError
     Ok(Verdict::Good)
 }
 
-/// What was measured.
+/// The benchmark results.
 struct Measured {
     disk: disk::Latency,
     writes: Vec<writes::Load>,

@@ -1,6 +1,6 @@
-//! `bellwether certs`: an authority for a cluster, and a certificate for each of its nodes.
+//! `bellwether certs`: creates a CA for a cluster, and a certificate for each node.
 //!
-//! Invariant: everything is checked and made in memory first; a refusal leaves no file behind.
+//! Invariant: everything is validated and generated in memory first, so a rejected request leaves no files.
 
 mod authority;
 mod files;
@@ -26,43 +26,36 @@ use super::{
 use authority::Authority;
 use files::{Pending, write};
 
-/// How long the authority lasts, in days: ten years.
+/// The validity of the CA, in days: ten years.
 const AUTHORITY_DAYS: u32 = 3_650;
 
 /// `bellwether certs`.
 #[derive(Debug, Clone, Args)]
-#[command(after_help = "Examples:\n  \
-    bellwether certs --out certs n1 n2 n3         a new authority, and a certificate for each node\n  \
-    bellwether certs --out certs n1=10.0.0.1      the same for n1, which clients also ask by this address\n  \
-    bellwether certs --out certs n4               one more node, signed by the authority in certs\n  \
-    bellwether certs --out certs --renew n1       a new certificate and key for n1\n\n\
-    The command writes ca.pem, ca.key, NAME.pem and NAME.key. If the directory has ca.pem and\n\
-    ca.key already, they sign: a later node gets its certificate this way. A node needs ca.pem and\n\
-    its own two files. Keep ca.key away from the nodes: whoever has it can add nodes to the cluster.")]
+#[command(after_help = "Examples:\n  bellwether certs --out certs n1 n2 n3         create a CA, and a certificate for each node\n  bellwether certs --out certs n1=10.0.0.1      make n1's certificate valid for this address, too\n  bellwether certs --out certs n4               add a node, signed by the existing CA in certs\n  bellwether certs --out certs --renew n1       replace the certificate and key of n1\n\nThe command writes ca.pem, ca.key, NAME.pem and NAME.key. If the directory already has ca.pem and\nca.key, that CA is used, so you can add nodes later. A node needs ca.pem and its own two files.\nKeep ca.key away from the nodes: anyone who has it can add nodes to the cluster.")]
 pub(crate) struct CertsArgs {
-    /// The nodes, each as `node.name` in its configuration, and maybe the address by which clients ask it
+    /// Node names, as in `node.name`, each optionally with an IP address that clients connect to
     #[arg(value_name = "NAME[=ADDRESS]", required = true, value_parser = named)]
     nodes: Vec<Named>,
-    /// The directory to write to; created if it does not exist
+    /// Output directory; created if it does not exist
     #[arg(long, value_name = "DIRECTORY")]
     out: PathBuf,
-    /// How many days the certificates of nodes are valid
+    /// Validity of the node certificates, in days
     #[arg(long, value_name = "N", default_value_t = 365,
         value_parser = clap::value_parser!(u32).range(1..=i64::from(AUTHORITY_DAYS)))]
     days: u32,
-    /// Replace existing certificates and keys of nodes; the authority stays the same
+    /// Replace existing node certificates and keys; the CA is not changed
     #[arg(long)]
     renew: bool,
 }
 
-/// A node, and where clients ask it.
+/// A node name, and optionally the address that clients connect to.
 #[derive(Debug, Clone)]
 struct Named {
     name: String,
     address: Option<IpAddr>,
 }
 
-/// Makes what was asked for, and says where it is.
+/// Creates the certificates and prints their paths.
 pub(super) fn run(args: &CertsArgs, output: &Output) -> Result<Verdict, CliError> {
     let (rows, found) = make(args)?;
     output.show(&rows, names, |output| output.table(&table(&rows)))?;
@@ -70,7 +63,7 @@ pub(super) fn run(args: &CertsArgs, output: &Output) -> Result<Verdict, CliError
     Ok(Verdict::Good)
 }
 
-/// A row for each node; true where the authority was there already.
+/// Returns a row for each node, and true if the CA already existed.
 fn make(args: &CertsArgs) -> Result<(Value, bool), CliError> {
     refuse_duplicates(&args.nodes)?;
     let now = whole_seconds(SystemTime::now());
@@ -93,8 +86,7 @@ fn make(args: &CertsArgs) -> Result<(Value, bool), CliError> {
     Ok((Value::Array(rows), found))
 }
 
-/// Also refuses names that differ by case only: DNS names do not (RFC 4343), nor do files on
-/// some systems.
+/// Also rejects names that differ only in case, because DNS names (RFC 4343) and some file systems ignore case.
 fn refuse_duplicates(nodes: &[Named]) -> Result<(), CliError> {
     for (n, Named { name, .. }) in nodes.iter().enumerate() {
         let mut former = nodes[..n].iter().map(|node| &node.name);
@@ -108,7 +100,7 @@ fn refuse_duplicates(nodes: &[Named]) -> Result<(), CliError> {
 }
 
 fn file(dir: &Path, name: &str, extension: &str) -> PathBuf {
-    // Not `with_extension`, which would cut what follows a dot in the name.
+    // Not `with_extension`, which would replace the part of the name after a dot.
     dir.join(format!("{name}.{extension}"))
 }
 
@@ -134,43 +126,37 @@ fn table(rows: &Value) -> TableView {
     table
 }
 
-/// What to do with the files.
+/// Returns instructions for installing the files.
 fn advice(args: &CertsArgs, found: bool) -> String {
     let dir = args.out.display();
     let name = args.nodes.first().map_or("NAME", |node| &node.name);
     let authority = if found {
-        "The certificates are signed by the authority in"
+        "The certificates are signed by the existing CA in"
     } else {
-        "The certificates are signed by a new authority, in"
+        "The certificates are signed by a new CA in"
     };
     let likewise = if args.nodes.len() > 1 { ", and likewise for the other nodes" } else { "" };
     format!(
-        "{authority} {dir}.\n\n\
-         Copy ca.pem, {name}.pem and {name}.key to node {name}, beside its configuration{likewise}:\n\n\
-         tls:\n  ca_file: ca.pem\n  cert_file: {name}.pem\n  key_file: {name}.key\n\n\
-         Clients are shown it, too, with `tls: {{ cert_file: {name}.pem, key_file: {name}.key }}` below `listen`. It is\n\
-         good for https://{name}:7420 and, on the node itself, https://127.0.0.1:7420.\n\n\
-         Keep {dir}/ca.key away from the nodes: whoever has it can add nodes to the cluster."
+        "{authority} {dir}.\n\nCopy ca.pem, {name}.pem and {name}.key to node {name}, next to its configuration{likewise}:\n\ntls:\n  ca_file: ca.pem\n  cert_file: {name}.pem\n  key_file: {name}.key\n\nTo serve the API over TLS, too, set `tls: {{ cert_file: {name}.pem, key_file: {name}.key }}` under `listen`. The\ncertificate is valid for https://{name}:7420 and, on the node itself, https://127.0.0.1:7420.\n\nKeep {dir}/ca.key away from the nodes: anyone who has it can add nodes to the cluster."
     )
 }
 
 fn named(text: &str) -> Result<Named, String> {
     let (name, address) = text.split_once('=').map_or((text, None), |(name, at)| (name, Some(at)));
     let address = address.map(str::parse).transpose();
-    let address = address.map_err(|_| "expected an IP address behind `=`, such as n1=10.0.0.1")?;
+    let address = address.map_err(|_| "expected an IP address after `=`, such as n1=10.0.0.1")?;
     Ok(Named { name: node_name(name)?, address })
 }
 
-/// The rule of `node.name`; `ca` would be in the way of the authority's files.
+/// Applies the rule for `node.name`. `ca` is reserved, because it would overwrite the CA's files.
 fn node_name(text: &str) -> Result<String, String> {
     if text.eq_ignore_ascii_case("ca") {
         return Err(
-            "ca.pem and ca.key are the authority's files; choose another name for the node".into(),
+            "ca.pem and ca.key are reserved for the CA; choose another name for the node".into(),
         );
     }
     if text.is_empty() || !is_plain_value(text) {
-        return Err("expected 1 to 63 characters of A-Z a-z 0-9 . _ -, the first and the last a \
-                    letter or digit"
+        return Err("expected 1 to 63 characters of A-Z a-z 0-9 . _ -, starting and ending with a letter or digit"
             .into());
     }
     Ok(text.to_owned())
@@ -180,7 +166,7 @@ fn in_days(from: SystemTime, days: u32) -> SystemTime {
     from + Duration::from_secs(u64::from(days) * 86_400)
 }
 
-/// Certificates know no fractions of seconds.
+/// Truncates a time to seconds, the resolution of certificates.
 fn whole_seconds(time: SystemTime) -> SystemTime {
     UNIX_EPOCH + Duration::from_secs(since_1970(time).as_secs())
 }

@@ -15,10 +15,10 @@ use crate::{
     run::Shown,
 };
 
-/// The most remarks that are shown to people at once.
+/// The maximum number of remarks in text output.
 const REMARKS: usize = 20;
 
-/// Checks a file, or prints the schema.
+/// Validates a file, or prints the schema.
 pub(super) fn run(command: &CheckCommand, output: &Output) -> Result<Verdict, CliError> {
     let (file, schema) = match command {
         CheckCommand::Config { file, schema } => (file, schema),
@@ -67,13 +67,13 @@ fn check(file: &Path, output: &Output) -> Result<Verdict, CliError> {
     }
 }
 
-/// Why a node could not show clients its certificate.
+/// Returns the error if the server certificate in `listen.tls` cannot be loaded.
 fn unusable(config: &Config) -> Option<String> {
     let files = config.listen.tls.as_ref()?;
     Shown::load(files).err().map(|why| format!("listen.tls: {why}"))
 }
 
-/// What may be meant is said, and no fault.
+/// Prints remarks as notes. They do not fail validation.
 fn remark(remarks: &[ConfigProblem]) {
     for remark in remarks.iter().take(REMARKS) {
         note(&format!("note: {remark}"));
@@ -138,7 +138,7 @@ fn sentence(file: &Path, config: &Config) -> String {
         types(config).into_iter().map(|(name, count)| format!("{count} {name}")).collect();
     let types = if types.is_empty() { String::new() } else { format!(" ({})", types.join(", ")) };
     format!(
-        "{}: valid; cluster {}, {}, node {}, {}{types}, {}, {:.1} checks a second\n",
+        "{}: valid; cluster {}, {}, node {}, {}{types}, {}, {:.1} checks per second\n",
         file.display(),
         config.cluster.name,
         counted(config.cluster.shards as usize, "shard"),
@@ -151,7 +151,7 @@ fn sentence(file: &Path, config: &Config) -> String {
 
 fn checks_per_second(config: &Config) -> f64 {
     let probed = config.resources.iter().filter(|spec| spec.check.is_probed());
-    // `sum` of none is minus zero.
+    // Not `sum`, which returns -0.0 for an empty iterator.
     probed
         .map(|spec| 1.0 / spec.interval.as_duration().as_secs_f64())
         .fold(0.0, |all, one| all + one)

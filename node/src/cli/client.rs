@@ -1,4 +1,4 @@
-//! The client of the REST contract.
+//! The client for the REST API.
 
 mod credentials;
 mod redirect;
@@ -28,64 +28,64 @@ use super::{
 pub(crate) use credentials::{Credentials, SOCKET};
 use silence::{disbelief, shown};
 
-/// How long a connection may take.
+/// The timeout for establishing a connection.
 const CONNECT: Duration = Duration::from_secs(5);
-/// How long an answer may take, body included.
+/// The timeout of a request, including the response body.
 const ANSWER: Duration = Duration::from_secs(30);
-/// How long one may take to something that every shard takes in.
+/// The timeout of a request that every shard has to apply.
 const LONG: Duration = Duration::from_secs(300);
-/// A watch that says nothing for so long is taken for dead; keep-alives come far more often.
+/// A stream that is idle for this long is considered dead. Keep-alives arrive far more often.
 const SILENCE: Duration = Duration::from_secs(60);
-/// A write that the node could not do yet, or does not know the outcome of, is repeated so often.
+/// The number of retries of a write that is temporarily unavailable or has an unknown outcome.
 const REPEATS: usize = 2;
 const BETWEEN: Duration = Duration::from_secs(1);
-/// The name of a write. A node gives it one, under which it may be repeated and is done once.
+/// The header with the node-assigned idempotency key. A write that is retried with this key is applied once.
 const KEY: &str = "idempotency-key";
-/// The largest answer, in bytes.
+/// The maximum size of a response body, in bytes.
 const MAX_BODY: usize = 64 << 20;
-/// How often a request may be sent on.
+/// The maximum number of redirects.
 const MAX_HOPS: usize = 10;
-/// The most pages that a list is followed for.
+/// The maximum number of pages to fetch for one list.
 const MAX_PAGES: usize = 10_000;
 
-/// The paths of the contract, part by part.
+/// The path of the resources API, as segments.
 pub(crate) const RESOURCES: [&str; 4] = ["api", "v1", "infrastructure", "resources"];
-/// Maintenance windows.
+/// The path of the maintenance windows.
 pub(crate) const MAINTENANCE: [&str; 4] = ["api", "v1", "infrastructure", "maintenance"];
-/// The stream of changes.
+/// The path of the watch stream.
 pub(crate) const WATCH: [&str; 4] = ["api", "v1", "infrastructure", "watch"];
 
-/// Parameters of a query.
+/// Query parameters.
 pub(crate) type Query = Vec<(&'static str, String)>;
 
-/// Asks one node.
+/// A client for one node.
 #[derive(Debug, Clone)]
 pub(crate) struct Client {
     base: Url,
-    /// The same as it was typed.
+    /// The server URL as the user gave it.
     named: Url,
     http: reqwest::Client,
-    /// For what every shard takes in, which may say nothing for long.
+    /// A client with a longer read timeout, for requests that every shard has to apply.
     patient: reqwest::Client,
-    /// Whether it was told that the answers are out of date.
+    /// True once the warning about stale responses has been printed.
     told: Arc<AtomicBool>,
 }
 
-/// An answer that is no error.
+/// A successful response.
 #[derive(Debug)]
 pub(crate) struct Answer {
-    /// Its headers.
+    /// The response headers.
     pub(crate) headers: HeaderMap,
-    /// Its body; null where there is none.
+    /// The response body; null if it is empty.
     pub(crate) body: Value,
 }
 
 impl Client {
-    /// A client of the node at `named`, which may be a socket of this machine.
+    /// Creates a client for the node at `named`, which may be a Unix socket.
     ///
     /// # Errors
-    /// It is to be asked over HTTPS, and this machine has no trusted certificates at all; or a file with credentials
-    /// cannot be used.
+    ///
+    /// The URL uses HTTPS and this machine has no trusted CA certificates, or a credentials file is unusable.
     pub(crate) fn new(named: Url, credentials: &Credentials) -> Result<Self, CliError> {
         let socket = (named.scheme() == SOCKET).then(|| credentials::socket(&named));
         let base = match &socket {
@@ -103,14 +103,14 @@ impl Client {
             connect_timeout: Some(CONNECT),
             read_timeout: Some(silence),
             headers: shown_to_it.clone(),
-            // A proxy knows another localhost.
+            // Bypass proxies for loopback addresses: a proxy would connect to its own localhost.
             proxy: if local { Proxy::Direct } else { Proxy::Environment },
             ca_certificates: authorities.clone(),
             unix_socket: socket.clone(),
             ..Builder::default()
         };
         let build = |silence| match builder(silence).build() {
-            // A machine without trusted certificates can ask all the same: there is none to verify.
+            // Plain HTTP must also work on a machine without trusted CA certificates.
             Err(_) if base.scheme() == "http" => {
                 Builder { ca_certificates: Some(Vec::new()), ..builder(silence) }.build()
             }
@@ -121,15 +121,16 @@ impl Client {
         Ok(Self { base, named, http, patient, told: Arc::default() })
     }
 
-    /// The node, for people.
+    /// Returns the server URL without credentials, for messages.
     pub(crate) fn shown(&self) -> Url {
         shown(&self.named)
     }
 
-    /// A GET of `path` and, below it, `rest`.
+    /// Sends a GET to `path` followed by `rest`.
     ///
     /// # Errors
-    /// As [`CliError`] says.
+    ///
+    /// See [`CliError`].
     pub(crate) async fn get(
         &self,
         path: &[&str],
@@ -139,28 +140,31 @@ impl Client {
         self.send(Method::GET, self.url(path, rest, query), None).await
     }
 
-    /// A GET whose answer is no JSON document, but text.
+    /// Sends a GET and returns the body as text.
     ///
     /// # Errors
-    /// As [`CliError`] says.
+    ///
+    /// See [`CliError`].
     pub(crate) async fn text(&self, path: &[&str], query: &Query) -> Result<String, CliError> {
         let answer = self.ask(&Method::GET, &self.url(path, &[], query), None, None).await?;
         let (_, body) = self.whole(answer).await?;
-        String::from_utf8(body).map_err(|_| CliError::Failed("the answer is no text".to_owned()))
+        String::from_utf8(body).map_err(|_| CliError::Failed("the response is not valid UTF-8".to_owned()))
     }
 
-    /// A POST of a document.
+    /// Sends a POST with a JSON body.
     ///
     /// # Errors
-    /// As [`CliError`] says.
+    ///
+    /// See [`CliError`].
     pub(crate) async fn create(&self, path: &[&str], body: &Value) -> Result<Answer, CliError> {
         self.send(Method::POST, self.url(path, &[], &Query::new()), Some(body)).await
     }
 
-    /// A PUT, or a DELETE where there is no body.
+    /// Sends a PUT, or a DELETE if there is no body.
     ///
     /// # Errors
-    /// As [`CliError`] says.
+    ///
+    /// See [`CliError`].
     pub(crate) async fn write(
         &self,
         path: &[&str],
@@ -171,10 +175,11 @@ impl Client {
         self.send(method, self.url(path, &[name], &Query::new()), body).await
     }
 
-    /// Something that every shard takes in, and that takes its time.
+    /// Sends a slow request that every shard has to apply.
     ///
     /// # Errors
-    /// As [`CliError`] says.
+    ///
+    /// See [`CliError`].
     pub(crate) async fn apply(
         &self,
         method: Method,
@@ -187,10 +192,11 @@ impl Client {
         self.read(self.follow(&self.patient, &method, url, complete).await?).await
     }
 
-    /// A POST without a body to `path` and, below it, `rest`.
+    /// Sends a POST without a body to `path` followed by `rest`.
     ///
     /// # Errors
-    /// As [`CliError`] says.
+    ///
+    /// See [`CliError`].
     pub(crate) async fn post(
         &self,
         path: &[&str],
@@ -200,10 +206,11 @@ impl Client {
         self.send(Method::POST, self.url(path, rest, query), None).await
     }
 
-    /// A PUT without a body to `path` and, below it, `rest`.
+    /// Sends a PUT without a body to `path` followed by `rest`.
     ///
     /// # Errors
-    /// As [`CliError`] says.
+    ///
+    /// See [`CliError`].
     pub(crate) async fn put(
         &self,
         path: &[&str],
@@ -213,18 +220,20 @@ impl Client {
         self.send(Method::PUT, self.url(path, rest, query), None).await
     }
 
-    /// A DELETE of `path` and, below it, `rest`.
+    /// Sends a DELETE to `path` followed by `rest`.
     ///
     /// # Errors
-    /// As [`CliError`] says.
+    ///
+    /// See [`CliError`].
     pub(crate) async fn delete(&self, path: &[&str], rest: &[&str]) -> Result<Answer, CliError> {
         self.send(Method::DELETE, self.url(path, rest, &Query::new()), None).await
     }
 
-    /// The pages of a list, until `most` items are there.
+    /// Fetches the pages of a list, up to `most` items.
     ///
     /// # Errors
-    /// As [`CliError`] says.
+    ///
+    /// See [`CliError`].
     pub(crate) async fn list(
         &self,
         path: &[&str],
@@ -238,7 +247,7 @@ impl Client {
             let answer = self.send(Method::GET, url.clone(), None).await?;
             let Value::Array(page) = answer.body else {
                 return Err(CliError::Failed(format!(
-                    "{} did not answer with a list",
+                    "{} did not return a list",
                     shown(&url)
                 )));
             };
@@ -250,10 +259,10 @@ impl Client {
             let next = answer.headers.get(LINK).and_then(|link| next_page(link.to_str().ok()?));
             match next.map(|next| self.base.join(&next)) {
                 None => return Ok(rows),
-                // A token of ours must not go to another machine.
+                // Never send the token to another origin.
                 Some(Ok(next)) if next.origin() == self.base.origin() => url = next,
                 Some(_) => {
-                    let detail = format!("{} links to another machine", shown(&url));
+                    let detail = format!("the next-page link of {} points to another server", shown(&url));
                     return Err(CliError::Failed(detail));
                 }
             }
@@ -284,13 +293,13 @@ impl Client {
         for _ in 0..REPEATS {
             let response = self.ask(&method, &url, body, key.as_ref()).await?;
             let Some(name) = repeatable(&response) else { return self.read(response).await };
-            note("the node does not know yet whether the change was made; asking again");
+            note("the node cannot confirm yet that the change was applied; retrying");
             key = Some(name);
             sleep(BETWEEN).await;
         }
         let last = self.ask(&method, &url, body, key.as_ref()).await?;
         if repeatable(&last).is_some() {
-            note("the change may have been made all the same: check before you run this again");
+            note("the change may still have been applied: check before you run this again");
         }
         self.read(last).await
     }
@@ -315,7 +324,7 @@ impl Client {
         self.follow(&self.http, method, url.clone(), complete).await
     }
 
-    /// Asks, and asks again where the node sends it on to.
+    /// Sends a request and follows same-origin redirects.
     async fn follow(
         &self,
         http: &reqwest::Client,
@@ -331,7 +340,7 @@ impl Client {
                 None => return Ok(answer),
             }
         }
-        Err(CliError::Failed(format!("{} redirects in a circle", self.shown())))
+        Err(CliError::Failed(format!("too many redirects from {}", self.shown())))
     }
 
     async fn read(&self, response: Response) -> Result<Answer, CliError> {
@@ -342,20 +351,20 @@ impl Client {
             false => serde_json::from_slice(&body).map_err(|_| {
                 let node = self.shown();
                 CliError::Failed(format!(
-                    "{node} did not answer with JSON; is it a Bellwether node?"
+                    "{node} did not return JSON; is it a Bellwether node?"
                 ))
             })?,
         };
         Ok(Answer { headers, body })
     }
 
-    /// All of an answer that is no error.
+    /// Reads the complete body, and converts an error status into an error.
     async fn whole(&self, mut response: Response) -> Result<(HeaderMap, Vec<u8>), CliError> {
         let (status, headers) = (response.status(), response.headers().clone());
         self.note_stale(&headers);
         let body = read_body(&mut response, MAX_BODY).await.map_err(|e| self.unreachable(&e))?;
         let body = body.ok_or_else(|| {
-            CliError::Failed(format!("the answer is larger than {} MiB", MAX_BODY >> 20))
+            CliError::Failed(format!("the response is larger than {} MiB", MAX_BODY >> 20))
         })?;
         if !status.is_success() {
             let retry = headers.get(RETRY_AFTER).and_then(|value| value.to_str().ok());
@@ -364,37 +373,38 @@ impl Client {
         Ok((headers, body))
     }
 
-    /// Says once that what is shown may be out of date, because nothing is decided any more.
+    /// Warns once that responses may be stale, because the node has stopped evaluating health.
     fn note_stale(&self, headers: &HeaderMap) {
         let since = headers.get("bellwether-stale-since").and_then(|value| value.to_str().ok());
         if let Some(since) = since
             && !self.told.swap(true, Relaxed)
         {
             note(&format!(
-                "the answer is out of date: this node has decided nothing since {since}; `curl {}readyz?verbose` says why",
+                "the response is stale: this node has not evaluated health since {since}; run `curl \
+                 {}readyz?verbose` for the reason",
                 self.shown()
             ));
         }
     }
 
-    /// Why an answer did not come, or broke off.
+    /// Converts a connection or transfer error into a message with a remedy.
     pub(crate) fn unreachable(&self, error: &reqwest::Error) -> CliError {
         let (base, cause) = (self.shown(), root_cause(error));
         if let Some(remedy) = disbelief(&cause) {
-            return CliError::Unreachable(format!("{base} is not believed: {cause}\n{remedy}"));
+            return CliError::Unreachable(format!("cannot verify the certificate of {base}: {cause}\n{remedy}"));
         }
         let what = match (error.is_connect(), error.is_timeout()) {
-            (_, true) => format!("{base} does not answer in time"),
-            (true, _) => format!("no node answers at {base}: {}", root_cause(error)),
-            _ => format!("the connection to {base} broke: {}", root_cause(error)),
+            (_, true) => format!("the request to {base} timed out"),
+            (true, _) => format!("cannot connect to {base}: {}", root_cause(error)),
+            _ => format!("the connection to {base} was interrupted: {}", root_cause(error)),
         };
         CliError::Unreachable(format!(
-            "{what}\nstart a node with `bellwether run`, or name another with --server URL or BELLWETHER_SERVER"
+            "{what}\nstart a node with `bellwether run`, or select another with --server URL or BELLWETHER_SERVER"
         ))
     }
 }
 
-/// The name under which a write may be repeated, where that may help.
+/// Returns the idempotency key if the write can be retried.
 fn repeatable(response: &Response) -> Option<HeaderValue> {
     let later = response.status() == StatusCode::SERVICE_UNAVAILABLE;
     response.headers().get(KEY).filter(|_| later).cloned()

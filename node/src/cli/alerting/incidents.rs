@@ -17,43 +17,43 @@ use crate::cli::{
 
 const PATH: [&str; 3] = ["api", "v1", "incidents"];
 
-/// What is done with one incident.
+/// The subcommands that act on one incident.
 #[derive(Debug, Clone, Subcommand)]
 pub(crate) enum IncidentsCommand {
-    /// Show its timeline, impact, runbook and earlier incidents of its cause
+    /// Show an incident's timeline, impact, runbook and earlier incidents with the same cause
     #[command(after_help = "Example:\n  bellwether incidents show 12")]
     Show {
-        /// Its number
+        /// Incident number
         id: u64,
     },
-    /// Print a report in Markdown
+    /// Print an incident report in Markdown
     #[command(after_help = "Example:\n  bellwether incidents report 12 > incident-12.md")]
     Report {
-        /// Its number
+        /// Incident number
         id: u64,
     },
-    /// Take it: its alerts are neither repeated nor escalated
+    /// Acknowledge an incident, which stops repeat notifications and escalation
     #[command(
         visible_alias = "acknowledge",
         after_help = "Example:\n  bellwether incidents ack 12 --for 2h --comment 'replacing the disk'"
     )]
     Ack {
-        /// Its number
+        /// Incident number
         id: u64,
-        /// What you say of it
+        /// Comment for the timeline
         #[arg(long, value_name = "TEXT")]
         comment: Option<String>,
-        /// Tell everybody again after this span
+        /// End the acknowledgement and notify again after this duration
         #[arg(long = "for", value_name = "SPAN")]
         lasts: Option<Millis>,
-        /// Your name, if the node asks for no credentials
+        /// Your name, if the node does not require authentication
         #[arg(long, env = "USER", value_name = "NAME")]
         by: Option<String>,
     },
-    /// Give it back: all who were told of it are told again
+    /// Unacknowledge an incident and notify its receivers again
     #[command(after_help = "Example:\n  bellwether incidents release 12")]
     Release {
-        /// Its number
+        /// Incident number
         id: u64,
     },
 }
@@ -90,7 +90,7 @@ pub(super) async fn list(
     listed(
         &all,
         incidents.iter().map(|incident| incident.id.to_string()).collect(),
-        (&table, if open { "No incident is open." } else { "There has been no incident." }),
+        (&table, if open { "There are no open incidents." } else { "There are no incidents." }),
         output,
     )
 }

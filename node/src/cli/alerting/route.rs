@@ -1,4 +1,4 @@
-//! `bellwether route test`: where a file of routes would send alerts.
+//! `bellwether route test`: shows the receivers that a routing file selects for an alert.
 
 use std::path::PathBuf;
 
@@ -21,29 +21,26 @@ use crate::cli::{
 /// `bellwether route`.
 #[derive(Debug, Clone, Subcommand)]
 pub(crate) enum RouteCommand {
-    /// Show the receivers that a file of routes sends an alert to, or would have sent past alerts to
-    #[command(after_help = "Examples:\n  \
-        bellwether route test -f alertmanager.yml team=shop severity=critical\n  \
-        bellwether route test -f alertmanager.yml team=shop --at 2027-01-02T03:00:00Z\n  \
-        bellwether route test -f alertmanager.yml --past 7d    the alerts of a week, each at its time")]
+    /// Show the receivers that a routing file selects for an alert, or for past alerts
+    #[command(after_help = "Examples:\n  bellwether route test -f alertmanager.yml team=shop severity=critical\n  bellwether route test -f alertmanager.yml team=shop --at 2027-01-02T03:00:00Z\n  bellwether route test -f alertmanager.yml --past 7d    route last week's alerts, each at the time it fired")]
     Test {
-        /// A file in the form of Alertmanager's configuration
+        /// Configuration file in Alertmanager's format
         #[arg(short, long, value_name = "FILE")]
         file: PathBuf,
-        /// The labels of the alert
+        /// Labels of the alert
         #[arg(value_name = "NAME=VALUE", required_unless_present = "past", value_parser = label)]
         labels: Vec<(String, String)>,
-        /// The moment, for time intervals; now if absent
-        #[arg(long, value_name = "TIME", value_parser = |text: &str| WallTime::parse_rfc3339(text).ok_or("expected such as 2027-01-02T03:00:00Z"))]
+        /// Time at which to evaluate time intervals [default: now]
+        #[arg(long, value_name = "TIME", value_parser = |text: &str| WallTime::parse_rfc3339(text).ok_or("expected a time such as 2027-01-02T03:00:00Z"))]
         at: Option<WallTime>,
-        /// Ask the node for the alerts of the incidents within this span instead
+        /// Route the alerts of the node's incidents within this duration instead
         #[arg(long, value_name = "SPAN", conflicts_with_all = ["labels", "at"])]
         past: Option<Millis>,
     },
 }
 
 fn label(text: &str) -> Result<(String, String), &'static str> {
-    let (name, value) = text.split_once('=').ok_or("expected such as team=shop")?;
+    let (name, value) = text.split_once('=').ok_or("expected a label such as team=shop")?;
     Ok((
         name.to_owned(),
         value
@@ -80,7 +77,7 @@ pub(super) async fn run(
     )?;
     for route in items(&found).iter().filter(|route| !items(&route["muted_by"]).is_empty()) {
         note(&format!(
-            "note: {} is not told at that time, because of {}",
+            "note: {} is muted at that time by {}",
             text(route, "receiver"),
             texts(&route["muted_by"], "").join(", ")
         ));
@@ -130,7 +127,7 @@ async fn replay(
         all.push(json!({"incident": incident.id, "fired_at": at, "labels": labels, "notified": incident.notified, "routes": routes}));
     }
     if incidents.len() == 1_000 {
-        note("note: only the last 1,000 incidents are looked at");
+        note("note: only the last 1,000 incidents were evaluated");
     }
-    listed(&all.into(), ids, (&table, "No alert has fired within that time."), output)
+    listed(&all.into(), ids, (&table, "No alert fired in that period."), output)
 }

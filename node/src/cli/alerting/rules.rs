@@ -1,4 +1,4 @@
-//! `bellwether check rules`, `check routes` and `test rules`. They ask no node.
+//! `bellwether check rules`, `check routes` and `test rules`. These commands need no running node.
 
 use std::path::{Path, PathBuf};
 
@@ -18,20 +18,20 @@ use crate::{
     config::{ConfigProblem, Invalid, document, document_with_warnings},
 };
 
-/// They stand beside `check config`.
+/// The subcommands of `bellwether check` other than `config`.
 #[derive(Debug, Clone, Subcommand)]
 pub(crate) enum CheckFiles {
-    /// Print every problem of Prometheus's rule files with file, line and key
+    /// Validate Prometheus rule files, and print every problem with its file, line and key
     #[command(after_help = "Example:\n  bellwether check rules rules/*.yml")]
     Rules {
-        /// The files
+        /// Rule files
         #[arg(value_name = "FILE", required = true)]
         files: Vec<PathBuf>,
     },
-    /// Print every problem of Alertmanager's configuration and its templates
+    /// Validate an Alertmanager configuration and its templates
     #[command(after_help = "Example:\n  bellwether check routes alertmanager.yml")]
     Routes {
-        /// The file
+        /// Alertmanager configuration file
         #[arg(value_name = "FILE")]
         file: PathBuf,
     },
@@ -40,10 +40,10 @@ pub(crate) enum CheckFiles {
 /// `bellwether test`.
 #[derive(Debug, Clone, Subcommand)]
 pub(crate) enum TestCommand {
-    /// Run unit tests of rules, in the form of `promtool test rules`
+    /// Run rule unit tests in the format of `promtool test rules`
     #[command(after_help = "Example:\n  bellwether test rules tests/*.yml")]
     Rules {
-        /// The files of tests
+        /// Test files
         #[arg(value_name = "FILE", required = true)]
         files: Vec<PathBuf>,
     },
@@ -53,7 +53,7 @@ fn sound<T>(read: T, problems: Vec<ConfigProblem>) -> Result<T, Invalid> {
     if problems.is_empty() { Ok(read) } else { Err(Invalid { problems }) }
 }
 
-/// An Alertmanager configuration and the warnings about it.
+/// Loads an Alertmanager configuration and returns it with its warnings.
 pub(super) fn routes(file: &Path) -> Result<(Alertmanager, Vec<ConfigProblem>), Invalid> {
     let mut read = Alertmanager::default();
     let (problems, warnings) =
@@ -110,7 +110,7 @@ fn suite(file: &Path) -> Result<(Suite, Vec<Group>), Invalid> {
     let wrong =
         |why: String| Invalid::new(vec![ConfigProblem::of_file(file.display().to_string(), why)]);
     let suite = sound(read, problems)?.filter(|suite| !suite.cases.is_empty());
-    let suite = suite.ok_or_else(|| wrong("it has no `tests`".to_owned()))?;
+    let suite = suite.ok_or_else(|| wrong("has no `tests`".to_owned()))?;
     let found = suite
         .rule_files
         .iter()
@@ -133,7 +133,7 @@ pub(super) fn test(
             let store = tempfile::tempdir()
                 .and_then(|directory| Ok((series::Store::open(directory.path())?, directory)));
             let (store, _directory) = store.map_err(|why| {
-                CliError::Failed(format!("there is no room for samples: {why}; set TMPDIR"))
+                CliError::Failed(format!("cannot create a temporary store for samples: {why}; set TMPDIR to a writable directory"))
             })?;
             let failures = rules::with_stack(|| suite.run(case, &groups, &store));
             let name =

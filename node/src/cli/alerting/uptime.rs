@@ -15,30 +15,27 @@ use crate::cli::{
 
 /// `bellwether uptime`.
 #[derive(Debug, Clone, Args)]
-#[command(after_help = "Examples:\n  \
-    bellwether uptime                              30 days by type, and the budgets of objectives\n  \
-    bellwether uptime database:orders --since 7d   what one resource went through\n  \
-    bellwether uptime --month 2027-01 --time-zone Europe/Berlin --report html > january.html")]
+#[command(after_help = "Examples:\n  bellwether uptime                              30 days by resource type, with error budgets\n  bellwether uptime database:orders --since 7d   the health timeline of one resource\n  bellwether uptime --month 2027-01 --time-zone Europe/Berlin --report html > january.html")]
 pub(crate) struct UptimeArgs {
-    /// One resource
+    /// Show the timeline of this resource
     #[arg(value_name = "ID", conflicts_with_all = ["selector", "report"])]
     id: Option<ResourceId>,
-    /// How far back, at most 93d; 30d if absent
+    /// Length of the period, at most 93d [default: 30d]
     #[arg(long, value_name = "SPAN", conflicts_with = "month")]
     since: Option<Millis>,
-    /// A month of the calendar instead
+    /// Report on this calendar month instead
     #[arg(long, value_name = "YYYY-MM")]
     month: Option<String>,
-    /// The time zone of that month; UTC if absent
+    /// Time zone of the month [default: UTC]
     #[arg(long, value_name = "ZONE")]
     time_zone: Option<String>,
     /// Only resources with these labels
     #[arg(short = 'l', long, value_name = "SELECTOR")]
     selector: Option<String>,
-    /// How much of the time in WARNING counts as down; 0 if absent
+    /// Percentage of the time in WARNING that counts as downtime [default: 0]
     #[arg(long, value_name = "PERCENT")]
     warning_percent: Option<u8>,
-    /// Print a report of each resource
+    /// Print a per-resource report in this format
     #[arg(long, value_name = "FORMAT", value_parser = ["html", "csv"])]
     report: Option<String>,
 }
@@ -85,7 +82,7 @@ fn span(seconds: f64) -> String {
     )
 }
 
-/// Rounded down, so that what was down once never reads 100.
+/// Rounds down, so that a resource with any downtime never shows 100 %.
 fn percent(value: Option<f64>) -> String {
     value.map_or_else(
         || "-".to_owned(),

@@ -1,4 +1,4 @@
-//! Refuses to read a topic of Apache Pulsar, which this build cannot.
+//! Rejects `--pulsar` in builds without Pulsar support.
 
 use std::convert::Infallible;
 
@@ -6,7 +6,7 @@ use clap::Args;
 
 use crate::kinds::missing_feature;
 
-/// See the module.
+/// A hidden `--pulsar` flag that always fails.
 #[derive(Debug, Clone, Args)]
 pub(crate) struct TopicArgs {
     #[arg(long, value_name = "URL", hide = true, value_parser = refuse)]

@@ -1,4 +1,4 @@
-//! What is accepted, and how mistakes are answered.
+//! Tests of argument parsing and usage errors.
 
 use clap::{CommandFactory, ValueEnum};
 

@@ -1,5 +1,4 @@
-//! Where a topic of Apache Pulsar is, and how a command gets in. Files and settings are those that a
-//! sink has in the configuration.
+//! Flags for connecting and authenticating to an Apache Pulsar topic. They mirror the settings of the Pulsar sink.
 
 use std::path::PathBuf;
 
@@ -12,32 +11,32 @@ use sink_pulsar::{
 use crate::cli::error::CliError;
 
 /// The heading of these flags.
-const TOPIC: &str = "To read a topic instead";
+const TOPIC: &str = "Pulsar topic options";
 
-/// What a command reads instead of the node.
+/// Flags that make a command read from a Pulsar topic instead of the node.
 #[derive(Debug, Clone, Args)]
 pub(crate) struct TopicArgs {
-    /// Read a topic of Apache Pulsar from this broker
+    /// Read from an Apache Pulsar topic on this broker instead of the node
     #[arg(help_heading = TOPIC, long, value_name = "URL", value_parser = broker)]
     pub(crate) pulsar: Option<String>,
-    /// The topic
+    /// Topic name
     #[arg(help_heading = TOPIC, long, value_name = "TOPIC", requires = "pulsar",
         default_value = "persistent://public/default/infrastructure-status", value_parser = topic)]
     pub(crate) topic: String,
-    /// The broker's admin API; port 8080 of the same host if absent, or 8443 with TLS
+    /// URL of the broker's admin API [default: port 8080 of the broker's host, or 8443 with TLS]
     #[arg(help_heading = TOPIC, long, value_name = "URL", requires = "pulsar")]
     pub(crate) admin_url: Option<String>,
-    /// CA certificates to trust, as PEM; the system's if absent
+    /// CA certificates (PEM) to verify the broker with [default: the system's]
     #[arg(help_heading = TOPIC, long, value_name = "FILE", requires = "pulsar")]
     pub(crate) ca_file: Option<PathBuf>,
-    /// The client certificate, as PEM
+    /// Client certificate (PEM)
     #[arg(help_heading = TOPIC, long, value_name = "FILE", requires = "pulsar", requires = "key_file",
         conflicts_with_all = ["token_file", "oauth2_issuer_url"])]
     cert_file: Option<PathBuf>,
-    /// Its private key, as PEM
+    /// Private key (PEM) of the client certificate
     #[arg(help_heading = TOPIC, long, value_name = "FILE", requires = "cert_file")]
     key_file: Option<PathBuf>,
-    /// A file that holds the token to authenticate with
+    /// Authenticate with the token in FILE
     #[arg(help_heading = TOPIC, long, value_name = "FILE", requires = "pulsar",
         conflicts_with = "oauth2_issuer_url")]
     token_file: Option<PathBuf>,
@@ -45,37 +44,38 @@ pub(crate) struct TopicArgs {
     oauth2: OAuth2Args,
 }
 
-/// Who issues the token to authenticate with.
+/// Flags for OAuth 2.0 authentication.
 #[derive(Debug, Clone, Args)]
 struct OAuth2Args {
-    /// Authenticate with a token of this OAuth 2.0 issuer
+    /// Authenticate with a token from this OAuth 2.0 issuer
     #[arg(help_heading = TOPIC, long, value_name = "URL", requires = "pulsar",
         requires = "oauth2_key_file", value_parser = issuer)]
     oauth2_issuer_url: Option<String>,
-    /// A JSON file with `client_id` and `client_secret`
+    /// JSON file with `client_id` and `client_secret`
     #[arg(help_heading = TOPIC, long, value_name = "FILE", requires = "oauth2_issuer_url")]
     oauth2_key_file: Option<PathBuf>,
-    /// CA certificates to trust for the issuer, as PEM; the system's if absent
+    /// CA certificates (PEM) to verify the issuer with [default: the system's]
     #[arg(help_heading = TOPIC, long, value_name = "FILE", requires = "oauth2_issuer_url")]
     oauth2_ca_file: Option<PathBuf>,
-    /// The audience of the token, if the issuer needs one
+    /// Token audience, if the issuer requires one
     #[arg(help_heading = TOPIC, long, value_name = "TEXT", requires = "oauth2_issuer_url")]
     oauth2_audience: Option<String>,
-    /// The scope of the token, if the issuer needs one
+    /// Token scope, if the issuer requires one
     #[arg(help_heading = TOPIC, long, value_name = "TEXT", requires = "oauth2_issuer_url")]
     oauth2_scope: Option<String>,
 }
 
 impl TopicArgs {
-    /// Whether a topic is meant.
+    /// Returns true if `--pulsar` is set.
     pub(crate) fn is_given(&self) -> bool {
         self.pulsar.is_some()
     }
 
-    /// What reads the topic that is meant.
+    /// Creates a reader for the topic.
     ///
     /// # Errors
-    /// An address is none.
+    ///
+    /// An address is invalid.
     pub(crate) fn reader(&self) -> Result<TopicReader, CliError> {
         TopicReader::new(&self.target()).map_err(|unfit| CliError::Failed(unfit.to_string()))
     }

@@ -1,5 +1,5 @@
-//! Follows the chains of exported entries: each line is `{"sha256":"…","entry":{…}}`, and the digest is that of the entry's
-//! text as it stands.
+//! Verifies the hash chains of exported audit entries. Each line is `{"sha256":"…","entry":{…}}`, and the digest covers
+//! the exact text of the entry.
 
 use std::collections::BTreeMap;
 
@@ -9,13 +9,13 @@ use sha2::{Digest, Sha256};
 
 const BEGIN: &str = "{\"sha256\":\"";
 const MIDDLE: &str = "\",\"entry\":";
-/// What the first entry of all names as the one before.
+/// The `previous` digest of the first entry of a log.
 const NONE: &str = "0000000000000000000000000000000000000000000000000000000000000000";
 
-/// What is known of each log.
+/// The verification state of each log.
 pub(super) struct Chains {
     logs: BTreeMap<String, Head>,
-    /// What an earlier look has found: the last number of each log, and its digest.
+    /// The checkpoint from an earlier verification: the last entry number and digest of each log.
     known: BTreeMap<String, (u64, String)>,
     faults: Vec<String>,
     lines: usize,
@@ -38,14 +38,14 @@ impl Chains {
         Self { logs: BTreeMap::new(), known, faults: Vec::new(), lines: 0 }
     }
 
-    /// Takes in a line. Those of one log come in order.
+    /// Verifies the next line. The lines of each log must be in order.
     pub(super) fn take(&mut self, line: &str) {
         self.lines += 1;
         if line.trim().is_empty() {
             return;
         }
         let Some((digest, entry)) = parts(line) else {
-            self.faults.push(format!("line {} is no entry of an audit log", self.lines));
+            self.faults.push(format!("line {} is not an audit log entry", self.lines));
             return;
         };
         let found = hexadecimal(&Sha256::digest(entry));
@@ -56,27 +56,27 @@ impl Chains {
             None => format!("line {}", self.lines),
         };
         if found != digest {
-            self.faults.push(format!("{named} was changed: it is not what its digest is of"));
+            self.faults.push(format!("{named} was changed: its content does not match its digest"));
         }
         let (number, previous) =
             (number.unwrap_or(0), read["previous"].as_str().unwrap_or_default());
         match self.logs.get(log) {
             Some(head) if number != head.last + 1 => {
                 self.faults.push(format!(
-                    "{named} follows on entry {}: what was between is missing",
+                    "{named} follows entry {}: the entries in between are missing",
                     head.last
                 ));
             }
             Some(head) if previous != head.digest => {
                 self.faults.push(format!(
-                    "{named} does not follow on the entry before, one of them was replaced"
+                    "{named} does not link to the previous entry: one of them was replaced"
                 ));
             }
             None => self.faults.extend(self.beginning(log, number, previous)),
             Some(_) => {}
         }
         if self.known.get(log).is_some_and(|(last, known)| *last == number && known != digest) {
-            self.faults.push(format!("{named} is another than at the earlier look"));
+            self.faults.push(format!("{named} differs from the checkpoint in --known"));
         }
         let (entries, first) =
             self.logs.get(log).map_or((0, number), |head| (head.entries, head.first));
@@ -84,31 +84,31 @@ impl Chains {
         self.logs.insert(log.to_owned(), head);
     }
 
-    /// What is wrong with the first entry of a log that there is. Older ones are kept no more, so that it need not be
-    /// the first of all.
+    /// Verifies the oldest available entry of a log. It need not be entry 1, because older entries may have expired.
     fn beginning(&self, log: &str, number: u64, previous: &str) -> Option<String> {
         let known = self.known.get(log);
         match known {
             _ if number == 1 && previous != NONE => {
-                Some(format!("{log}: entry 1 is not the first one of its log"))
+                Some(format!("{log}: entry 1 links to a previous entry"))
             }
             Some((last, _)) if number > last + 1 => Some(format!(
-                "{log} begins with entry {number}, and ended with {last} at the earlier look: nothing joins them"
+                "{log} starts at entry {number}, but the checkpoint ends at {last}: the entries in between \
+                 cannot be verified"
             )),
             Some((last, digest)) if number == last + 1 && previous != digest => {
-                Some(format!("{log}: entry {number} does not follow on the earlier look"))
+                Some(format!("{log}: entry {number} does not link to the checkpoint"))
             }
             _ => None,
         }
     }
 
-    /// The end of each log, and what is wrong.
+    /// Returns the head of each log, and all errors.
     pub(super) fn done(mut self) -> (Value, Vec<String>) {
         for (log, (last, _)) in &self.known {
             let present = self.logs.get(log).map_or(0, |head| head.last);
             if present < *last {
                 self.faults.push(format!(
-                    "{log} ends with entry {present}, and had {last} at the earlier look"
+                    "{log} ends with entry {present}, but the checkpoint has entry {last}"
                 ));
             }
         }
@@ -119,12 +119,12 @@ impl Chains {
     }
 }
 
-/// The number of the entry in a line.
+/// Returns the entry number in a line.
 pub(super) fn number(line: &str) -> Option<u64> {
     serde_json::from_str::<Value>(parts(line)?.1).ok()?["number"].as_u64()
 }
 
-/// The digest, and the text that it is of.
+/// Splits a line into the digest and the entry text that it covers.
 fn parts(line: &str) -> Option<(&str, &str)> {
     let (digest, rest) = line.trim().strip_prefix(BEGIN)?.split_once(MIDDLE)?;
     Some((digest, rest.strip_suffix('}')?))
@@ -134,7 +134,7 @@ fn parts(line: &str) -> Option<(&str, &str)> {
 mod tests {
     use super::*;
 
-    /// A log of so many entries.
+    /// Builds a valid log with this many entries.
     fn log(entries: u64) -> Vec<String> {
         let mut previous = NONE.to_owned();
         let line = |number: u64| {
@@ -156,7 +156,7 @@ mod tests {
     #[test]
     fn an_unbroken_log_has_no_faults_wherever_it_begins() {
         assert_eq!(faults(&log(5), &json!([])), [""; 0]);
-        assert_eq!(faults(&log(5)[2..], &json!([])), [""; 0], "older ones are kept no more");
+        assert_eq!(faults(&log(5)[2..], &json!([])), [""; 0], "older entries may have expired");
     }
 
     #[test]
@@ -175,7 +175,7 @@ mod tests {
         lines[4] = lines[4].replace("\"deed\":{}", "\"deed\":[]");
         assert_eq!(
             faults(&lines, &json!([])),
-            ["meta: entry 5 was changed: it is not what its digest is of"]
+            ["meta: entry 5 was changed: its content does not match its digest"]
         );
     }
 
@@ -186,10 +186,10 @@ mod tests {
         lines.iter().for_each(|line| chains.take(line));
         let known = chains.done().0;
         lines.remove(2);
-        assert!(faults(&lines, &json!([]))[0].contains("between is missing"));
+        assert!(faults(&lines, &json!([]))[0].contains("in between are missing"));
         assert_eq!(faults(&log(6), &known), [""; 0]);
-        assert!(faults(&log(3), &known)[0].contains("ends with entry 3, and had 5"));
-        assert_eq!(faults(&log(9)[5..], &known), [""; 0], "they follow on what was known");
-        assert!(faults(&log(9)[6..], &known)[0].contains("nothing joins them"));
+        assert!(faults(&log(3), &known)[0].contains("ends with entry 3, but the checkpoint has entry 5"));
+        assert_eq!(faults(&log(9)[5..], &known), [""; 0], "the entries continue from the checkpoint");
+        assert!(faults(&log(9)[6..], &known)[0].contains("in between cannot be verified"));
     }
 }

@@ -1,7 +1,7 @@
-//! Backups in a bucket of Amazon S3, or of a server that speaks like it.
+//! Backups in Amazon S3 or an S3-compatible server.
 //!
-//! Credentials and the rest come from the variables that other tools take, too: `AWS_ACCESS_KEY_ID`,
-//! `AWS_SECRET_ACCESS_KEY`, `AWS_REGION`, `AWS_ENDPOINT_URL`. Without them the machine's own role is asked for.
+//! Settings come from the standard variables `AWS_ACCESS_KEY_ID`, `AWS_SECRET_ACCESS_KEY`, `AWS_REGION` and
+//! `AWS_ENDPOINT_URL`. Without credentials in the environment, the machine's instance role is used.
 
 use std::{sync::Arc, time::Duration};
 
@@ -17,14 +17,14 @@ use reqwest::Url;
 use super::store::{Store, Writing};
 use crate::cli::error::CliError;
 
-/// What is sent at once, and how much of that is on its way. A file has up to 10,000 pieces.
+/// The part size of multipart uploads. A file can have up to 10,000 parts.
 const PIECE: usize = 16 << 20;
 const AT_ONCE: usize = 2;
-/// How often a request is repeated, and for how long: somebody waits.
+/// Retries are limited in number and time, because a user is waiting.
 const REPEATS: usize = 4;
 const PATIENCE: Duration = Duration::from_secs(30);
 
-/// See the module.
+/// A backup store in an S3 bucket.
 pub(super) struct Bucket {
     named: Arc<str>,
     prefix: Path,
@@ -32,12 +32,12 @@ pub(super) struct Bucket {
 }
 
 impl Bucket {
-    /// The one that a URL names, such as `s3://backups/bellwether`.
+    /// Opens the bucket and prefix of a URL such as `s3://backups/bellwether`.
     pub(super) fn open(url: &str) -> Result<Self, CliError> {
         let usage =
             |why: &str| CliError::Usage(format!("expected s3://BUCKET/PREFIX, found {url}: {why}"));
         let parsed = Url::parse(url).map_err(|error| usage(&error.to_string()))?;
-        let bucket = parsed.host_str().ok_or_else(|| usage("it names no bucket"))?;
+        let bucket = parsed.host_str().ok_or_else(|| usage("the bucket name is missing"))?;
         let prefix =
             Path::from_url_path(parsed.path()).map_err(|error| usage(&error.to_string()))?;
         let endpoint = ["AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL", "AWS_ENDPOINT"];
@@ -45,7 +45,7 @@ impl Bucket {
         let retries =
             RetryConfig { max_retries: REPEATS, retry_timeout: PATIENCE, ..RetryConfig::default() };
         let mut builder = AmazonS3Builder::from_env().with_bucket_name(bucket).with_retry(retries);
-        // Whoever names a server without TLS means it.
+        // An explicit `http://` endpoint opts out of TLS.
         if endpoint.is_some_and(|endpoint| endpoint.starts_with("http://")) {
             builder = builder.with_allow_http(true);
         }
@@ -70,7 +70,7 @@ impl Bucket {
             Err(Error::NotFound { .. }) => return Ok(None),
             found => found?,
         };
-        // One byte too many says that it is longer.
+        // Returning one byte more than the limit signals that the object is too large.
         if found.meta.size > most {
             return Ok(Some(vec![0; usize::try_from(most + 1).unwrap_or(0)]));
         }
@@ -122,7 +122,7 @@ impl Store for Bucket {
     }
 }
 
-/// An object that is there once all of it was sent.
+/// A multipart upload. The object appears only when the upload is complete.
 struct Written {
     upload: WriteMultipart,
     name: String,
@@ -150,14 +150,14 @@ impl Writing for Written {
 
 fn cannot(what: &str, name: &str, error: &Error) -> CliError {
     let told = error.to_string();
-    // The server's whole answer follows, which says no more.
+    // The remaining lines are the server's full response, which adds nothing.
     let told = told.lines().next().unwrap_or_default();
     let remedy = match error {
         _ if error.to_string().contains("NoSuchBucket") => {
-            "there is no such bucket; make it, or check its name"
+            "the bucket does not exist; create it, or check its name"
         }
         Error::PermissionDenied { .. } | Error::Unauthenticated { .. } => {
-            "check AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and what they may do"
+            "check AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and their permissions"
         }
         _ => "check AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, AWS_ENDPOINT_URL and AWS_REGION",
     };

@@ -23,10 +23,10 @@ use crate::cli::{
 
 const BACKUP: [&str; 3] = ["api", "v1", "backup"];
 const DESCRIBED: &str = "bellwether-backup";
-/// Between two words on how far it is.
+/// The interval between progress messages.
 const TOLD: Duration = Duration::from_secs(2);
 
-/// What the node says of a part.
+/// The metadata of a part, from the response header.
 #[derive(Deserialize)]
 struct Described {
     cluster: ClusterIdentity,
@@ -38,13 +38,13 @@ struct Described {
     contents: Contents,
 }
 
-/// Whom to ask, and for what.
+/// The node to back up from, and the read consistency.
 struct Source<'a> {
     client: &'a Client,
     stale: bool,
 }
 
-/// Saves each shard, then `meta`: a shard must not have adopted what `meta` does not know of yet.
+/// Saves each shard and then `meta`, so that no shard in the backup is ahead of `meta`.
 pub(super) async fn run(
     place: &str,
     stale: bool,
@@ -55,16 +55,18 @@ pub(super) async fn run(
     let (first, answer) = source.ask(Some(0)).await?;
     let mut manifest = Manifest::new(first.version.clone(), first.cluster.clone(), first.shards);
     let folder = manifest.folder();
-    // Names have whole seconds. Who may only write to a bucket cannot list it.
+    // Backup names have a resolution of one second. A listing error is ignored, because bucket credentials may be
+    // write-only.
     if store.folders().await.is_ok_and(|folders| folders.contains(&folder)) {
-        let why = format!("{} is there already; try again in a second", store.shown(&folder));
+        let why = format!("{} already exists; retry in a second", store.shown(&folder));
         return Err(CliError::Failed(why));
     }
     if let Err(error) = save(store.as_ref(), &source, &mut manifest, (first, answer)).await {
-        // It would be listed as unfinished, and take room. Without a part of this run, the folder may be another's.
+        // Remove the partial backup, which would waste space. If this run wrote no part, the directory may belong to
+        // another run.
         if !manifest.files.is_empty() && store.remove(&folder).await.is_err() {
             let folder = store.shown(&folder);
-            note(&format!("the backup is not finished; remove what there is of {folder}"));
+            note(&format!("the backup is incomplete; delete {folder}"));
         }
         return Err(error);
     }
@@ -95,7 +97,7 @@ async fn save(
             None => source.ask(shard).await?,
         };
         if described.cluster != manifest.cluster {
-            let why = "the node became one of another cluster meanwhile; try again";
+            let why = "the node switched to another cluster during the backup; retry";
             return Err(CliError::Failed(why.to_owned()));
         }
         let name = shard.map_or("meta.zst".to_owned(), |shard| format!("shard-{shard:03}.zst"));
@@ -104,7 +106,7 @@ async fn save(
         manifest.files.push(part);
         if told.elapsed() > TOLD {
             let (done, bytes) = (manifest.files.len(), size(manifest.size()));
-            note(&format!("{done} of {} parts are saved, {bytes}", shards + 1));
+            note(&format!("saved {done} of {} parts, {bytes}", shards + 1));
             told = Instant::now();
         }
     }
@@ -124,13 +126,13 @@ impl Source<'_> {
         let described = described.and_then(|json| serde_json::from_slice(json).ok());
         let described = described.ok_or_else(|| {
             CliError::Failed(
-                "the node does not say what it sends; is it of this version?".to_owned(),
+                "the node's response has no backup metadata; check that the node has the same version as this binary".to_owned(),
             )
         })?;
         Ok((described, answer))
     }
 
-    /// Writes one part as it comes.
+    /// Streams one part into the store and verifies its digest.
     async fn fetch(
         &self,
         store: &dyn Store,
@@ -145,7 +147,7 @@ impl Source<'_> {
             file.write(bytes).await?;
         }
         if hexadecimal(&digest.finalize()) != sha256 {
-            let why = format!("{name} did not arrive as it was sent; try again");
+            let why = format!("{name} was corrupted in transit (SHA-256 mismatch); retry");
             return Err(CliError::Failed(why));
         }
         file.finish().await?;
@@ -153,7 +155,7 @@ impl Source<'_> {
     }
 }
 
-/// What works without a majority.
+/// Adds a hint about `--stale` to an error that may mean a lost quorum.
 fn without_majority(error: CliError) -> CliError {
     match error {
         CliError::Refused(mut refusal)
@@ -161,8 +163,7 @@ fn without_majority(error: CliError) -> CliError {
                 && refusal.detail.contains("not answer") =>
         {
             refusal.detail.push_str(
-                "\nif a majority of the nodes is lost, `--stale` saves what this node has itself; ask the one that was \
-                 connected last",
+                "\nif the quorum is lost, `--stale` backs up this node's own replicas; use the node that was connected last",
             );
             CliError::Refused(refusal)
         }

@@ -1,6 +1,6 @@
-//! Backups in a directory of this machine.
+//! Backups in a local directory.
 //!
-//! Invariant: nobody but the owner can read a backup, at no moment.
+//! Invariant: a backup is readable only by its owner at all times.
 
 use std::{
     fs::{self, DirBuilder, File, OpenOptions},
@@ -15,7 +15,7 @@ use hyper::body::Bytes;
 use super::store::{Store, Writing};
 use crate::cli::error::CliError;
 
-/// See the module.
+/// A backup store in a local directory.
 pub(super) struct Folder(PathBuf);
 
 impl Folder {
@@ -95,7 +95,7 @@ struct Written {
 }
 
 impl Written {
-    /// The file, and its name in the folder.
+    /// Syncs the file and its directory entry.
     fn sync(&self) -> io::Result<()> {
         self.file.sync_all()?;
         File::open(self.path.parent().unwrap_or(Path::new(".")))?.sync_all()
@@ -116,9 +116,9 @@ impl Writing for Written {
 fn cannot(what: &str, path: &Path, error: &io::Error) -> CliError {
     let remedy = match error.kind() {
         ErrorKind::StorageFull | ErrorKind::QuotaExceeded => {
-            "; free space there, or name another directory"
+            "; free up disk space, or choose another directory"
         }
-        ErrorKind::PermissionDenied => "; run this as the owner, or name another directory",
+        ErrorKind::PermissionDenied => "; run this as the owner, or choose another directory",
         _ => "",
     };
     CliError::Failed(format!("cannot {what} {}: {error}{remedy}", path.display()))

@@ -1,4 +1,4 @@
-//! `bellwether backup list`, and what is said of a backup.
+//! `bellwether backup list`, and the summary of a backup.
 
 use serde_json::{Value, json};
 
@@ -16,7 +16,7 @@ use crate::cli::{
     text::{age_of, grouped, now},
 };
 
-/// One backup in a line.
+/// Formats a one-line summary of a backup.
 pub(super) fn summary(manifest: &Manifest) -> String {
     let (cluster, shards) = (&manifest.cluster.name, manifest.shards);
     let (resources, events) = (grouped(manifest.resources()), grouped(manifest.events()));
@@ -24,7 +24,7 @@ pub(super) fn summary(manifest: &Manifest) -> String {
     format!("cluster {cluster}, {shards} shards, {resources} resources, {events} events, {bytes}")
 }
 
-/// Shows all backups of a place, the newest last.
+/// Lists all backups in a location, oldest first.
 pub(super) async fn run(place: &str, output: &Output) -> Result<Verdict, CliError> {
     let store = store::open(place)?;
     let found = all(store.as_ref()).await?;

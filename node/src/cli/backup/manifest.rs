@@ -1,7 +1,7 @@
-//! What a backup says of itself: `manifest.json`, written last.
+//! The metadata of a backup: `manifest.json`, which is written last.
 //!
-//! Invariant: a manifest that is read is as it was written, and of a format that this version knows. Its digest covers
-//! its text, so that later versions may add fields.
+//! Invariant: a loaded manifest is unmodified and has a format that this version supports. Its digest covers the raw
+//! text, so later versions may add fields.
 
 use model::{WallTime, event::ClusterIdentity, hexadecimal};
 use raft::Contents;
@@ -11,32 +11,32 @@ use sha2::{Digest, Sha256};
 use super::store::{Store, path};
 use crate::cli::error::CliError;
 
-/// The file.
+/// The file name.
 pub(super) const NAME: &str = "manifest.json";
-/// The format that this version writes, and the last one that it reads.
+/// The format that this version writes, and the newest that it reads.
 const FORMAT: u32 = 1;
-/// The largest manifest: one of 256 shards has a fifth of a mebibyte.
+/// The maximum size of a manifest. One for 256 shards takes about 200 KiB.
 const MOST: u64 = 16 << 20;
-/// Stands for the manifest's own digest while that is made.
+/// The placeholder for the manifest's own digest while that digest is computed.
 const UNSEALED: &str = "0000000000000000000000000000000000000000000000000000000000000000";
 
-/// See the module.
+/// The contents of `manifest.json`.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub(super) struct Manifest {
     format: u32,
-    /// Of the file, with zeros in this place.
+    /// The digest of the file, computed with zeros in this field.
     sha256: String,
     /// The version of Bellwether that the node ran.
     pub(super) version: String,
-    /// Which cluster, and which life of it.
+    /// The identity and incarnation of the cluster.
     pub(super) cluster: ClusterIdentity,
-    /// How many shards it has.
+    /// The number of shards.
     pub(super) shards: u32,
-    /// The latest rules by which health is decided.
+    /// The highest version of the health rules in the backup.
     pub(super) rules: u32,
-    /// When it was begun.
+    /// The start time of the backup.
     pub(super) made_at: WallTime,
-    /// Whether it is what one node had, without a majority.
+    /// True if the backup was read from one node without a quorum.
     pub(super) stale: bool,
     /// A file for each shard, and one for `meta`.
     pub(super) files: Vec<Part>,
@@ -45,32 +45,32 @@ pub(super) struct Manifest {
 /// A file of a backup.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub(super) struct Part {
-    /// Its name in the folder.
+    /// The file name within the backup's directory.
     pub(super) name: String,
-    /// Its length in bytes.
+    /// The length in bytes.
     pub(super) size: u64,
-    /// Its digest, in hexadecimal.
+    /// The SHA-256 digest, in hexadecimal.
     pub(super) sha256: String,
-    /// What is in it.
+    /// A summary of the contents.
     #[serde(flatten)]
     pub(super) contents: Contents,
 }
 
-/// The format alone, which every version can read.
+/// Only the format number, which every version can read.
 #[derive(Deserialize)]
 struct Format {
     format: u32,
 }
 
 impl Manifest {
-    /// Of a backup that is about to be made.
+    /// Creates the manifest for a new backup.
     pub(super) fn new(version: String, cluster: ClusterIdentity, shards: u32) -> Self {
         let (format, sha256) = (FORMAT, UNSEALED.to_owned());
         let (rules, made_at, stale, files) = (0, crate::cli::text::now(), false, Vec::new());
         Self { format, sha256, version, cluster, shards, rules, made_at, stale, files }
     }
 
-    /// How its folder is called: by the cluster and the time.
+    /// Returns the name of the backup's directory: the cluster name and the time.
     pub(super) fn folder(&self) -> String {
         format!("{}-{}", self.cluster.name, stamp(self.made_at))
     }
@@ -87,23 +87,25 @@ impl Manifest {
         self.files.iter().map(|file| file.size).sum()
     }
 
-    /// The file.
+    /// Serialises the manifest, including its own digest.
     pub(super) fn sealed(&self) -> String {
         let text = serde_json::to_string_pretty(self).expect("a manifest is plain data") + "\n";
         text.replacen(UNSEALED, &digest(&text), 1)
     }
 
-    /// Reads the file.
+    /// Parses and verifies a manifest.
     ///
     /// # Errors
-    /// Says why it cannot be used.
+    ///
+    /// The manifest is corrupt or has a newer format.
     fn unsealed(bytes: &[u8]) -> Result<Self, String> {
         let damaged = || "is damaged; use another backup".to_owned();
         let text = std::str::from_utf8(bytes).map_err(|_| damaged())?;
         let Format { format } = serde_json::from_str(text).map_err(|_| damaged())?;
         if format > FORMAT {
             return Err(format!(
-                "has format {format}, and this version reads up to {FORMAT}; use the version that wrote it, or a later one"
+                "has format {format}, but this version supports up to {FORMAT}; use the version that wrote it, \
+                 or a later one"
             ));
         }
         let manifest: Self = serde_json::from_str(text).map_err(|_| damaged())?;
@@ -111,7 +113,7 @@ impl Manifest {
         if is_sound { Ok(manifest) } else { Err(damaged()) }
     }
 
-    /// That of a folder; none if the folder has none. A mistake names the file.
+    /// Reads the manifest in a directory, or returns `None` if there is none. Errors name the file.
     pub(super) async fn read(
         store: &dyn Store,
         folder: &str,
@@ -127,14 +129,14 @@ fn digest(text: &str) -> String {
     hexadecimal(&Sha256::digest(text.as_bytes()))
 }
 
-/// A time as names of folders have it: `20261231T235959Z`.
+/// Formats a time for directory names: `20261231T235959Z`.
 fn stamp(at: WallTime) -> String {
     let text = at.to_string();
     let seconds = text.split('.').next().unwrap_or_default();
     seconds.chars().filter(char::is_ascii_alphanumeric).chain(['Z']).collect()
 }
 
-/// Whether a folder is called like a backup, which one without a manifest was to be.
+/// Returns true if a directory is named like a backup. Without a manifest, it is an unfinished backup.
 pub(super) fn is_called_so(folder: &str) -> bool {
     let stamp = folder.rsplit_once('-').map_or("", |(_, stamp)| stamp);
     let shape = |at, byte: u8| match at {

@@ -1,4 +1,4 @@
-//! Which backup is meant: the one that was named, or the newest in what was named.
+//! Selects a backup: the given one, or the newest in the given location.
 
 use std::collections::BTreeMap;
 
@@ -12,24 +12,24 @@ use super::{
 };
 use crate::cli::{error::CliError, output::note, text::printable};
 
-/// A folder that is a backup, or was to be one.
+/// A directory that contains a finished or unfinished backup.
 pub(super) struct Found {
-    /// Its name; nothing if the store itself is a backup.
+    /// The directory name; empty if the store itself is a backup.
     pub(super) folder: String,
     pub(super) state: State,
 }
 
-/// What is known of a backup.
+/// The state of a backup.
 pub(super) enum State {
-    /// It has its manifest, which does not say that the files are sound.
+    /// The manifest is valid. The files have not been verified.
     Whole(Box<Manifest>),
-    /// It was begun, and never finished.
+    /// The backup was started but has no manifest.
     Unfinished,
-    /// Its manifest cannot be used; why, with its name.
+    /// The manifest is invalid. Holds the error, which names the file.
     Unusable(String),
 }
 
-/// All backups of a store, the newest last.
+/// Lists all backups in a store, oldest first.
 pub(super) async fn all(store: &dyn Store) -> Result<Vec<Found>, CliError> {
     if let Some(read) = Manifest::read(store, "").await? {
         return Ok(vec![Found { folder: String::new(), state: State::of(read) }]);
@@ -49,7 +49,8 @@ pub(super) async fn all(store: &dyn Store) -> Result<Vec<Found>, CliError> {
 }
 
 impl Found {
-    /// When it was made, by its name; one that was renamed has that in its manifest.
+    /// Returns the timestamp for sorting. It comes from the manifest if possible, because the directory may have been
+    /// renamed.
     fn time(&self) -> String {
         let given = match &self.state {
             State::Whole(manifest) => manifest.folder(),
@@ -65,10 +66,11 @@ impl State {
     }
 }
 
-/// The newest backup that was finished, and its folder.
+/// Returns the newest finished backup and its directory.
 ///
 /// # Errors
-/// There is none, it cannot be used, or there are some of several clusters.
+///
+/// There is none, its manifest is invalid, or the store has backups of several clusters.
 pub(super) async fn newest(store: &dyn Store) -> Result<(String, Manifest), CliError> {
     let mut all = all(store).await?;
     let place = printable(&store.shown(""));
@@ -83,37 +85,38 @@ pub(super) async fn newest(store: &dyn Store) -> Result<(String, Manifest), CliE
     if clusters.len() > 1 {
         let names: Vec<&str> = clusters.values().map(String::as_str).collect();
         return Err(CliError::Failed(format!(
-            "{place} holds backups of several clusters ({}); name one backup: `bellwether backup list {place}` shows them",
+            "{place} contains backups of several clusters ({}); specify one backup from `bellwether backup list \
+             {place}`",
             names.join(", ")
         )));
     }
     let Some(Found { folder, state }) = all.pop() else {
-        let rest = if unfinished == 0 { "" } else { ", only what was begun and not finished" };
+        let rest = if unfinished == 0 { "" } else { ", only unfinished ones" };
         return Err(CliError::Failed(format!(
-            "{place} holds no backup{rest}; make one with `bellwether backup create {place}`"
+            "{place} contains no backup{rest}; create one with `bellwether backup create {place}`"
         )));
     };
     if count > 1 {
-        note(&format!("of {count} backups, the newest is taken: {}", store.shown(&folder)));
+        note(&format!("using the newest of {count} backups: {}", store.shown(&folder)));
     }
     match state {
         State::Whole(manifest) => Ok((folder, *manifest)),
         State::Unusable(why) => Err(CliError::Failed(why)),
-        State::Unfinished => unreachable!("these were left out"),
+        State::Unfinished => unreachable!("unfinished backups were filtered out"),
     }
 }
 
-/// Reads a file of a backup that is as long as it was, and has the same digest.
+/// Reads a file of a backup, and verifies its size and digest.
 pub(super) async fn part(store: &dyn Store, folder: &str, part: &Part) -> Result<Packed, CliError> {
     let path = path(folder, &part.name);
     let shown = store.shown(&path);
     let unfit = |why: &str| CliError::Failed(format!("{shown} {why}; use another backup"));
     let bytes = store.read(&path, part.size).await?.ok_or_else(|| unfit("is missing"))?;
     if bytes.len() as u64 != part.size {
-        return Err(unfit("is cut short, or has grown"));
+        return Err(unfit("has a different size than in the manifest"));
     }
     if hexadecimal(&Sha256::digest(&bytes)) != part.sha256 {
-        return Err(unfit("is damaged: its SHA-256 is another than in the manifest"));
+        return Err(unfit("is damaged: its SHA-256 does not match the manifest"));
     }
     Ok(Packed { contents: part.contents.clone(), bytes })
 }

@@ -1,4 +1,4 @@
-//! `bellwether backup restore`: a node that founds its cluster anew.
+//! `bellwether backup restore`: builds a data directory from which a node bootstraps the restored cluster.
 
 use std::{
     fs, io,
@@ -26,7 +26,7 @@ use crate::{
     config::{Config, Origins},
 };
 
-/// Builds the data directory that a configuration names.
+/// Restores a backup into the data directory of a configuration.
 pub(super) async fn run(
     place: &str,
     origins: &Origins,
@@ -41,15 +41,15 @@ pub(super) async fn run(
     let directory = &config.node.data_dir;
     let restored = restore(store.as_ref(), (&folder, &manifest), &config).await?;
     hand_over(directory).map_err(|error| {
-        failed(format!("{} is restored, and belongs to root: {error}", directory.display()))
+        failed(format!("{} is restored, but is still owned by root: {error}", directory.display()))
     })?;
-    let told = format!("{} holds {}", directory.display(), summary(&manifest));
+    let told = format!("restored {}: {}", directory.display(), summary(&manifest));
     let value = json!({"backup": whole, "data_dir": directory, "cluster": restored});
     output.show(&value, |_| vec![directory.display().to_string()], |_| format!("{told}\n"))?;
     let others = if config.peers.addresses.is_empty() {
         ""
     } else {
-        "; once it runs, start the other nodes with an empty data_dir each, and they join by themselves"
+        "; once it runs, start each other node with an empty data_dir, and they will join automatically"
     };
     note(&format!("start this node first{others}"));
     Ok(Verdict::Good)
@@ -76,30 +76,32 @@ async fn restore(
     restoring.finish().map_err(failed)
 }
 
-/// A part that a backup should have and does not.
+/// Returns the first Raft group that has no file in the backup.
 pub(super) fn missing(manifest: &Manifest) -> Option<GroupName> {
     let has = |group: &u64| manifest.files.iter().any(|file| file.contents.group == *group);
     (0..=u64::from(manifest.shards)).find(|group| !has(group)).map(GroupName)
 }
 
-/// Whether a node with this configuration can go on with it.
+/// Checks that the backup is compatible with this binary and configuration.
 fn fits(manifest: &Manifest, config: &Config) -> Result<(), String> {
     let (known, (name, shards)) = (RULES, (&manifest.cluster.name, manifest.shards));
     if manifest.rules > known {
         return Err(format!(
-            "decides health by rules {}, and this version knows them up to {known}; restore it with version {} or a later one",
+            "uses version {} of the health rules, but this binary supports up to {known}; restore it with \
+             version {} or later",
             manifest.rules, manifest.version
         ));
     }
     if *name != config.cluster.name {
         return Err(format!(
-            "is of cluster {name}, and the configuration says {}; name another backup, or set cluster.name to {name}",
+            "is a backup of cluster {name}, but the configuration has {}; choose another backup, or set \
+             cluster.name to {name}",
             config.cluster.name
         ));
     }
     if shards != config.cluster.shards {
         return Err(format!(
-            "has {shards} shards, and the configuration says {}; set cluster.shards to {shards}",
+            "has {shards} shards, but the configuration has {}; set cluster.shards to {shards}",
             config.cluster.shards
         ));
     }
@@ -109,7 +111,7 @@ fn fits(manifest: &Manifest, config: &Config) -> Result<(), String> {
     }
 }
 
-/// What root has restored into another user's directory is to be that user's, whose node could not read it.
+/// When root restores into another user's directory, gives the files to that user so that their node can read them.
 fn hand_over(directory: &Path) -> io::Result<()> {
     let owner = fs::metadata(directory)?;
     if !geteuid().is_root() || owner.uid() == 0 {

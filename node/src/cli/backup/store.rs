@@ -1,4 +1,4 @@
-//! Where backups are kept. Paths in it are `BACKUP/FILE`, or `FILE` if it is a backup itself.
+//! Storage for backups. Paths are `BACKUP/FILE`, or `FILE` if the store itself is a backup.
 
 use std::path::PathBuf;
 
@@ -8,41 +8,42 @@ use hyper::body::Bytes;
 use super::folder::Folder;
 use crate::cli::error::CliError;
 
-/// How places in a bucket begin.
+/// The URL prefix of S3 locations.
 const BUCKET: &str = "s3://";
 
-/// A directory, or a part of a bucket.
+/// A local directory, or a prefix in a bucket.
 pub(super) trait Store {
-    /// What people call a path in it.
+    /// Formats a path in the store for messages.
     fn shown(&self, path: &str) -> String;
 
-    /// The folders in it.
+    /// Lists the top-level directories.
     fn folders(&self) -> BoxFuture<'_, Result<Vec<String>, CliError>>;
 
-    /// A file of at most so many bytes; none if it is not there.
+    /// Reads a file, or returns `None` if it does not exist. A result longer than `most` bytes means that the file is
+    /// too large.
     fn read<'a>(
         &'a self,
         path: &'a str,
         most: u64,
     ) -> BoxFuture<'a, Result<Option<Vec<u8>>, CliError>>;
 
-    /// Begins a file that only its owner may read.
+    /// Creates a file that only its owner can read.
     fn create<'a>(&'a self, path: &'a str) -> BoxFuture<'a, Result<Box<dyn Writing>, CliError>>;
 
-    /// Removes a folder with the files in it.
+    /// Removes a directory and its files.
     fn remove<'a>(&'a self, folder: &'a str) -> BoxFuture<'a, Result<(), CliError>>;
 }
 
 /// A file that is being written.
 pub(super) trait Writing: Send {
-    /// Adds to it.
+    /// Appends bytes.
     fn write(&mut self, bytes: Bytes) -> BoxFuture<'_, Result<(), CliError>>;
 
-    /// Returns once all of it is durable.
+    /// Returns once the file is durable.
     fn finish(self: Box<Self>) -> BoxFuture<'static, Result<(), CliError>>;
 }
 
-/// The store that somebody has named.
+/// Opens the store at a directory or an S3 URL.
 pub(super) fn open(place: &str) -> Result<Box<dyn Store>, CliError> {
     if place.starts_with(BUCKET) {
         return bucket(place);
@@ -65,7 +66,7 @@ fn bucket(_: &str) -> Result<Box<dyn Store>, CliError> {
     Err(CliError::Failed(crate::kinds::missing_feature("s3")))
 }
 
-/// A path from a folder, which may be none, and a file.
+/// Joins a directory, which may be empty, and a file name.
 pub(super) fn path(folder: &str, file: &str) -> String {
     if folder.is_empty() { file.to_owned() } else { format!("{folder}/{file}") }
 }

@@ -8,7 +8,7 @@ use crate::cli::{
     output::{Output, note},
 };
 
-/// Reads every record, as a node would that starts from the backup.
+/// Reads every record, as a node would when it starts from the backup.
 pub(super) async fn run(place: &str, output: &Output) -> Result<Verdict, CliError> {
     let store = store::open(place)?;
     let (folder, manifest) = pick::newest(store.as_ref()).await?;

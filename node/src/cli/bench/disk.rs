@@ -1,4 +1,4 @@
-//! How long an append of 256 bytes takes to be durable: fdatasync(2), again and again.
+//! Measures the latency of a 256-byte append followed by fdatasync(2).
 
 use std::{
     fs::File,
@@ -9,12 +9,12 @@ use std::{
 
 use super::super::error::CliError;
 
-/// What this part may take, and how many samples are enough.
+/// The measurement ends after this time, or once it has enough samples.
 const SPAN: Duration = Duration::from_secs(2);
 const ENOUGH: usize = 2_000;
 const APPEND: [u8; 256] = [7; 256];
 
-/// A latency's middle and tail.
+/// The median and 99th percentile of a latency.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub(super) struct Latency {
     pub(super) p50: Duration,
@@ -22,7 +22,7 @@ pub(super) struct Latency {
 }
 
 impl Latency {
-    /// The quantiles of some samples; zero without any.
+    /// Computes the quantiles; zero if there are no samples.
     pub(super) fn of(mut samples: Vec<Duration>) -> Self {
         samples.sort_unstable();
         let at = |percent: usize| {
@@ -33,10 +33,11 @@ impl Latency {
     }
 }
 
-/// Measures the disk that `directory` lies on.
+/// Measures the disk that contains `directory`.
 ///
 /// # Errors
-/// What the disk says.
+///
+/// A write or sync failed.
 pub(super) async fn measure(directory: &Path) -> Result<Latency, CliError> {
     let path = directory.join("fdatasync");
     let samples = tokio::task::spawn_blocking(move || sync_repeatedly(&path)).await;

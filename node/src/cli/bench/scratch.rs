@@ -1,4 +1,4 @@
-//! A directory that goes when its value is dropped.
+//! A temporary directory that is removed on drop.
 
 use std::{
     fs::{self, DirBuilder},
@@ -10,14 +10,15 @@ use uuid::Uuid;
 
 use super::super::error::CliError;
 
-/// See the module.
+/// The path of the directory.
 pub(super) struct Scratch(PathBuf);
 
 impl Scratch {
-    /// Makes one below `parent`.
+    /// Creates a directory below `parent`.
     ///
     /// # Errors
-    /// Where `parent` cannot be written.
+    ///
+    /// `parent` is not writable.
     pub(super) fn new(parent: &Path) -> Result<Self, CliError> {
         let path = parent.join(format!("bellwether-bench-{}", Uuid::new_v4().simple()));
         DirBuilder::new().mode(0o700).create(&path).map_err(|e| {
@@ -34,7 +35,7 @@ impl Scratch {
 
 impl Drop for Scratch {
     fn drop(&mut self) {
-        // What cannot be removed has a name that says whose it is.
+        // If removal fails, the directory's name identifies it as benchmark data.
         let _ = fs::remove_dir_all(&self.0);
     }
 }

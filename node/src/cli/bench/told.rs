@@ -1,4 +1,4 @@
-//! What was measured, in words, as a table, and as JSON.
+//! Formats the benchmark results as a summary, a table or JSON.
 
 use std::time::Duration;
 
@@ -48,27 +48,26 @@ pub(super) fn text(output: &Output, args: &BenchArgs, measured: &Measured) -> St
 fn words(args: &BenchArgs, measured: &Measured) -> String {
     let (disk, dir) = (measured.disk, args.dir.display());
     let mut words = format!(
-        "On the disk of {dir} an append is durable after {} ms (median) or {} ms (99th percentile): {}.\n",
+        "On the disk of {dir}, an append is durable after {} ms (median) or {} ms (99th percentile): {}.\n",
         in_ms(disk.p50),
         in_ms(disk.p99),
         judgement(disk.p99)
     );
     if let Some(one) = measured.writes.first() {
         words += &format!(
-            "A write of a single client is durable and readable after {} ms (median).\n",
+            "With a single client, a write is durable and readable after {} ms (median).\n",
             in_ms(one.latency.p50)
         );
     }
     if let Some(most) = measured.writes.iter().max_by(faster) {
         words += &format!(
-            "{} clients together get {} durable writes a second; {:.0} writes share a sync.\n",
+            "{} clients reach {} durable writes per second, with {:.0} writes per sync.\n",
             grouped(most.clients as u64),
             whole(most.writes_per_second),
             most.writes_per_sync
         );
         words += &format!(
-            "With a check every 10 s for each, that is room for about {} resources on this disk, \
-             if the processor does nothing else.\n",
+            "At one check every 10 s, this disk supports about {} resources, if the CPU has no other load.\n",
             whole(most.writes_per_second * 10.0)
         );
     }
@@ -79,7 +78,7 @@ fn faster(a: &&Load, b: &&Load) -> std::cmp::Ordering {
     a.writes_per_second.total_cmp(&b.writes_per_second)
 }
 
-/// The design's aim is 50 ms from a probe's reply to a durable write on a majority.
+/// The design target is 50 ms from a probe's response to a durable write on a quorum.
 fn judgement(p99: Duration) -> &'static str {
     match p99.as_millis() {
         0..10 => "good for a node's data",
@@ -125,12 +124,12 @@ mod tests {
     fn words_say_what_the_figures_mean() {
         let words = words(&args(), &measured());
         assert!(
-            words.contains("On the disk of /data an append is durable after 2.00 ms"),
+            words.contains("On the disk of /data, an append is durable after 2.00 ms"),
             "{words}"
         );
         assert!(words.contains("good for a node's data"), "{words}");
         assert!(
-            words.contains("1,000 clients together get 45,678 durable writes a second"),
+            words.contains("1,000 clients reach 45,678 durable writes per second"),
             "{words}"
         );
     }

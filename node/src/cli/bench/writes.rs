@@ -1,7 +1,7 @@
-//! Durable writes through a node's own shards, without a network between.
+//! Measures durable writes through in-process shards, without a network.
 //!
-//! A write is a client's report for a push-fed resource, as agents send them: proposed, batched,
-//! synced, applied, answered.
+//! Each write is a report for a push check, as agents send them. It is proposed, batched, synced, applied and
+//! acknowledged.
 
 use std::{
     path::Path,
@@ -19,13 +19,13 @@ use serde_json::json;
 
 use super::{super::error::CliError, disk::Latency};
 
-/// Resources that are written to; each client has at least one of its own.
+/// The number of resources to write to. Each client has at least one of its own.
 const RESOURCES: usize = 1_024;
 const WARM_UP: Duration = Duration::from_millis(500);
 const SPAN: Duration = Duration::from_secs(3);
 const DAY: Millis = Millis::from_secs(86_400);
 
-/// What some clients saw.
+/// The results for one number of clients.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Load {
     pub(super) clients: usize,
@@ -34,7 +34,7 @@ pub(super) struct Load {
     pub(super) writes_per_sync: f64,
 }
 
-/// Shards with data of their own.
+/// A temporary node with its own data directory.
 pub(super) struct Node {
     shards: Shards,
 }
@@ -42,7 +42,7 @@ pub(super) struct Node {
 impl Node {
     /// Opens shards below `directory` and declares the resources.
     pub(super) async fn open(directory: &Path, shards: u32) -> Result<Self, CliError> {
-        let failed = |e: &dyn std::fmt::Display| CliError::Failed(format!("cannot open: {e}"));
+        let failed = |e: &dyn std::fmt::Display| CliError::Failed(format!("cannot open the benchmark store: {e}"));
         let fatal = Arc::new(|why: &str| panic!("{why}"));
         let options = Options::on_disk("bench", shards, directory.join("data"), fatal);
         let shards = Shards::open(options).await.map_err(|e| failed(&e))?;
@@ -51,7 +51,7 @@ impl Node {
         Ok(Self { shards })
     }
 
-    /// Lets so many clients write, each the next when the last one is durable.
+    /// Runs `clients` concurrent clients. Each sends its next write once the previous one is durable.
     pub(super) async fn measure(&self, clients: usize) -> Result<Load, CliError> {
         let warm = Instant::now() + WARM_UP;
         let end = warm + SPAN;
@@ -61,7 +61,7 @@ impl Node {
             tokio::spawn(client.run(warm, end))
         });
         let parts = try_join_all(tasks.collect::<Vec<_>>()).await;
-        let parts = parts.map_err(|e| CliError::Failed(format!("a client has ended: {e}")))?;
+        let parts = parts.map_err(|e| CliError::Failed(format!("a client task failed: {e}")))?;
         let mut samples = Vec::new();
         for part in parts {
             samples.extend(part?);
@@ -75,7 +75,7 @@ impl Node {
     }
 }
 
-/// Syncs are counted with the warm-up, in which as much was written a second.
+/// The sync count includes the warm-up, which has the same write rate.
 #[expect(clippy::cast_precision_loss, reason = "counts are far below 2^53")]
 fn load(clients: usize, samples: Vec<Duration>, syncs: u64) -> Load {
     let writes_per_second = samples.len() as f64 / SPAN.as_secs_f64();
@@ -100,7 +100,7 @@ struct Client {
 
 impl Client {
     async fn run(mut self, warm: Instant, end: Instant) -> Result<Vec<Duration>, CliError> {
-        // An hour back, because times must grow with each write and not lie in the future.
+        // Start an hour in the past, because timestamps must increase with each write and must not be in the future.
         let first = self.shards.now().0 - 3_600_000;
         let mut samples = Vec::new();
         loop {
@@ -128,7 +128,7 @@ async fn write(shards: &Shards, number: usize, observed_at: WallTime) -> Result<
     let answer = shards.propose(shard, Command::Push(Box::new(push))).await;
     match answer.map_err(|e| CliError::Failed(format!("a write failed: {e}")))?.reply {
         Reply::Pushed { .. } => Ok(()),
-        other => Err(CliError::Failed(format!("a write was answered by {other:?}"))),
+        other => Err(CliError::Failed(format!("unexpected reply to a write: {other:?}"))),
     }
 }
 
@@ -161,7 +161,7 @@ async fn declare(shards: &Shards, number: usize) -> Result<(), CliError> {
     };
     let registration = Registration { spec, owner: Owner::Api, precondition: Precondition::None };
     let declared = shards.declare(registration, None).await;
-    declared.map(drop).map_err(|e| CliError::Failed(format!("cannot declare: {e}")))
+    declared.map(drop).map_err(|e| CliError::Failed(format!("cannot declare a benchmark resource: {e}")))
 }
 
 #[cfg(test)]

@@ -1,4 +1,4 @@
-//! The authority that signs the certificates of a cluster's nodes.
+//! The certificate authority (CA) that signs the certificates of a cluster's nodes.
 
 use std::{
     fs, io,
@@ -22,12 +22,12 @@ use rustls::{
 
 use super::{super::error::CliError, files::Pending, wall};
 
-/// What the authority is called; that of every cluster, so that only the key tells them apart.
+/// The common name of the CA. It is the same for every cluster; only the key differs.
 const NAME: &str = "Bellwether cluster CA";
-/// Certificates begin so much earlier, because the clocks of machines differ.
+/// Certificates are backdated by this much to allow for clock skew.
 const SKEW: Duration = Duration::from_secs(3_600);
 
-/// What can sign nodes.
+/// A CA certificate with its signing key.
 pub(super) struct Authority {
     path: PathBuf,
     certificate: CertificateDer<'static>,
@@ -37,10 +37,11 @@ pub(super) struct Authority {
 }
 
 impl Authority {
-    /// The one in a directory; `None` where there is none.
+    /// Loads the CA in a directory, or returns `None` if there is none.
     ///
     /// # Errors
-    /// Where half of it is missing, or it cannot be used.
+    ///
+    /// Only one of its two files exists, or a file is invalid.
     pub(super) fn find(dir: &Path) -> Result<Option<Self>, CliError> {
         let (path, key_path) = paths(dir);
         match (read(&path)?, read(&key_path)?) {
@@ -51,7 +52,7 @@ impl Authority {
         }
     }
 
-    /// A new one, and its files that are to be written.
+    /// Generates a CA, and returns it with the files to write.
     pub(super) fn make(
         dir: &Path,
         now: SystemTime,
@@ -73,15 +74,15 @@ impl Authority {
 
     fn open(path: PathBuf, pem: &[u8], key_path: &Path, key: &[u8]) -> Result<Self, CliError> {
         let unusable = |path: &Path, what| {
-            CliError::Failed(format!("{} holds no {what} that can be used", path.display()))
+            CliError::Failed(format!("{} contains no usable {what}", path.display()))
         };
         let certificate = CertificateDer::from_pem_slice(pem)
             .map_err(|_| unusable(&path, "certificate in PEM"))?;
         let ends =
             net::tls::expires(&certificate).ok_or_else(|| unusable(&path, "certificate in PEM"))?;
         let key = PrivateKeyDer::from_pem_slice(key)
-            .map_err(|_| unusable(key_path, "private key in PEM, not encrypted,"))?;
-        let pair = KeyPair::try_from(&key).map_err(|_| unusable(key_path, "kind of key"))?;
+            .map_err(|_| unusable(key_path, "unencrypted private key in PEM"))?;
+        let pair = KeyPair::try_from(&key).map_err(|_| unusable(key_path, "key type"))?;
         let provider = aws_lc_rs::default_provider();
         CertifiedKey::from_der(vec![certificate.clone()], key, &provider).map_err(|_| {
             let (path, key_path) = (path.display(), key_path.display());
@@ -91,7 +92,7 @@ impl Authority {
         Ok(Self { path, certificate, ends, issuer, provider })
     }
 
-    /// Refuses certificates that would outlast the authority.
+    /// Rejects certificates that would expire after the CA.
     pub(super) fn refuse_beyond(&self, now: SystemTime, until: SystemTime) -> Result<(), CliError> {
         if until <= self.ends {
             return Ok(());
@@ -99,14 +100,14 @@ impl Authority {
         let (path, ends) = (self.path.display(), wall(self.ends));
         let left = self.ends.duration_since(now).unwrap_or_default().as_secs() / 86_400;
         Err(CliError::Failed(match left {
-            0 => format!("{path} expires at {ends}; create a new authority in another directory"),
+            0 => format!("{path} expires at {ends}; create a new CA in another directory"),
             left => format!(
                 "{path} expires at {ends}, before the new certificates would; use --days {left}"
             ),
         }))
     }
 
-    /// A certificate for a node and its key, both in PEM.
+    /// Issues a node certificate, and returns it with its key, both in PEM.
     pub(super) fn sign(
         &self,
         name: (&str, Option<IpAddr>),
@@ -118,12 +119,12 @@ impl Authority {
         let certificate = params.signed_by(&key, &self.issuer).map_err(|e| failed(&e))?;
         self.verify(certificate.der()).map_err(|e| {
             let path = self.path.display();
-            CliError::Failed(format!("{path} cannot sign nodes: {e}; use another authority"))
+            CliError::Failed(format!("{path} cannot sign node certificates: {e}; use another CA"))
         })?;
         Ok((certificate.pem(), key.serialize_pem()))
     }
 
-    /// Looks at a certificate as nodes will: not every authority's name survives its reading.
+    /// Verifies a certificate as nodes will, because some CA names do not survive parsing and re-encoding.
     fn verify(&self, certificate: &CertificateDer<'_>) -> Result<(), rustls::Error> {
         let mut roots = RootCertStore::empty();
         roots.add(self.certificate.clone())?;
@@ -149,7 +150,7 @@ fn read(path: &Path) -> Result<Option<Vec<u8>>, CliError> {
 fn half(there: &Path, missing: &Path) -> CliError {
     let (there, missing) = (there.display(), missing.display());
     CliError::Failed(format!(
-        "{there} exists, but {missing} does not; put it back, or use another directory"
+        "{there} exists, but {missing} does not; restore it, or use another directory"
     ))
 }
 
@@ -161,7 +162,7 @@ fn failed(error: &rcgen::Error) -> CliError {
     CliError::Failed(format!("cannot create a certificate: {error}"))
 }
 
-/// Serial numbers are made of the keys, which are random (RFC 5280, section 4.1.2.2).
+/// Serial numbers are derived from the keys, which are random (RFC 5280, section 4.1.2.2).
 fn params(name: &str, now: SystemTime, until: SystemTime) -> CertificateParams {
     let mut params = CertificateParams::default();
     params.distinguished_name.push(DnType::CommonName, name);
@@ -172,7 +173,7 @@ fn params(name: &str, now: SystemTime, until: SystemTime) -> CertificateParams {
 
 fn params_of_authority(now: SystemTime, until: SystemTime) -> CertificateParams {
     let mut params = params(NAME, now, until);
-    // It signs nodes, and no other authorities.
+    // The CA signs node certificates only, not intermediate CAs.
     params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
     params.key_usages = vec![KeyUsagePurpose::KeyCertSign];
     params
@@ -185,8 +186,8 @@ fn params_of_node(
 ) -> Result<CertificateParams, rcgen::Error> {
     let mut params = params(name, now, until);
     params.is_ca = IsCa::ExplicitNoCa;
-    // Nodes know each other by the DNS name alone, and clients a node called 10.0.0.1 by its address. Those on the
-    // node's own machine ask by loopback.
+    // Peers verify only the DNS name. Clients verify the IP address if the node is named like one (10.0.0.1), and local
+    // clients connect over loopback.
     params.subject_alt_names = vec![SanType::DnsName(name.try_into()?)];
     let loopback: [IpAddr; 2] = [Ipv4Addr::LOCALHOST.into(), Ipv6Addr::LOCALHOST.into()];
     let addresses = loopback.into_iter().chain(name.parse()).chain(address);

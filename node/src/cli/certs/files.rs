@@ -1,4 +1,4 @@
-//! Writes files all or none, as far as a file system can.
+//! Writes a set of files atomically, as far as the file system allows.
 
 use std::{
     fs::{self, File, OpenOptions},
@@ -11,26 +11,26 @@ use uuid::Uuid;
 
 use super::super::error::CliError;
 
-/// A file that is to be written.
+/// A file to be written.
 pub(super) struct Pending {
     path: PathBuf,
     text: String,
     mode: u32,
 }
 
-/// Written under a name of its own; gone with this value unless it has got its place.
+/// A file under a temporary name. It is removed on drop unless it was renamed into place.
 struct Staged<'a> {
     temporary: PathBuf,
     pending: &'a Pending,
 }
 
 impl Pending {
-    /// One that everybody may read.
+    /// A world-readable file.
     pub(super) fn public(path: PathBuf, text: String) -> Self {
         Self { path, text, mode: 0o644 }
     }
 
-    /// One that only its owner may read.
+    /// A file that only its owner can read.
     pub(super) fn secret(path: PathBuf, text: String) -> Self {
         Self { path, text, mode: 0o600 }
     }
@@ -46,7 +46,7 @@ impl Pending {
 
 impl Staged<'_> {
     fn write(&self) -> io::Result<()> {
-        // With its mode from the start: a key is at no time readable by others.
+        // Set the mode at creation, so that a key is never readable by others.
         let mode = self.pending.mode;
         let mut file =
             OpenOptions::new().write(true).create_new(true).mode(mode).open(&self.temporary)?;
@@ -62,15 +62,16 @@ impl Staged<'_> {
 
 impl Drop for Staged<'_> {
     fn drop(&mut self) {
-        // Usually it has got its place, and nothing is here any more.
+        // This normally fails, because the file was already renamed.
         let _ = fs::remove_file(&self.temporary);
     }
 }
 
-/// Writes all files into a directory, which is made where it is missing.
+/// Writes all files into a directory, which is created if necessary.
 ///
 /// # Errors
-/// Where a file exists, unless it may be replaced; then none is written.
+///
+/// A file exists and `replace` is false. Nothing is written in that case.
 pub(super) fn write(dir: &Path, pending: &[Pending], replace: bool) -> Result<(), CliError> {
     if !replace {
         refuse_existing(pending)?;
@@ -82,14 +83,14 @@ pub(super) fn write(dir: &Path, pending: &[Pending], replace: bool) -> Result<()
 }
 
 fn refuse_existing(pending: &[Pending]) -> Result<(), CliError> {
-    // A link that leads nowhere is something, too.
+    // A dangling symlink counts as an existing file.
     let existing = pending.iter().filter(|file| file.path.symlink_metadata().is_ok());
     let names: Vec<String> = existing.map(|file| file.path.display().to_string()).collect();
     if names.is_empty() {
         return Ok(());
     }
     Err(CliError::Failed(format!(
-        "these files exist already: {}; nothing was written; use --renew to replace the files of nodes",
+        "these files already exist: {}; nothing was written; use --renew to replace node certificates",
         names.join(", ")
     )))
 }

@@ -1,4 +1,4 @@
-//! What is made is what nodes accept, and what is refused leaves no trace.
+//! Tests that nodes accept the generated files, and that errors leave no files behind.
 
 use std::{fs, os::unix::fs::PermissionsExt};
 
@@ -15,7 +15,7 @@ struct Typed {
     args: CertsArgs,
 }
 
-/// What somebody types after `bellwether certs --out DIR`.
+/// Parses the arguments after `bellwether certs --out DIR`.
 fn parse(dir: &Path, line: &str) -> Result<CertsArgs, clap::Error> {
     let dir = dir.to_str().unwrap();
     let words = ["certs", "--out", dir].into_iter().chain(line.split_whitespace());
@@ -32,7 +32,7 @@ fn load(dir: &Path, name: &str) -> Credentials {
     Credentials::load(files).unwrap()
 }
 
-/// Every file and what it holds.
+/// Returns the name and content of every file.
 fn contents(dir: &Path) -> Vec<(String, String)> {
     let files = fs::read_dir(dir).unwrap().map(|entry| entry.unwrap());
     let name = |entry: &fs::DirEntry| entry.file_name().into_string().unwrap();
@@ -46,7 +46,7 @@ fn read(dir: &Path, name: &str) -> String {
     fs::read_to_string(dir.join(name)).unwrap()
 }
 
-/// A directory with an authority and the node n1.
+/// Creates a directory with a CA and a certificate for n1.
 fn with_n1() -> TempDir {
     let dir = tempfile::tempdir().unwrap();
     certs(dir.path(), "n1").unwrap();

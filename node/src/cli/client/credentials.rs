@@ -1,4 +1,4 @@
-//! What the client shows to the node, and whom it believes.
+//! The client's token and trusted CA certificates.
 
 use std::{env, fs, path::PathBuf};
 
@@ -11,17 +11,17 @@ use reqwest::{
 
 use crate::cli::error::CliError;
 
-/// How the name of a socket of this machine begins, in the place of a URL.
+/// The URL scheme of a Unix socket.
 pub(crate) const SOCKET: &str = "unix";
-/// The socket of a node in its data directory.
+/// The name of a node's socket in its data directory.
 const NAME: &str = "api.sock";
-/// A token itself is no flag: other users of the machine can read those.
+/// There is no flag for the token itself, because other local users can read command lines.
 const TOKEN: &str = "BELLWETHER_TOKEN";
 
-/// Flags that say who asks, and which node is believed.
+/// Flags for authenticating to the node and for verifying it.
 #[derive(Debug, Clone, Default, Args)]
 pub(crate) struct Credentials {
-    /// Show the token in this file; without it the token in BELLWETHER_TOKEN, if there is one
+    /// Authenticate with the token in FILE [default: the token in BELLWETHER_TOKEN, if set]
     #[arg(
         help_heading = "Common options",
         long,
@@ -30,7 +30,7 @@ pub(crate) struct Credentials {
         value_name = "FILE"
     )]
     token_file: Option<PathBuf>,
-    /// Believe a node whose certificate is of these authorities (PEM), such as ca.pem of `bellwether certs`
+    /// CA certificates (PEM) to verify the node with, such as ca.pem from `bellwether certs`
     #[arg(
         help_heading = "Common options",
         long,
@@ -66,7 +66,7 @@ impl Credentials {
         let Some(path) = &self.ca_file else { return Ok(None) };
         let unusable = |why: String| {
             CliError::Failed(format!(
-                "{} holds no authority that can be used: {why}",
+                "{} contains no usable CA certificate: {why}",
                 path.display()
             ))
         };
@@ -75,7 +75,7 @@ impl Credentials {
     }
 }
 
-/// The path of a socket, or that in a data directory.
+/// Returns the socket path of a `unix:` URL, which names a socket or a data directory.
 pub(super) fn socket(named: &Url) -> PathBuf {
     let path = percent_encoding::percent_decode_str(named.path()).decode_utf8_lossy().into_owned();
     let path = PathBuf::from(path);

@@ -1,17 +1,18 @@
-//! Where an answer sends the client on to.
+//! Redirect handling.
 //!
-//! Invariant: the client stays with the scheme, host and port that it was told to ask. Whoever answers there could else have
-//! it change what another node watches, or show that one a password.
+//! Invariant: the client never leaves the scheme, host and port that the user gave. Otherwise a server could make it
+//! modify another node, or send that node a password.
 
 use reqwest::{Method, Response, StatusCode, Url, header::LOCATION};
 
 use super::shown;
 use crate::cli::error::CliError;
 
-/// The address to ask next, in the same way; nothing where this is an answer.
+/// Returns the URL to repeat the request at, or `None` if the response is not a redirect to follow.
 ///
 /// # Errors
-/// Names the other server that the client is sent on to.
+///
+/// The redirect leads to another server or is not a URL.
 pub(super) fn next(
     base: &Url,
     method: &Method,
@@ -22,7 +23,7 @@ pub(super) fn next(
         | StatusCode::FOUND
         | StatusCode::TEMPORARY_REDIRECT
         | StatusCode::PERMANENT_REDIRECT => true,
-        // It shows something else instead of doing what was asked.
+        // A 303 points to another resource to GET; it does not repeat the original method.
         StatusCode::SEE_OTHER => method == Method::GET,
         _ => false,
     };
@@ -33,14 +34,14 @@ pub(super) fn next(
     let node = shown(base);
     match answer.url().join(&location) {
         Ok(mut next) if next.origin() == base.origin() => {
-            // Those that were typed count. Refused only where there is no host.
+            // Use the credentials that the user gave. These setters fail only for URLs without a host.
             let _ = next.set_username(base.username());
             let _ = next.set_password(base.password());
             Ok(Some(next))
         }
         Ok(elsewhere) => Err(CliError::Failed(format!(
-            "{node} redirects to {}, which is another server; the redirect was not followed. To ask that \
-             server, name it with --server",
+            "{node} redirects to {}, which is another server; the redirect was not followed. To use that server, \
+             pass it to --server",
             shown(&elsewhere)
         ))),
         Err(_) => {

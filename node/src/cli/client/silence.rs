@@ -1,25 +1,24 @@
-//! Why a node does not answer, in words that help.
+//! Helpers for connection error messages.
 
 use reqwest::Url;
 
-/// What to do about a certificate that is not believed.
+/// Returns a remedy if `cause` is a certificate verification error.
 pub(super) fn disbelief(cause: &str) -> Option<&'static str> {
     match cause {
         _ if !cause.contains("certificate") => None,
         _ if cause.contains("not valid for name") => {
-            Some("ask the node by a name or an address that its certificate has")
+            Some("connect with a host name or IP address that is in the node's certificate")
         }
         _ => Some(
-            "name the authority of the node's certificate with --ca-file, such as ca.pem of `bellwether certs`",
+            "pass the CA of the node's certificate to --ca-file, such as ca.pem from `bellwether certs`",
         ),
     }
 }
 
-/// An address without the user and the password that may be in it: what is printed is copied, and
-/// kept in logs.
+/// Removes the user name and password from a URL, because output gets copied and logged.
 pub(super) fn shown(url: &Url) -> Url {
     let mut shown = url.clone();
-    // Refused only where there is no host.
+    // These setters fail only for URLs without a host.
     let _ = shown.set_username("").and_then(|()| shown.set_password(None));
     shown
 }

@@ -1,4 +1,4 @@
-//! Answers that are taken piece by piece, as long as that takes.
+//! Streaming responses, which have no overall timeout.
 
 use reqwest::{Method, RequestBuilder, Response};
 
@@ -6,10 +6,11 @@ use super::{Client, Query, WATCH};
 use crate::cli::error::CliError;
 
 impl Client {
-    /// Opens the stream of changes.
+    /// Opens the watch stream.
     ///
     /// # Errors
-    /// As [`CliError`] says.
+    ///
+    /// See [`CliError`].
     pub(crate) async fn watch(
         &self,
         query: &Query,
@@ -26,10 +27,11 @@ impl Client {
         self.opened(self.follow(&self.http, &Method::GET, url, complete).await?).await
     }
 
-    /// A GET whose answer is taken piece by piece, as long as that takes.
+    /// Sends a GET and returns the response for streaming.
     ///
     /// # Errors
-    /// As [`CliError`] says.
+    ///
+    /// See [`CliError`].
     pub(crate) async fn open(&self, path: &[&str], query: &Query) -> Result<Response, CliError> {
         let url = self.url(path, &[], query);
         self.opened(self.follow(&self.http, &Method::GET, url, |request| request).await?).await
@@ -39,7 +41,7 @@ impl Client {
         if response.status().is_success() {
             return Ok(response);
         }
-        let other = || CliError::Failed("the node did not answer with a stream".to_owned());
+        let other = || CliError::Failed("the node did not return a stream".to_owned());
         Err(self.read(response).await.err().unwrap_or_else(other))
     }
 }
