@@ -1,4 +1,4 @@
-//! `bellwether cluster`: founds a cluster, shows its nodes and shards, and moves nodes out.
+//! `bellwether cluster`: bootstraps a cluster, shows its nodes and shards, and drains or removes nodes.
 
 mod drain;
 mod init;
@@ -17,77 +17,54 @@ use super::{
     rows::decode,
 };
 
-/// Where the cluster is asked for.
+/// The API path of the cluster.
 pub(super) const CLUSTER: [&str; 3] = ["api", "v1", "cluster"];
-/// And its nodes.
+/// The API path of the cluster's nodes.
 const NODES: [&str; 4] = ["api", "v1", "cluster", "nodes"];
 
 /// `bellwether cluster`.
 #[derive(Debug, Subcommand)]
 pub(crate) enum ClusterCommand {
-    /// Show nodes, shards and what is being moved
-    #[command(after_help = "Examples:\n  \
-        bellwether cluster status\n  \
-        bellwether cluster status -w                 after every change, until interrupted\n  \
-        bellwether cluster status -o json | jq '.nodes[] | select(.error)'\n\n\
-        Exits 1 if a node does not answer or a shard has no leader.")]
+    /// Show nodes, shards and replica moves in progress
+    #[command(after_help = "Examples:\n  bellwether cluster status\n  bellwether cluster status -w                 print again after every change, until interrupted\n  bellwether cluster status -o json | jq '.nodes[] | select(.error)'\n\nExits 1 if a node is unreachable or a shard has no leader.")]
     Status(StatusArgs),
-    /// Found a cluster, once, with the node that is asked as its first member
-    #[command(after_help = "Examples:\n  \
-        bellwether cluster init\n  \
-        bellwether --server http://127.0.0.1:7430 cluster init          node n2 of `make cluster`\n  \
-        bellwether --server unix:data cluster init --admin ann          with `auth:`; data is the node's data_dir\n\n\
-        The other nodes join by themselves: their `peers` name a node of the cluster, and its\n\
-        authority has signed their certificates (see `bellwether certs --help`).")]
+    /// Create a cluster, with the node at --server as its first member; run this once
+    #[command(after_help = "Examples:\n  bellwether cluster init\n  bellwether --server http://127.0.0.1:7430 cluster init          node n2 of `make cluster`\n  bellwether --server unix:data cluster init --admin ann          with `auth:`; data is the node's data_dir\n\nThe other nodes join automatically if their `peers` include a member of the cluster and the\ncluster's CA signed their certificates (see `bellwether certs --help`).")]
     Init(init::InitArgs),
-    /// Wait until the node has joined a cluster, and show what it waits for
+    /// Wait until the node has joined a cluster, and show what is blocking it
     #[command(after_help = "Example:\n  bellwether --server http://127.0.0.1:7430 cluster join")]
     Join,
     /// Transfer a node's leadership and replicas to other nodes, and show the progress
-    #[command(after_help = "Examples:\n  \
-        bellwether cluster drain n3                  returns when n3 leads and votes nowhere any more\n  \
-        bellwether cluster drain n3 --resume         let it take part again")]
+    #[command(after_help = "Examples:\n  bellwether cluster drain n3                  returns once n3 is neither a leader nor a voter\n  bellwether cluster drain n3 --resume         return n3 to service")]
     Drain {
-        /// The node, by its name, or else by its id
+        /// Node name or ID
         #[arg(value_name = "NODE")]
         node: String,
-        /// Stop draining the node, and let it take part again
+        /// Stop draining the node and return it to service
         #[arg(long)]
         resume: bool,
     },
-    /// Wait until a node may be away for a restart: one at a time, while all others are up and level
-    #[command(after_help = "Examples:\n  \
-        bellwether cluster turn n3 --wait 10m && ssh n3 systemctl restart bellwether\n  \
-        bellwether --server unix:data cluster turn   the node whose data_dir is data, before it is stopped\n  \
-        bellwether cluster turn n3 --release         it is not restarted after all\n\n\
-        The turn ends once the node is back and level, or if it does not stop within 2 minutes. It is\n\
-        not waited for if the cluster has no majority: restarts may be what it needs.")]
+    /// Wait until it is safe to restart a node: all others are up and caught up, and none is restarting
+    #[command(after_help = "Examples:\n  bellwether cluster turn n3 --wait 10m && ssh n3 systemctl restart bellwether\n  bellwether --server unix:data cluster turn   for the local node with data_dir data, before stopping it\n  bellwether cluster turn n3 --release         cancel the restart\n\nThe command takes a cluster-wide restart lock. The lock is released once the node is back and\ncaught up, or if it does not stop within 2 minutes. Without a quorum the command does not wait,\nbecause a restart may be the fix.")]
     Turn(turn::TurnArgs),
-    /// Take a node that has lost its disk out of the cluster, and let its successor in
-    #[command(after_help = "Example:\n  bellwether cluster replace n3\n\n\
-        Then start n3 with its certificate and an empty data_dir: it joins as a new node. This is\n\
-        refused while the former n3 answers, and if a group would lose its quorum.")]
+    /// Remove a node that has lost its disk, and allow its replacement to join
+    #[command(after_help = "Example:\n  bellwether cluster replace n3\n\nThen start n3 with its certificate and an empty data_dir: it joins as a new node. The command\nfails while the old n3 is reachable, or if a Raft group would lose its quorum.")]
     Replace {
-        /// The node, by its name, or else by its id
+        /// Node name or ID
         #[arg(value_name = "NODE")]
         node: String,
     },
-    /// Take a node out of the cluster for good; its id is never used again
-    #[command(after_help = "Example:\n  bellwether cluster remove n3\n\n\
-        Drain the node first if it still runs. The removal is refused if a group would lose its\n\
-        quorum. The cluster no longer accepts the node's certificate. If the node has lost its disk\n\
-        and is to come back, use `cluster replace`.")]
+    /// Remove a node from the cluster permanently; its ID is never reused
+    #[command(after_help = "Example:\n  bellwether cluster remove n3\n\nDrain the node first if it is still running. The command fails if a Raft group would lose its\nquorum. The cluster no longer accepts the node's certificate. To bring back a node that has\nlost its disk, use `cluster replace` instead.")]
     Remove {
-        /// The node, by its name, or else by its id
+        /// Node name or ID
         #[arg(value_name = "NODE")]
         node: String,
     },
-    /// Allow a node that was removed to join again, as a new one
-    #[command(after_help = "Example:\n  bellwether cluster allow n3\n\n\
-        The cluster does not accept the certificate of a removed node, whatever data_dir, id or name\n\
-        it has. This command allows the next node with that name or certificate to join, once.")]
+    /// Allow a removed node to join again as a new node
+    #[command(after_help = "Example:\n  bellwether cluster allow n3\n\nThe cluster rejects the certificate of a removed node, regardless of its data_dir, ID or name.\nThis command allows the next node with that name or certificate to join, once.")]
     Allow {
-        /// The node, by its former name, or else by its id
+        /// Former node name or ID
         #[arg(value_name = "NODE")]
         node: String,
     },
@@ -96,12 +73,12 @@ pub(crate) enum ClusterCommand {
 /// `bellwether cluster status`.
 #[derive(Debug, Clone, Args)]
 pub(crate) struct StatusArgs {
-    /// Show it again whenever it has changed, until interrupted
+    /// Print the status again on every change, until interrupted
     #[arg(short, long)]
     watch: bool,
 }
 
-/// Does it.
+/// Runs a `cluster` subcommand.
 pub(super) async fn run(
     command: &ClusterCommand,
     client: &Client,
@@ -115,22 +92,22 @@ pub(super) async fn run(
         ClusterCommand::Drain { node, resume: false } => drain::run(node, client).await,
         ClusterCommand::Drain { node, resume: true } => {
             client.post(&NODES, &[node, "resume"], &Query::new()).await?;
-            note(&format!("{node} takes part again"));
+            note(&format!("{node} is back in service"));
             Ok(Verdict::Good)
         }
         ClusterCommand::Turn(args) => turn::run(args, client).await,
         ClusterCommand::Replace { node } => {
             client.post(&NODES, &[node, "replace"], &Query::new()).await?;
             note(&format!(
-                "{node} is replaced by the next one with its certificate: start it with an empty data_dir"
+                "{node} will be replaced by the next node that joins with its certificate: start it with an empty data_dir"
             ));
             Ok(Verdict::Good)
         }
         ClusterCommand::Remove { node } => {
             client.write(&NODES, node, None).await?;
             note(&format!(
-                "{node} is removed; its replicas go to others, see `bellwether cluster status`; to have it back as a \
-                 new node: bellwether cluster allow {node}"
+                "{node} is removed; its replicas are moving to other nodes, see `bellwether cluster status`; to \
+                 let it join as a new node: bellwether cluster allow {node}"
             ));
             Ok(Verdict::Good)
         }
@@ -142,7 +119,7 @@ pub(super) async fn run(
     }
 }
 
-/// The cluster, as the asked node shows it.
+/// Fetches the node's view of the cluster, decoded and as JSON.
 async fn ask(client: &Client) -> Result<(ClusterView, Value), CliError> {
     let json = client.get(&CLUSTER, &[], &Query::new()).await?.body;
     Ok((decode(&json)?, json))

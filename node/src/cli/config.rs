@@ -1,4 +1,4 @@
-//! `bellwether config`, and what other commands need of the node's configuration.
+//! `bellwether config`, and helpers for other commands that need the node's configuration.
 
 mod apply;
 mod args;
@@ -31,23 +31,22 @@ pub(super) use init::run as init;
 
 const PATH: [&str; 3] = ["api", "v1", "config"];
 
-/// So many ids of each kind of change are shown to people.
+/// The maximum number of ids shown for each kind of change.
 const SHOWN: usize = 20;
 
 const NONE_STORED: &str =
-    "nothing is configured for the whole cluster yet: `bellwether config apply FILE` does";
+    "no cluster configuration has been applied yet; apply one with `bellwether config apply FILE`";
 
-/// As in a cluster of several nodes.
+/// Returns true if no configuration is stored yet, as in a new multi-node cluster.
 fn is_stored_nowhere(config: &ConfigView) -> bool {
     config.version == 0
 }
 
-/// Shows the version in force, over all and in every shard. Exits 1 where a shard lags, and where a newer file was
-/// refused.
+/// Shows the active version, overall and per shard. Exits 1 if a shard lags or a newer file was rejected.
 pub(super) async fn status(client: &Client, output: &Output) -> Result<Verdict, CliError> {
     let mut json = client.get(&PATH, &[], &Query::new()).await?.body;
     if let Value::Object(map) = &mut json {
-        // The document is long and not the status; `config diff` looks into it.
+        // The document is large and not part of the status; `config diff` compares it.
         map.remove("document");
     }
     let config: ConfigView = decode(&json)?;
@@ -68,7 +67,7 @@ fn status_page(output: &Output, config: &ConfigView, lagging: usize) -> String {
     let by = match config.applied_by.as_deref() {
         Some("") => "to the whole cluster".to_owned(),
         Some(by) => format!("by {}", dash(by)),
-        None => "by nobody: it is a node's file".to_owned(),
+        None => "from a node's configuration file".to_owned(),
     };
     let file = if config.file.is_empty() { "the embedded quick start" } else { &config.file };
     let loaded = config.loaded_at.map(|at| format!("{} ago, at {at}", age(at, now())));
@@ -79,7 +78,7 @@ fn status_page(output: &Output, config: &ConfigView, lagging: usize) -> String {
         ("File", dash(file)),
         ("Applied", by),
         ("Loaded", or_dash(loaded)),
-        ("Shards", format!("{} of {} have it", shards.len() - lagging, shards.len())),
+        ("Shards", format!("{} of {} up to date", shards.len() - lagging, shards.len())),
     ];
     let mut page: String =
         lines.iter().map(|(name, value)| format!("{name:10}{value}\n")).collect();
@@ -97,15 +96,15 @@ fn status_page(output: &Output, config: &ConfigView, lagging: usize) -> String {
     page
 }
 
-/// Why the last load was refused, a line for each problem.
+/// Formats the errors of the last rejected reload, one per line.
 fn refusal(last: &ConfigRefusal) -> String {
     let age = age(last.at, now());
     let lines: String =
         last.problems.iter().take(SHOWN).map(|problem| format!("  {}\n", dash(problem))).collect();
-    format!("Refused   a newer file, {age} ago; the configuration above stays in force:\n{lines}")
+    format!("Rejected  a newer file, {age} ago; the configuration above remains active:\n{lines}")
 }
 
-/// What the last load has changed, a line for each kind of change that there was.
+/// Formats the added, changed and removed ids, one line for each non-empty group.
 fn changes(added: &ResourceIds, changed: &ResourceIds, removed: &ResourceIds) -> String {
     let line = |(name, ids): (&str, &ResourceIds)| {
         let shown = first_ids(ids);
@@ -121,7 +120,7 @@ fn first_ids(ids: &ResourceIds) -> Vec<&str> {
     ids.first().iter().take(SHOWN).map(model::ResourceId::as_str).collect()
 }
 
-/// Compares a file with what the node runs by. Exits 1 where they differ.
+/// Compares a file with the active configuration. Exits 1 if they differ.
 pub(super) async fn diff(
     file: Option<PathBuf>,
     client: &Client,
@@ -131,23 +130,23 @@ pub(super) async fn diff(
     let is_of_the_cluster = is_stored_nowhere(&config) || config.applied_by.is_some();
     let running = Some(&config.file).filter(|file| !file.is_empty() && !is_of_the_cluster);
     let file = file.or_else(|| running.map(PathBuf::from)).ok_or_else(|| {
-        CliError::Failed("name a file to compare with the configuration in force".into())
+        CliError::Failed("specify a file to compare with the active configuration".into())
     })?;
     let local = if is_of_the_cluster { draft(&file)? } else { load(&file, &config)? };
     let (mut node, mut own) = (config.document, local.document.clone());
     [&mut node, &mut own].into_iter().for_each(|document| hide_configuration(document, KINDS));
     let differences = diff::compare(&node, &own);
-    // What is not shown cannot be compared; the digests are those of all there is.
+    // Redacted values cannot be compared, but the digests cover them.
     let may_differ =
         differences.is_empty() && own != local.document && config.digest != local.digest;
     let value = json!({"file": file.display().to_string(), "version": config.version, "differences": differences});
     if may_differ {
         note(&format!(
-            "{} may differ from the configuration in force in values that are not shown: `secrets`, and `{HIDDEN}`",
+            "{} may differ from the active configuration in redacted values: `secrets` and `{HIDDEN}`",
             file.display()
         ));
     } else if differences.is_empty() {
-        note(&format!("{} is the configuration in force", file.display()));
+        note(&format!("{} matches the active configuration", file.display()));
     }
     let names = |_: &Value| differences.iter().map(|difference| difference.path.clone()).collect();
     output.show(&value, names, |output| {
@@ -156,13 +155,13 @@ pub(super) async fn diff(
     Ok(if differences.is_empty() && !may_differ { Verdict::Good } else { Verdict::Bad })
 }
 
-/// A file as it is compared.
+/// A local file, normalised for comparison.
 struct Local {
     document: Value,
     digest: String,
 }
 
-/// What `config apply` would make of it.
+/// Loads a file as `config apply` would.
 fn draft(file: &Path) -> Result<Local, CliError> {
     let draft = Draft::read(&[file.to_owned()], apply::standard_input);
     let (document, digest) =
@@ -174,7 +173,7 @@ fn unsound(file: &Path, why: &Invalid) -> CliError {
     CliError::Failed(format!("{} is not valid:\n{why}", file.display()).trim_end().to_owned())
 }
 
-/// With what the node has from its environment and its command line, and without this shell's environment.
+/// Loads a file with the node's environment and flag overrides, ignoring this shell's environment.
 fn load(file: &Path, running: &ConfigView) -> Result<Local, CliError> {
     let environment = as_environment(&running.overridden, &running.document);
     let origins = Origins { file: Some(file.to_owned()), environment, ..Origins::default() };
@@ -183,34 +182,35 @@ fn load(file: &Path, running: &ConfigView) -> Result<Local, CliError> {
     Ok(Local { document, digest })
 }
 
-/// The files of the node's file sink, rotated ones included.
+/// Returns the files of the node's file sink, including rotated ones.
 pub(super) async fn event_files(client: &Client) -> Result<Vec<PathBuf>, CliError> {
     let config: ConfigView = decode(&client.get(&PATH, &[], &Query::new()).await?.body)?;
     if is_stored_nowhere(&config) {
         return Err(CliError::Failed(
-            "the node is one of several, each of which writes its own file; name the files: \
-             bellwether events verify n1/events*.jsonl n2/events*.jsonl"
+            "each node of a multi-node cluster writes its own file; specify the files: bellwether events verify \
+             n1/events*.jsonl n2/events*.jsonl"
                 .to_owned(),
         ));
     }
     let sinks = items(&config.document["sinks"]);
     let written = sinks.iter().find_map(|sink| sink["file"]["path"].as_str()).ok_or_else(|| {
-        CliError::Failed("the node has no file sink; name the files to verify".to_owned())
+        CliError::Failed("the node has no file sink; specify the files to verify".to_owned())
     })?;
-    // Paths in a configuration file start at its directory.
+    // Paths in a configuration file are relative to its directory.
     let base = Path::new(&config.file).parent();
     let path = base.unwrap_or(Path::new("")).join(expanded(written));
     let files = with_rotated(&path);
     if files.is_empty() {
         let path = path.display();
         return Err(CliError::Failed(format!(
-            "the node writes its events to {path}, which does not exist here; run this where the node was started, or name the files"
+            "the node writes its events to {path}, which does not exist here; run this where the node was \
+             started, or specify the files"
         )));
     }
     Ok(files)
 }
 
-/// The files that were rotated away, and the one that is written to.
+/// Returns the rotated files, followed by the active file.
 fn with_rotated(path: &Path) -> Vec<PathBuf> {
     let rotated = Rotated::beside(path).unwrap_or_default();
     let own = path.exists().then(|| path.to_owned());

@@ -1,4 +1,4 @@
-//! `bellwether cluster drain`: asks for it, and follows it to its end.
+//! `bellwether cluster drain`: starts a drain and reports its progress until it ends.
 
 use std::{
     collections::BTreeSet,
@@ -17,25 +17,25 @@ use crate::cli::{
 };
 
 const LOOK: Duration = Duration::from_millis(500);
-/// Nothing more is to be expected where nothing has moved for so long.
+/// The command gives up after this long without progress.
 const STANDSTILL: Duration = Duration::from_secs(10);
-/// The same while a replica or a lead is being moved, which may take that long.
+/// The stall timeout while a replica or leadership is being moved, which can take this long.
 const STEP: Duration = Duration::from_secs(120);
-/// How the cluster says that a new replica lacks entries; it gets them, however long that takes.
+/// Marks a move that waits for a new replica to catch up. Such a move has no timeout.
 const LATE: &str = " is not level yet";
 
-/// How far it is.
+/// The progress of a drain.
 #[derive(Debug)]
 struct Progress {
     leads: u64,
     votes: u64,
-    /// Whether anything is being moved.
+    /// True if a move is in progress.
     moving: bool,
-    /// What cannot be done now, each reason once.
+    /// The distinct reasons why moves are blocked.
     blocked: BTreeSet<String>,
 }
 
-/// What was seen last, and since when the node has given nothing away.
+/// The last observed counts of led and voting groups, and the time of the last progress.
 struct Pace {
     seen: Option<(u64, u64)>,
     since: Instant,
@@ -63,7 +63,7 @@ pub(super) async fn run(node: &str, client: &Client) -> Result<Verdict, CliError
 }
 
 impl Pace {
-    /// Says whether there is news.
+    /// Records the progress, and returns true if the counts changed.
     fn see(&mut self, progress: &Progress, now: Instant) -> bool {
         let seen = Some((progress.leads, progress.votes));
         let is_news = self.seen != seen;
@@ -74,14 +74,14 @@ impl Pace {
         is_news
     }
 
-    /// What cannot be done now often can be a moment later.
+    /// Returns true after the timeout. A blocked move often becomes possible a moment later.
     fn stands_still(&self, progress: &Progress, now: Instant) -> bool {
         now.duration_since(self.since) > if progress.moving { STEP } else { STANDSTILL }
     }
 }
 
 impl Progress {
-    /// What the node keeps, and why.
+    /// Describes the roles that the node still has, and why.
     fn rest(&self, node: &str) -> String {
         let leads = match self.leads {
             0 => "nothing".to_owned(),
@@ -91,13 +91,13 @@ impl Progress {
             true => "see `bellwether cluster status`".to_owned(),
             false => self.blocked.iter().map(String::as_str).collect::<Vec<_>>().join("; "),
         };
-        format!("{node} leads {leads} and votes in {}, and nothing moves: {why}", self.votes)
+        format!("{node} leads {leads} and votes in {}, and the drain has stalled: {why}", self.votes)
     }
 }
 
 fn progress(cluster: &ClusterView, node: &str) -> Progress {
     let nodes = || cluster.nodes.iter();
-    // As the node finds it: a name may be a number.
+    // Match by name first, as the node does, because a name may be a number.
     let named =
         nodes().find(|known| known.standing != "removed" && known.name.eq_ignore_ascii_case(node));
     let by_id = || nodes().find(|known| node.parse() == Ok(known.node_id.0));
@@ -129,7 +129,7 @@ mod tests {
         progress(&fixture(&cluster), "N3")
     }
 
-    /// For how many seconds the same is looked at.
+    /// Returns the number of seconds until unchanged progress counts as stalled.
     fn patience(progress: &Progress) -> Option<u64> {
         let began = Instant::now();
         let mut pace = Pace { seen: None, since: began };
@@ -145,7 +145,7 @@ mod tests {
         let leads = seen(3, &[]);
         assert_eq!((leads.leads, leads.votes, patience(&leads)), (2, 2, Some(11)));
         let told = leads.rest("n3");
-        assert!(told.starts_with("n3 leads 2 groups and votes in 2, and nothing moves"), "{told}");
+        assert!(told.starts_with("n3 leads 2 groups and votes in 2, and the drain has stalled"), "{told}");
         let full = seen(1, &["meta: blocked: no node to take it", "shard 0: blocked: other"]);
         assert_eq!(patience(&full), Some(11));
         let told = full.rest("n3");

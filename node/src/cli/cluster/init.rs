@@ -1,4 +1,4 @@
-//! `bellwether cluster init`: founds a cluster, and makes the first token, if it is asked to.
+//! `bellwether cluster init`: bootstraps a cluster and optionally creates the first token.
 
 use std::time::{Duration, Instant};
 
@@ -17,17 +17,17 @@ use crate::cli::{
     token::TOKENS,
 };
 
-/// How long a node may take from the founding until it answers for the cluster.
+/// The time that a node may take after bootstrap to start serving the API.
 const PATIENCE: Duration = Duration::from_secs(60);
 const LOOK: Duration = Duration::from_millis(200);
 
 /// `bellwether cluster init`.
 #[derive(Debug, Clone, Args)]
 pub(crate) struct InitArgs {
-    /// Found it although configured peers do not answer, which may know of another cluster
+    /// Create the cluster even if configured peers are unreachable; they may already belong to another cluster
     #[arg(long)]
     alone: bool,
-    /// Make a token with all rights for this person, too, and print it: the first one, where the nodes have `auth:`
+    /// Also create and print an admin token with this name; use it to get the first token when `auth:` is set
     #[arg(long, value_name = "NAME")]
     admin: Option<String>,
 }
@@ -46,22 +46,22 @@ pub(super) async fn run(
         admin = Some((name.as_str(), token));
     }
     output.show(&json, |_| vec![founded.name.clone()], |_| described(&founded, admin))?;
-    note("the other nodes join by themselves; see `bellwether cluster status`");
+    note("the other nodes will join automatically; see `bellwether cluster status`");
     Ok(Verdict::Good)
 }
 
 fn described(founded: &Founded, admin: Option<(&str, String)>) -> String {
     let (name, node, shards) = (dash(&founded.name), dash(&founded.node), founded.shards);
     let mut text =
-        format!("cluster {name} is founded with {shards} shards; {node} is its first node\n");
+        format!("cluster {name} is created with {shards} shards; {node} is its first node\n");
     if let Some((admin, token)) = admin {
         let token = dash(&token);
-        text += &format!("the token of {admin}, an admin, which is shown this once:\n{token}\n");
+        text += &format!("admin token for {admin} (copy it now: it cannot be displayed again):\n{token}\n");
     }
     text
 }
 
-/// The node has to begin its work first.
+/// Creates the admin token, retrying until the node has finished starting.
 async fn first_token(name: &str, client: &Client) -> Result<String, CliError> {
     let (began, body) = (Instant::now(), json!({"name": name, "role": "admin"}));
     loop {
@@ -75,8 +75,7 @@ async fn first_token(name: &str, client: &Client) -> Result<String, CliError> {
         };
         if !is_early || began.elapsed() > PATIENCE {
             return Err(CliError::Failed(format!(
-                "the cluster is founded, but there is no token yet: {error}\n\
-                 make it with `bellwether token create --role admin NAME`"
+                "the cluster was created, but the token was not: {error}\ncreate it with `bellwether token create --role admin NAME`"
             )));
         }
         sleep(LOOK).await;
@@ -92,7 +91,7 @@ mod tests {
     fn people_read_what_was_founded_and_the_token_if_there_is_one() {
         let founded = fixture(&json!({"name": "home", "node": "n1", "shards": 16}));
         let text = described(&founded, None);
-        assert_eq!(text, "cluster home is founded with 16 shards; n1 is its first node\n");
+        assert_eq!(text, "cluster home is created with 16 shards; n1 is its first node\n");
         assert!(described(&founded, Some(("ann", "bw_a_b".to_owned()))).ends_with(":\nbw_a_b\n"));
     }
 }

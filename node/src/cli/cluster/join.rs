@@ -1,4 +1,4 @@
-//! `bellwether cluster join`: waits until the asked node is a member.
+//! `bellwether cluster join`: waits until the node is a member of a cluster.
 
 use std::time::Duration;
 
@@ -21,13 +21,13 @@ pub(super) async fn wait(client: &Client) -> Result<Verdict, CliError> {
         match ask(client).await {
             Ok((cluster, _)) => {
                 let (node, name) = (cluster.node_id, dash(&cluster.name));
-                note(&format!("it is node {node} of cluster {name}"));
+                note(&format!("joined as node {node} of cluster {name}"));
                 return Ok(Verdict::Good);
             }
             Err(CliError::Refused(refusal))
                 if refusal.status == StatusCode::SERVICE_UNAVAILABLE =>
             {
-                // What follows, when to ask again and the request's id, changes each time.
+                // The later lines (retry delay and request id) change on every request.
                 let why = refusal.detail.lines().next().unwrap_or_default();
                 if why != told {
                     note(why);

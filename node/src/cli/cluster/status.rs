@@ -17,10 +17,10 @@ use crate::cli::{
     text::{grouped, now},
 };
 
-/// Between two looks.
+/// The polling interval of `--watch`.
 const LOOK: Duration = Duration::from_secs(1);
 
-/// Shows it once.
+/// Prints the status once.
 pub(super) async fn show(client: &Client, output: &Output) -> Result<Verdict, CliError> {
     let (cluster, json) = ask(client).await?;
     output.show(
@@ -31,7 +31,7 @@ pub(super) async fn show(client: &Client, output: &Output) -> Result<Verdict, Cl
     Ok(if is_well(&cluster) { Verdict::Good } else { Verdict::Bad })
 }
 
-/// Shows it whenever what people look at has changed.
+/// Prints the status whenever its text form changes.
 pub(super) async fn watch(client: &Client, output: &Output) -> Result<Verdict, CliError> {
     let mut shown = String::new();
     loop {
@@ -57,7 +57,7 @@ pub(super) async fn watch(client: &Client, output: &Output) -> Result<Verdict, C
     }
 }
 
-/// Whether every node answers and every shard has a leader.
+/// Returns true if every node is reachable and every group has a leader.
 fn is_well(cluster: &ClusterView) -> bool {
     let answers = cluster.nodes.iter().all(|node| node.error.is_none());
     let led = cluster.shards.iter().all(|shard| shard.group.leader.is_some());
@@ -80,13 +80,13 @@ fn human(cluster: &ClusterView, output: &Output) -> String {
     told
 }
 
-/// Who may be away for a restart, and who waits for that.
+/// Formats the holder of the restart lock and the nodes that wait for it.
 fn turns(cluster: &ClusterView) -> String {
     let turns = &cluster.turns;
     let mut told = String::new();
     if let Some(node) = turns.node_id {
         let since = or_dash(turns.since.as_ref());
-        told += &format!("\n{} may be restarted since {since}\n", name_of(cluster, node));
+        told += &format!("\n{} holds the restart lock since {since}\n", name_of(cluster, node));
     }
     let waiting = list(cluster, &turns.waiting);
     if waiting != "-" {
@@ -95,7 +95,7 @@ fn turns(cluster: &ClusterView) -> String {
     told
 }
 
-/// What is being done to replicas, and to those of which groups: of many, it is often the same.
+/// Groups the replica moves by description, because many Raft groups often have the same move.
 fn moves(cluster: &ClusterView) -> Vec<(Vec<String>, String)> {
     let mut told: Vec<(Vec<String>, String)> = Vec::new();
     for line in cluster.moves.iter().map(|line| dash(line)) {
@@ -108,7 +108,7 @@ fn moves(cluster: &ClusterView) -> Vec<(Vec<String>, String)> {
     told
 }
 
-/// `meta`, `shard 3`, or `meta, shards 0,2`.
+/// Formats group names as `meta`, `shard 3` or `meta, shards 0,2`.
 fn together(groups: &[String]) -> String {
     let numbers: Vec<&str> = groups.iter().filter_map(|name| name.strip_prefix("shard ")).collect();
     let shards = match numbers.len() {
@@ -165,7 +165,7 @@ fn disk(node: &ClusterNodeView) -> String {
     or_dash(node.disk_free.map(|free| size(free) + full))
 }
 
-/// `meta` and the shards; those alike in everything but their number share a line.
+/// Builds the table of `meta` and the shards. Shards with the same leader, members and term share a row.
 fn shards(cluster: &ClusterView) -> TableView {
     let mut table =
         TableView::new(&["SHARDS", "LEADER", "VOTERS", "LEARNERS", "TERM", "RESOURCES"]);
@@ -176,7 +176,7 @@ fn shards(cluster: &ClusterView) -> TableView {
     for (name, group, resources) in meta.chain(shards) {
         let voters = list(cluster, &group.voters);
         let changing = if group.changing { " (changing)" } else { "" };
-        let leader = group.leader.map_or_else(|| "nobody".to_owned(), |id| name_of(cluster, id));
+        let leader = group.leader.map_or_else(|| "none".to_owned(), |id| name_of(cluster, id));
         let told =
             [leader, voters + changing, list(cluster, &group.learners), group.term.to_string()];
         match rows.iter_mut().find(|(names, known, _)| *known == told && names[0] != "meta") {
@@ -239,9 +239,9 @@ mod tests {
         has("2     n2    away");
         has("meta    n1      n1 n2   -         4     -\n");
         has("0,2     n1      n1 n2   -         4     20\n");
-        has("1       nobody  n1 n2   -         4     10\n");
+        has("1       none    n1 n2   -         4     10\n");
         has("Moving:\n  shard 1: add a learner\n  meta, shards 0,2: blocked: full\n");
-        has("\nn2 may be restarted since 2026-01-01T00:00:00Z\n\nWaiting to be restarted: n1\n");
+        has("\nn2 holds the restart lock since 2026-01-01T00:00:00Z\n\nWaiting to be restarted: n1\n");
     }
 
     #[test]

@@ -1,4 +1,4 @@
-//! `bellwether cluster turn`: waits until a node may be away for a restart.
+//! `bellwether cluster turn`: waits for the restart lock, which means that a node is safe to restart.
 
 use std::time::{Duration, Instant};
 
@@ -15,19 +15,19 @@ use crate::cli::{
     rows::decode,
 };
 
-/// Between two looks; each keeps the node's place in the queue.
+/// The polling interval. Each request renews the node's position in the queue.
 const LOOK: Duration = Duration::from_secs(1);
 
 /// `bellwether cluster turn`.
 #[derive(Debug, Clone, Args)]
 pub(crate) struct TurnArgs {
-    /// The node, by its name, or else by its id; the one that is asked if absent
+    /// Node name or ID [default: the node at --server]
     #[arg(value_name = "NODE")]
     node: Option<String>,
-    /// Wait no longer than this, and exit 1 then
+    /// Exit 1 if the restart is not safe within this duration
     #[arg(long, value_name = "DURATION")]
     wait: Option<Millis>,
-    /// Give the turn back: the node is not stopped after all
+    /// Release the restart lock without restarting the node
     #[arg(long, conflicts_with = "wait")]
     release: bool,
 }
@@ -39,7 +39,7 @@ pub(super) async fn run(args: &TurnArgs, client: &Client) -> Result<Verdict, Cli
     };
     if args.release {
         client.delete(&NODES, &[&node, "turn"]).await?;
-        note(&format!("{node} has no turn, and waits for none"));
+        note(&format!("{node} no longer holds or waits for the restart lock"));
         return Ok(Verdict::Good);
     }
     let (began, mut told) = (Instant::now(), String::new());
@@ -51,22 +51,22 @@ pub(super) async fn run(args: &TurnArgs, client: &Client) -> Result<Verdict, Cli
             return Ok(Verdict::Good);
         }
         if reason != told {
-            note(&format!("{node} waits for its turn: {reason}"));
+            note(&format!("{node} is waiting for the restart lock: {reason}"));
             told.clone_from(&reason);
         }
         if let Some(most) =
             args.wait.filter(|most| began.elapsed() >= Duration::from_millis(most.0))
         {
-            // It is to keep no other waiting.
+            // Leave the queue, so that other nodes are not blocked.
             client.delete(&NODES, &[&node, "turn"]).await?;
-            note(&format!("{node} has no turn after {most}: {reason}"));
+            note(&format!("{node} did not get the restart lock within {most}: {reason}"));
             return Ok(Verdict::Bad);
         }
         sleep(LOOK).await;
     }
 }
 
-/// The name of the node that has answered; its id if it has none yet.
+/// Returns the name of the responding node, or its id if it has no name yet.
 fn own_name(cluster: &ClusterView) -> String {
     let own = cluster.nodes.iter().find(|node| node.node_id == cluster.node_id);
     let name = own.map(|node| node.name.clone()).filter(|name| !name.is_empty());

@@ -1,4 +1,4 @@
-//! `bellwether config apply`, `history` and `rollback`: one configuration for the whole cluster.
+//! `bellwether config apply`, `history` and `rollback`, which manage the cluster configuration.
 
 use std::io::Read;
 
@@ -23,10 +23,10 @@ use crate::{
     config::Draft,
 };
 
-/// The longest standard input, in bytes: the longest configuration.
+/// The maximum size of standard input, in bytes. It equals the size limit of a configuration.
 const LONGEST: u64 = 64 << 20;
 
-/// Applies files.
+/// Applies the files as the cluster configuration.
 pub(crate) async fn apply(
     args: &ApplyArgs,
     client: &Client,
@@ -41,7 +41,7 @@ pub(crate) async fn apply(
     query.push(("file", names));
     let answer = client.apply(Method::PUT, (&PATH, &[]), &query, draft.document()).await.map_err(
         |error| match error {
-            // The node has no lines.
+            // The node reports JSON pointers; map them to files and lines.
             CliError::Refused(refusal)
                 if refusal.faults.iter().any(|fault| !fault.pointer.starts_with('?')) =>
             {
@@ -68,7 +68,7 @@ fn as_query(how: HowToApply) -> Query {
     flags.chain(if_version.map(|version| ("if_version", version.to_string()))).collect()
 }
 
-/// What has changed, or would.
+/// Prints the changes that were applied, or that a dry run would apply.
 fn told(json: &Value, output: &Output) -> Result<Verdict, CliError> {
     let AppliedView { version, dry_run, added, changed, removed, unchanged, skipped } =
         decode(json)?;
@@ -79,17 +79,17 @@ fn told(json: &Value, output: &Output) -> Result<Verdict, CliError> {
     output.show(json, |_| vec![version.to_string()], |_| page)?;
     if !skipped.first().is_empty() {
         let (count, ids) = (skipped.count(), first_ids(&skipped).join(", "));
-        note(&format!("{count} stay as they are, because somebody else has declared them: {ids}"));
+        note(&format!("{count} skipped, because they are declared outside this configuration: {ids}"));
     }
     if dry_run {
-        note(&format!("nothing was changed; version {version} is in force"));
+        note(&format!("nothing was changed; version {version} is active"));
     } else {
-        note(&format!("version {version} is in force in every shard"));
+        note(&format!("version {version} is active in every shard"));
     }
     Ok(Verdict::Good)
 }
 
-/// Lists the versions that are kept.
+/// Lists the retained versions.
 pub(crate) async fn history(client: &Client, output: &Output) -> Result<Verdict, CliError> {
     let json = client.get(&PATH, &["history"], &Query::new()).await?.body;
     let kept: Vec<VersionView> = decode(&json)?;
@@ -101,12 +101,12 @@ pub(crate) async fn history(client: &Client, output: &Output) -> Result<Verdict,
     let versions = kept.iter().map(|one| one.version.to_string());
     output.show(&json, |_| versions.collect(), |output| output.table(&table))?;
     if kept.is_empty() {
-        note("nothing was applied yet");
+        note("no configuration has been applied yet");
     }
     Ok(Verdict::Good)
 }
 
-/// Applies a former version again.
+/// Applies an earlier version again.
 pub(crate) async fn roll_back(
     version: Option<u64>,
     how: HowToApply,

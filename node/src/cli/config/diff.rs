@@ -1,4 +1,4 @@
-//! What one document has that another has not, key by key and resource by resource.
+//! Compares two configuration documents, key by key and resource by resource.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,17 +14,17 @@ use crate::{
 /// One key or resource that differs.
 #[derive(Debug, Clone, PartialEq, Serialize)]
 pub(super) struct Difference {
-    /// `listen.http`, or a resource's id, or `ID: key` within it.
+    /// A key such as `listen.http`, a resource id, or `ID: key` for a key within a resource.
     pub(super) path: String,
-    /// What the node has; absent where the file adds.
+    /// The node's value; `None` if the file adds the key.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) node: Option<Value>,
-    /// What the file has; absent where the file removes.
+    /// The file's value; `None` if the file removes the key.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) file: Option<Value>,
 }
 
-/// What the file would change on the node.
+/// Returns the changes that the file would make on the node.
 pub(super) fn compare(node: &Value, file: &Value) -> Vec<Difference> {
     let mut found = Vec::new();
     let (ours, theirs) = (without_resources(file), without_resources(node));
@@ -45,7 +45,7 @@ pub(super) fn compare(node: &Value, file: &Value) -> Vec<Difference> {
 }
 
 impl Difference {
-    /// `+` what the file adds, `-` what it removes, `~` what it changes.
+    /// Formats the difference with `+` for an addition, `-` for a removal or `~` for a change.
     pub(super) fn line(&self, output: &Output) -> String {
         let path = printable(&self.path);
         let (text, colour) = match (&self.node, &self.file) {
@@ -75,7 +75,7 @@ fn values(
     separator: &str,
     found: &mut Vec<Difference>,
 ) {
-    // A key that is null counts as one that is not there.
+    // A null value counts as absent.
     let (node, file) = (node.filter(|v| !v.is_null()), file.filter(|v| !v.is_null()));
     if node == file {
         return;

@@ -1,6 +1,6 @@
-//! `bellwether config init`: a first configuration for this host, from what it shows without being asked.
+//! `bellwether config init`: generates a starter configuration by passively inspecting this host.
 //!
-//! Invariant: nothing is connected to but the sockets of those who run containers.
+//! Invariant: the only connections are to the sockets of container runtimes.
 
 mod comment;
 mod containers;
@@ -26,7 +26,7 @@ use owners::Owners;
 use services::Services;
 use write::Found;
 
-/// Prints it, whatever the form of other results is: it is a file.
+/// Prints the configuration. The output is a YAML file regardless of `--output`.
 pub(in crate::cli) fn run(data_dir: &str, output: &Output) -> Result<Verdict, CliError> {
     let found = look();
     output.print(&found.file(data_dir))?;
@@ -37,7 +37,7 @@ pub(in crate::cli) fn run(data_dir: &str, output: &Output) -> Result<Verdict, Cl
 fn look() -> Found {
     let disks = volumes();
     if !cfg!(target_os = "linux") {
-        let services = Err("Services and containers are found on Linux only.".to_owned());
+        let services = Err("Services and containers can only be discovered on Linux.".to_owned());
         return Found { disks, services, containers: Containers::default() };
     }
     let containers = Containers::read();
@@ -47,7 +47,7 @@ fn look() -> Found {
             let owners = Owners::find(Path::new("/proc"), &sockets);
             Ok(Services::of(&ports, &owners, &containers.running))
         }
-        Err(error) => Err(format!("Services were not found: /proc/net/tcp: {error}")),
+        Err(error) => Err(format!("Cannot discover services: /proc/net/tcp: {error}")),
     };
     Found { disks, services, containers }
 }

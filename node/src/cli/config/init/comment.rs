@@ -1,26 +1,26 @@
-//! Comments of the file, broken into lines.
+//! Formats wrapped YAML comments.
 
-/// How wide a line may be.
+/// The maximum line width.
 const WIDTH: usize = 118;
 
-/// The text as a comment, so far from the margin. It holds no line breaks.
+/// Wraps a text without line breaks into a comment with the given indentation.
 pub(super) fn comment(indent: usize, text: &str) -> String {
     let margin = format!("{:indent$}#", "");
     let mut lines = vec![margin.clone()];
     for word in text.split(' ') {
-        let line = lines.last().expect("there is one from the start");
+        let line = lines.last().expect("`lines` is never empty");
         let is_full = line.chars().count() + 1 + word.chars().count() > WIDTH;
         if is_full && *line != margin {
             lines.push(margin.clone());
         }
-        let line = lines.last_mut().expect("there is one from the start");
+        let line = lines.last_mut().expect("`lines` is never empty");
         line.push(' ');
         line.push_str(word);
     }
     lines.join("\n") + "\n"
 }
 
-/// The first of them, and how many more there are.
+/// Joins the first `most` items and appends the number of remaining ones.
 pub(super) fn listed(items: impl ExactSizeIterator<Item = String>, most: usize) -> String {
     let beyond = items.len().saturating_sub(most);
     let shown: Vec<String> = items.take(most).collect();

@@ -1,4 +1,4 @@
-//! Running containers, as Docker's API lists them; Podman speaks it, too. Nothing but that list is asked for.
+//! Lists running containers through the Docker API, which Podman also implements. No other request is sent.
 
 use std::{
     collections::BTreeSet,
@@ -16,9 +16,9 @@ use hyper_util::rt::TokioIo;
 use serde::Deserialize;
 use tokio::{net::UnixStream, time::timeout};
 
-/// How long a list may take.
+/// The timeout of the list request.
 const PATIENCE: Duration = Duration::from_secs(3);
-/// The longest list, in bytes: that of several thousand containers.
+/// The maximum response size, in bytes; enough for several thousand containers.
 const MOST: usize = 16 << 20;
 
 /// A running container.
@@ -26,37 +26,37 @@ const MOST: usize = 16 << 20;
 pub(super) struct Container {
     pub(super) name: String,
     pub(super) image: String,
-    /// Its TCP ports that this host's clients reach.
+    /// The TCP ports that are published on this host.
     pub(super) published: Vec<Published>,
 }
 
-/// A port of a container's at an address of this host.
+/// A container port that is published at a host address.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Published {
     pub(super) address: SocketAddr,
-    /// The port within the container.
+    /// The port inside the container.
     pub(super) inner: u16,
 }
 
-/// What was found, and why some may be missing.
+/// The discovered containers, and the errors that may have hidden others.
 #[derive(Debug, Default)]
 pub(super) struct Containers {
     pub(super) running: Vec<Container>,
-    /// Each socket that did not answer, with the reason.
+    /// An error message for each socket that could not be queried.
     pub(super) unseen: Vec<String>,
 }
 
-/// Where to ask.
+/// The sockets to query.
 #[derive(Debug, PartialEq, Eq)]
 enum Sockets {
-    /// `DOCKER_HOST` says so.
+    /// The socket in `DOCKER_HOST`.
     Named(PathBuf),
-    /// Those that are usual, of which most hosts have none.
+    /// The default sockets. Most hosts have none of them.
     Usual(Vec<PathBuf>),
 }
 
 impl Containers {
-    /// Asks those who run containers on this host.
+    /// Queries the container runtimes on this host.
     pub(super) fn read() -> Self {
         let variable = |name| env::var_os(name).unwrap_or_default();
         let sockets = Sockets::of(&variable("DOCKER_HOST"), &variable("XDG_RUNTIME_DIR"));
@@ -74,7 +74,7 @@ impl Containers {
         };
         let (mut found, mut asked) = (Self::default(), BTreeSet::new());
         for path in paths {
-            // Podman offers its own socket under Docker's name, too.
+            // Podman may also offer its socket under Docker's path.
             if !asked.insert(fs::canonicalize(path).unwrap_or_else(|_| path.clone())) {
                 continue;
             }
@@ -105,10 +105,10 @@ fn reason(socket: &Path, error: &io::Error) -> String {
     let socket = socket.display();
     match error.kind() {
         io::ErrorKind::PermissionDenied => format!(
-            "{socket} is closed to this user; run this as root, or as a member of the socket's group"
+            "permission denied for {socket}; run this as root, or as a member of the socket's group"
         ),
         io::ErrorKind::TimedOut => {
-            format!("{socket} did not answer within {} s", PATIENCE.as_secs())
+            format!("{socket} did not respond within {} s", PATIENCE.as_secs())
         }
         _ => format!("{socket}: {error}"),
     }
@@ -118,13 +118,13 @@ async fn list(socket: &Path) -> io::Result<Vec<Container>> {
     let stream = UnixStream::connect(socket).await?;
     let (mut sender, connection) =
         http1::handshake(TokioIo::new(stream)).await.map_err(io::Error::other)?;
-    // What goes wrong with it, the exchange tells.
+    // Connection errors surface through the request.
     tokio::spawn(connection);
     let request = Request::get("/containers/json").header(HOST, "localhost");
     let request = request.body(Empty::<Bytes>::new()).map_err(io::Error::other)?;
     let answer = sender.send_request(request).await.map_err(io::Error::other)?;
     if answer.status() != StatusCode::OK {
-        return Err(io::Error::other(format!("the answer is {}", answer.status())));
+        return Err(io::Error::other(format!("the request returned {}", answer.status())));
     }
     let body = Limited::new(answer.into_body(), MOST).collect().await;
     containers(&body.map_err(io::Error::other)?.to_bytes())
@@ -172,7 +172,7 @@ impl Port {
         if self.r#type.as_deref().is_some_and(|protocol| protocol != "tcp") {
             return None;
         }
-        // Podman leaves out the address if it is any.
+        // Podman omits the IP address for a wildcard binding.
         let ip = self.ip.as_deref().and_then(|ip| ip.parse().ok());
         let ip = ip.unwrap_or(IpAddr::V4(Ipv4Addr::UNSPECIFIED));
         Some(Published { address: SocketAddr::new(ip, port), inner: self.private_port })
@@ -196,7 +196,7 @@ mod tests {
             {"PrivatePort": 443, "Type": "tcp"}]},
         {"Id": "9cd87474be90ab", "Names": null, "Image": "redis", "Ports": null}]"#;
 
-    /// Docker's socket, which gives one answer.
+    /// Starts a mock Docker socket that serves one response.
     fn docker(answer: String) -> (tempfile::TempDir, PathBuf) {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join("docker.sock");
@@ -236,7 +236,7 @@ mod tests {
     fn an_answer_that_is_no_list_is_told() {
         let told = |answer: &str| found(answer.to_owned()).unseen.concat();
         let refused = told("HTTP/1.1 500 Oops\r\ncontent-length: 0\r\n\r\n");
-        assert!(refused.ends_with("the answer is 500 Internal Server Error"), "{refused}");
+        assert!(refused.ends_with("the request returned 500 Internal Server Error"), "{refused}");
         let other = told("HTTP/1.1 200 OK\r\ncontent-length: 2\r\n\r\n{}");
         assert!(other.contains("docker.sock: invalid type"), "{other}");
     }
@@ -259,7 +259,7 @@ mod tests {
         assert_eq!(of("unix:///tmp/d.sock", "/run/user/1"), Sockets::Named("/tmp/d.sock".into()));
         let shared = ["/var/run/docker.sock", "/run/podman/podman.sock"].map(PathBuf::from);
         assert_eq!(of("tcp://10.0.0.1:2375", ""), Sockets::Usual(shared.to_vec()));
-        let Sockets::Usual(all) = of("", "/run/user/1") else { panic!("nobody named one") };
+        let Sockets::Usual(all) = of("", "/run/user/1") else { panic!("DOCKER_HOST is not set") };
         assert_eq!(
             all[2..],
             ["/run/user/1/docker.sock", "/run/user/1/podman/podman.sock"].map(PathBuf::from)

@@ -1,4 +1,4 @@
-//! Limits on the host's disks, a line for each.
+//! Generates a threshold for each of the host's disks.
 
 use checks::host::Volume;
 
@@ -7,7 +7,7 @@ use config::yaml::plain_or_quoted;
 
 use crate::cli::quantity::size;
 
-/// The most disks that have a line of their own: a resource has no more than 64 thresholds.
+/// The maximum number of disks with their own threshold. A resource can have at most 64 thresholds.
 const MOST: usize = 40;
 const WARNING: f64 = 85.0;
 
@@ -19,9 +19,9 @@ pub(super) fn thresholds(disks: &[Volume]) -> String {
 fn threshold(disk: &Volume) -> String {
     let point = foreign::shown(&disk.point.to_string_lossy());
     let (what, limits) = if disk.is_read_only {
-        ("; read-only, so that nothing fills it", "{ warning: 100 }")
+        ("; read-only, so it cannot fill up", "{ warning: 100 }")
     } else if disk.usage > WARNING {
-        ("; if that is meant, set `warning` higher", "{ warning: 85, critical: 95, hysteresis: 2 }")
+        ("; if that is expected, raise `warning`", "{ warning: 85, critical: 95, hysteresis: 2 }")
     } else {
         ("", "{ warning: 85, critical: 95, hysteresis: 2 }")
     };
@@ -49,9 +49,9 @@ mod tests {
         ];
         let expected = "      # /: 2.5 GiB, 23 % full
       disk_usage_percent:_: { warning: 85, critical: 95, hysteresis: 2 }
-      # /srv/a?: #: 2.5 GiB, 91 % full; if that is meant, set `warning` higher
+      # /srv/a?: #: 2.5 GiB, 91 % full; if that is expected, raise `warning`
       disk_usage_percent:_srv_a____: { warning: 85, critical: 95, hysteresis: 2 }
-      # /usr: 2.5 GiB, 97 % full; read-only, so that nothing fills it
+      # /usr: 2.5 GiB, 97 % full; read-only, so it cannot fill up
       disk_usage_percent:_usr: { warning: 100 }
 ";
         assert_eq!(thresholds(&disks), expected);

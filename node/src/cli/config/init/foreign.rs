@@ -1,24 +1,24 @@
-//! Names that others gave: of processes, containers and mount points. They stay text, whatever they hold.
+//! Sanitises untrusted names of processes, containers and mount points before they are written into YAML.
 
 use super::super::super::text::cut;
 
-/// The most characters of a name that are shown.
+/// The maximum length of a name in a comment.
 const MOST_SHOWN: usize = 80;
-/// The most characters of a name that becomes one of ours.
+/// The maximum length of a generated resource name.
 const MOST_KEPT: usize = 60;
 
-/// As a part of a comment: nothing in it ends the line or steers a terminal.
+/// Makes a text safe for a comment by replacing line breaks and terminal control characters.
 pub(super) fn plain(text: &str) -> String {
     let is_plain = |c: char| c == ' ' || c.is_ascii_graphic() || c.is_alphanumeric();
     text.chars().map(|c| if is_plain(c) { c } else { '?' }).collect()
 }
 
-/// The same, and short.
+/// Like [`plain`], and truncates the result.
 pub(super) fn shown(text: &str) -> String {
     cut(&plain(text), MOST_SHOWN)
 }
 
-/// As the name of a resource, of which an id can be made without a change. `None` if nothing of it can stay.
+/// Converts a text to a resource name that is valid in an id. Returns `None` if no valid character remains.
 pub(super) fn name(text: &str) -> Option<String> {
     let allowed = |c: char| c.is_ascii_alphanumeric() || matches!(c, '.' | '_' | '-');
     let text: String = text.chars().map(|c| if allowed(c) { c } else { '-' }).collect();

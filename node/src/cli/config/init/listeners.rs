@@ -1,4 +1,4 @@
-//! Sockets that take TCP connections, as `/proc/net/tcp` and `/proc/net/tcp6` list them (proc_net_tcp in the kernel's
+//! Reads the listening TCP sockets from `/proc/net/tcp` and `/proc/net/tcp6` (see proc_net_tcp in the kernel's
 //! Documentation/networking).
 
 use std::{
@@ -7,39 +7,40 @@ use std::{
     ops::RangeInclusive,
 };
 
-/// The state of a socket that listens.
+/// The `TCP_LISTEN` state.
 const LISTENS: &str = "0A";
-/// The ports that Linux hands out by itself, unless somebody sets others.
+/// Linux's default range of ephemeral ports.
 const USUAL_EPHEMERAL: RangeInclusive<u16> = 32_768..=60_999;
 /// `::1` in `/proc/net/if_inet6`.
 const LOOPBACK: &str = "00000000000000000000000000000001 ";
 
-/// A socket that takes connections.
+/// A listening socket.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Listener {
     pub(super) address: SocketAddr,
-    /// The number by which its owner is found.
+    /// The socket's inode, which identifies the owning process.
     pub(super) inode: u64,
 }
 
-/// What `/proc` says of this host's ports.
+/// The host's TCP ports, according to `/proc`.
 #[derive(Debug)]
 pub(super) struct Ports {
     pub(super) listeners: Vec<Listener>,
-    /// Those that the system hands out by itself.
+    /// The range of ephemeral ports.
     pub(super) ephemeral: RangeInclusive<u16>,
-    /// Whether `::1` is an address of this host: some listen on `::` and are reached by IPv4 alone.
+    /// True if the host has the address `::1`. Without it, a listener on `::` is only reachable over IPv4.
     pub(super) has_ipv6_loopback: bool,
 }
 
 impl Ports {
-    /// Those of this host, or of the container that this runs in.
+    /// Reads the ports of this host, or of the container that this process runs in.
     ///
     /// # Errors
-    /// The system does not list them.
+    ///
+    /// `/proc/net/tcp` is unreadable.
     pub(super) fn read() -> io::Result<Self> {
         let mut listeners = listeners(&fs::read_to_string("/proc/net/tcp")?);
-        // Without IPv6 there is no such file.
+        // The file does not exist if IPv6 is disabled.
         listeners.extend(self::listeners(&text("/proc/net/tcp6")));
         Ok(Self {
             listeners,
@@ -73,7 +74,7 @@ fn listener(line: &str) -> Option<Listener> {
 fn ip_address(hex: &str) -> Option<IpAddr> {
     let word = |n: usize| {
         let word = u32::from_str_radix(hex.get(8 * n..8 * n + 8)?, 16).ok()?;
-        // The kernel prints the bytes of the address as a number of this machine's.
+        // The kernel prints the address bytes as a native-endian number.
         Some(u32::from_be_bytes(word.to_ne_bytes()))
     };
     match hex.len() {
@@ -81,7 +82,7 @@ fn ip_address(hex: &str) -> Option<IpAddr> {
         32 => {
             let words = [word(0)?, word(1)?, word(2)?, word(3)?];
             let bits = words.iter().fold(0, |bits, word| bits << 32 | u128::from(*word));
-            // What Java binds to 127.0.0.1 stands here as ::ffff:127.0.0.1.
+            // Java sockets that are bound to 127.0.0.1 appear as ::ffff:127.0.0.1.
             Some(IpAddr::V6(Ipv6Addr::from(bits)).to_canonical())
         }
         _ => None,

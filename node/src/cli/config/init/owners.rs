@@ -1,4 +1,4 @@
-//! Which programs have which sockets, by what `/proc` lets this user see.
+//! Maps sockets to processes, as far as this user's access to `/proc` allows.
 
 use std::{
     collections::{BTreeSet, HashMap},
@@ -7,16 +7,16 @@ use std::{
     path::Path,
 };
 
-/// Programs by the inodes of their sockets.
+/// Process names by socket inode.
 #[derive(Debug, Default)]
 pub(super) struct Owners {
     pub(super) names: HashMap<u64, String>,
-    /// Whether every process could be looked into: then a socket that nobody has is the kernel's.
+    /// True if every process was readable. A socket without an owner then belongs to the kernel.
     pub(super) is_complete: bool,
 }
 
 impl Owners {
-    /// Looks for these sockets below `/proc`.
+    /// Finds the owners of the `wanted` sockets below `/proc`.
     pub(super) fn find(proc: &Path, wanted: &BTreeSet<u64>) -> Self {
         let mut owners = Self { names: HashMap::new(), is_complete: true };
         let entries = fs::read_dir(proc).into_iter().flatten().flatten();
@@ -24,7 +24,7 @@ impl Owners {
         for process in processes {
             match sockets(&process.path()) {
                 Ok(sockets) => owners.add(&process.path(), &sockets, wanted),
-                // It has ended.
+                // The process has exited.
                 Err(error) if error.kind() == io::ErrorKind::NotFound => {}
                 Err(_) => owners.is_complete = false,
             }
@@ -40,7 +40,7 @@ impl Owners {
         let read = |file: &str| fs::read(process.join(file)).unwrap_or_default();
         let Some(name) = program(&read("cmdline"), &read("comm")) else { return };
         for socket in sockets {
-            // What systemd opened for a service is held by both.
+            // With socket activation, both systemd and the service hold the socket. Prefer the service.
             let known = self.names.entry(*socket).or_insert_with(|| name.clone());
             if known == "systemd" {
                 known.clone_from(&name);
@@ -63,8 +63,8 @@ fn socket(target: &str) -> Option<u64> {
     target.strip_prefix("socket:[")?.strip_suffix(']')?.parse().ok()
 }
 
-/// What people call a program. `comm` is cut after 15 bytes, and says `MainThread` for Node.js; the first argument can
-/// be a title, such as `nginx: master process`.
+/// Returns the familiar name of a process. `comm` is truncated to 15 bytes and is `MainThread` for Node.js; the first
+/// argument can be a title such as `nginx: master process`.
 fn program(cmdline: &[u8], comm: &[u8]) -> Option<String> {
     let first = String::from_utf8_lossy(cmdline.split(|byte| *byte == 0).next()?).into_owned();
     let path = first.split([' ', ':']).next()?;

@@ -1,21 +1,21 @@
-//! What usually listens on a port, and what it speaks there.
+//! Well-known ports, with their usual service and protocol.
 
-/// How a service is checked.
+/// The protocol of a service, which determines its check.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Speaks {
-    /// By a request.
+    /// Checked with an HTTP request.
     Http,
-    /// By a handshake, whatever name the certificate is for.
+    /// Checked with a TLS handshake, without verifying the certificate.
     Tls,
-    /// By a connection: it speaks TLS, but only to who asks for one of its own names.
+    /// Checked with a TCP connection, because the server requires a known SNI name for TLS.
     TlsByName,
-    /// By a connection.
+    /// Checked with a TCP connection.
     Anything,
 }
 
 use Speaks::{Anything, Http, Tls};
 
-/// The usual ports, in order.
+/// The well-known ports, sorted by number.
 const USUAL: [(u16, &str, Speaks); 47] = [
     (22, "ssh", Anything),
     (25, "smtp", Anything),
@@ -66,7 +66,7 @@ const USUAL: [(u16, &str, Speaks); 47] = [
     (27017, "mongodb", Anything),
 ];
 
-/// The name of what usually listens there, and what it speaks.
+/// Returns the usual service name and protocol of a port.
 pub(super) fn usual(port: u16) -> Option<(&'static str, Speaks)> {
     let at = USUAL.binary_search_by_key(&port, |(port, ..)| *port).ok()?;
     Some((USUAL[at].1, USUAL[at].2))

@@ -1,5 +1,5 @@
-//! What listens on this host becomes services: both families of a port are one, and what is published for a container
-//! is the container's.
+//! Turns listening sockets into services. The IPv4 and IPv6 sockets of a port are one service, and a published port
+//! belongs to its container.
 
 #[cfg(test)]
 mod tests;
@@ -17,36 +17,36 @@ use super::{
     ports::{Speaks, usual},
 };
 
-/// The most services that are watched.
+/// The maximum number of services that get a check.
 const MOST: usize = 100;
-/// Where a node listens that was not told otherwise.
+/// The default ports of a node.
 const OWN_PORTS: [u16; 3] = [7420, 7421, 7422];
-/// The kernel serves files there.
+/// The port of the kernel's NFS server.
 const NFS: u16 = 2049;
-/// Programs that hold a port for others.
+/// Processes that hold a port on behalf of another process.
 const HOLDERS: [&str; 5] = ["systemd", "docker-proxy", "rootlessport", "pasta", "slirp4netns"];
-/// Servers that end a handshake, unless it asks for one of their own names.
+/// Servers that abort a TLS handshake without a known SNI name.
 const WANT_THEIR_NAME: [&str; 2] = ["caddy", "nginx-proxy-manager"];
 
-/// Who is behind a port.
+/// The owner of a port.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Who {
-    /// A container, of that image, by that port of its own.
+    /// A container, with its image and the port inside the container.
     Container { name: String, image: String, inner: u16 },
-    /// A program of this host.
+    /// A process on this host.
     Program(String),
-    /// Nobody that this user may see.
+    /// The owner is not visible to this user.
     Unseen,
 }
 
-/// A port of this host, at the address by which it is reached from here.
+/// A listening port, with the address at which it is reachable locally.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Open {
     pub(super) address: SocketAddr,
     pub(super) who: Who,
 }
 
-/// What is watched.
+/// A service that gets a check.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Service {
     pub(super) name: String,
@@ -54,28 +54,28 @@ pub(super) struct Service {
     pub(super) speaks: Speaks,
 }
 
-/// Why a port is not watched.
+/// The reason why a port gets no check.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Reason {
-    /// It is Bellwether's.
+    /// The port belongs to Bellwether.
     Own,
-    /// The kernel listens, or a program that cannot be seen from here.
+    /// The port belongs to the kernel, or to a process that is not visible from here.
     NoProgram,
-    /// The system has handed it out, and hands out another next time.
+    /// The port is ephemeral, so it changes when the process restarts.
     Ephemeral,
 }
 
-/// All that listens.
+/// All listening services.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(super) struct Services {
     pub(super) watched: Vec<Service>,
-    /// How many more there are.
+    /// The number of services beyond the limit.
     pub(super) beyond: usize,
     pub(super) left_out: BTreeMap<Reason, Vec<Open>>,
 }
 
 impl Services {
-    /// Sorts out what was found.
+    /// Classifies the listening ports.
     pub(super) fn of(ports: &Ports, owners: &Owners, containers: &[Container]) -> Self {
         let (mut found, mut services) = (Vec::new(), Self::default());
         for open in open_ports(ports, owners, containers) {
@@ -91,7 +91,7 @@ impl Services {
     }
 }
 
-/// Each port once for everybody who is behind it, at the address that is least likely to change.
+/// Returns each port once per owner, with the address that is least likely to change.
 fn open_ports(ports: &Ports, owners: &Owners, containers: &[Container]) -> Vec<Open> {
     let published = containers.iter().flat_map(|container| {
         container.published.iter().map(|port| {
@@ -120,7 +120,7 @@ fn open_ports(ports: &Ports, owners: &Owners, containers: &[Container]) -> Vec<O
     found.into_iter().map(open).collect()
 }
 
-/// Whether it only passes on what comes for a container.
+/// Returns true if the listener only forwards a container's published port.
 fn is_published(listener: &Listener, containers: &[Container]) -> bool {
     let (ip, port) = (listener.address.ip(), listener.address.port());
     containers.iter().flat_map(|container| &container.published).any(|published| {
@@ -129,12 +129,12 @@ fn is_published(listener: &Listener, containers: &[Container]) -> bool {
     })
 }
 
-/// Such an address means nothing without its interface, which `/proc` does not tell.
+/// A link-local address is unusable without its interface, which `/proc` does not list.
 fn is_on_link(ip: IpAddr) -> bool {
     matches!(ip, IpAddr::V6(ip) if ip.is_unicast_link_local())
 }
 
-/// Where this host itself reaches who listens there.
+/// Returns the address at which a listener is reachable from this host.
 fn reached_at(ip: IpAddr, has_ipv6_loopback: bool) -> IpAddr {
     match ip {
         IpAddr::V6(any) if any.is_unspecified() && has_ipv6_loopback => Ipv6Addr::LOCALHOST.into(),
@@ -165,7 +165,7 @@ impl Open {
         }
     }
 
-    /// What usually listens there, and what it speaks.
+    /// Returns the usual service name and protocol of the port.
     fn usual(&self) -> Option<(&'static str, Speaks)> {
         let inner = if let Who::Container { inner, .. } = self.who { usual(inner) } else { None };
         inner.or_else(|| usual(self.address.port()))
@@ -185,7 +185,7 @@ impl Open {
         }
     }
 
-    /// What to call it, if anybody knows.
+    /// Returns a resource name for the service, if one is known.
     pub(super) fn name(&self) -> Option<String> {
         let usual = || self.usual().map(|(name, _)| name.to_owned());
         match &self.who {

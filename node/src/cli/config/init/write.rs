@@ -1,4 +1,4 @@
-//! Writes what was found as a configuration that teaches.
+//! Renders the discovered disks, services and containers as a commented configuration.
 
 mod services;
 #[cfg(test)]
@@ -17,32 +17,32 @@ use crate::cli::text::counted;
 
 const HEAD: &str = include_str!("head.yaml");
 const EXAMPLES: &str = include_str!("examples.yaml");
-/// The most names in a comment.
+/// The maximum number of names in a comment.
 const MOST_LISTED: usize = 30;
 
-/// What there is on this host.
+/// The disks, services and containers of this host.
 #[derive(Debug)]
 pub(super) struct Found {
     pub(super) disks: Vec<Volume>,
-    /// Or why nobody knows.
+    /// The services, or the reason why they could not be discovered.
     pub(super) services: Result<Services, String>,
     pub(super) containers: Containers,
 }
 
 impl Found {
-    /// The configuration of a node that keeps its state there.
+    /// Renders the configuration for a node with this data directory.
     pub(super) fn file(&self, data_dir: &str) -> String {
         let services = match &self.services {
             Ok(services) => services::section(services),
             Err(why) => paragraphs([comment(2, &plain(why))]),
         };
         let disks = disks::thresholds(&self.disks);
-        // A text in JSON is one in YAML, whatever is in it.
+        // Any JSON string is also a valid YAML string.
         let head = HEAD.replace("${DATA_DIR}", &serde_json::Value::from(data_dir).to_string());
         format!("{head}{disks}{services}{}{EXAMPLES}", containers(&self.containers))
     }
 
-    /// What was found, in a few words, and what was not.
+    /// Summarises what was discovered and what could not be.
     pub(super) fn summary(&self) -> String {
         let (services, missing) = match &self.services {
             Ok(all) => (all.watched.len() + all.beyond, unnamed(all)),
@@ -61,7 +61,7 @@ impl Found {
 
 fn unnamed(services: &Services) -> Option<String> {
     let is_unnamed = services.watched.iter().any(|service| service.open.who == Who::Unseen);
-    is_unnamed.then(|| "only root sees the names of other users' programs".to_owned())
+    is_unnamed.then(|| "only root can see the names of other users' processes".to_owned())
 }
 
 fn containers(containers: &Containers) -> String {
@@ -70,7 +70,7 @@ fn containers(containers: &Containers) -> String {
         quiet.map(|one| format!("{} ({})", shown(&one.name), shown(&one.image))).collect();
     let unseen = containers.unseen.iter();
     let mut notes: Vec<String> =
-        unseen.map(|why| format!("Containers were not found: {}", plain(why))).collect();
+        unseen.map(|why| format!("Cannot list containers: {}", plain(why))).collect();
     if !quiet.is_empty() {
         let quiet = listed(quiet.into_iter(), MOST_LISTED);
         notes.push(format!("Containers that publish no TCP port, and so have no check: {quiet}."));
@@ -78,7 +78,7 @@ fn containers(containers: &Containers) -> String {
     paragraphs([comments(&notes)])
 }
 
-/// Each behind an empty line, if there is anything in it.
+/// Joins the non-empty paragraphs, each after an empty line.
 fn paragraphs<const N: usize>(all: [String; N]) -> String {
     let all = all.into_iter().filter(|paragraph| !paragraph.is_empty());
     all.map(|paragraph| format!("\n{paragraph}")).collect()

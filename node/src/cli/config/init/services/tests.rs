@@ -1,8 +1,8 @@
-//! Hosts as they are, and what of them is watched.
+//! Tests of service discovery on typical hosts.
 
 use super::{super::containers::Published, *};
 
-/// Listeners, each with the program that has it, or with nobody.
+/// Builds listeners, each with its process name, or an empty name for an unknown owner.
 fn seen(listeners: &[(&str, &str)]) -> (Ports, Owners) {
     let mut owners = Owners::default();
     let mut sockets = Vec::new();

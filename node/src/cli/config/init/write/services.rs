@@ -1,4 +1,4 @@
-//! The checks of what listens here, each with a comment that says who does.
+//! Renders a check for each service, with a comment that names its owner.
 
 use super::{
     super::{
@@ -11,15 +11,15 @@ use super::{
 };
 use config::yaml::plain_or_quoted;
 
-const ABOUT: &str = "What listens on this host. `bellwether explain tcp` shows what a check with an `address` can see \
-    beyond a connection.";
+const ABOUT: &str = "Services that listen on this host. `bellwether explain tcp` shows what a check with an `address` can verify \
+ beyond connecting.";
 const ABOUT_HTTP: &str =
-    "`http` checks: any answer passes but a fault of the server. `status: [200]` is stricter.";
-const ABOUT_TLS: &str = "`tls` checks: the certificate has to last for two more weeks. The name that it is for cannot \
-    be known from here. Write it as `server_name` in place of `verify: false`, and it is verified, too; a server that \
-    refuses the handshake needs it.";
+    "`http` checks: any response passes except a server error (5xx). `status: [200]` is stricter.";
+const ABOUT_TLS: &str = "`tls` checks: the certificate must be valid for two more weeks. Its host name cannot be discovered from here. \
+ Replace `verify: false` with that name as `server_name` to verify the certificate, too; servers that require \
+ SNI need this.";
 
-/// All of them, and what was left out.
+/// Renders all checks, followed by the skipped ports.
 pub(super) fn section(services: &Services) -> String {
     let watched = &services.watched;
     let has = |speaks| watched.iter().any(|service| service.speaks == speaks);
@@ -32,7 +32,7 @@ pub(super) fn section(services: &Services) -> String {
     let checks = watched.iter().map(|service| comment(2, &about(service)) + &check(service));
     let left_out = services.left_out.iter().map(|(reason, open)| left_out(*reason, open));
     let beyond = (services.beyond > 0)
-        .then(|| format!("Left out, as they are too many: {} more services.", services.beyond));
+        .then(|| format!("Skipped because of the limit on services: {} more.", services.beyond));
     paragraphs([
         abouts.map(|(_, about)| comment(2, about)).collect(),
         checks.collect(),
@@ -58,15 +58,15 @@ fn check(service: &Service) -> String {
 fn about(service: &Service) -> String {
     let who = match &service.open.who {
         Who::Container { name, image, inner } => {
-            format!("Container {} ({}), its port {inner}", shown(name), shown(image))
+            format!("Container {} ({}), port {inner}", shown(name), shown(image))
         }
-        Who::Program(name) => format!("Program {}", shown(name)),
+        Who::Program(name) => format!("Process {}", shown(name)),
         Who::Unseen => format!("Port {}", service.open.address.port()),
     };
     match service.speaks {
         Speaks::TlsByName => format!(
-            "{who}. It speaks TLS only to who knows a name of its sites; a `tls` check with that `server_name` \
-             watches the certificate"
+            "{who}. It requires SNI for TLS; to monitor the certificate, use a `tls` check with one of its sites \
+             as `server_name`"
         ),
         _ => who,
     }
@@ -74,15 +74,15 @@ fn about(service: &Service) -> String {
 
 fn left_out(reason: Reason, open: &[Open]) -> String {
     let why = match reason {
-        Reason::Own => "as Bellwether's own",
+        Reason::Own => "Bellwether's own ports",
         Reason::NoProgram => {
-            "as they are the kernel's, such as that of NFS, or a program's that cannot be seen from here"
+            "ports of the kernel (such as NFS) or of processes that are not visible from here"
         }
-        Reason::Ephemeral => "as the system hands out such ports by itself, seldom to a service",
+        Reason::Ephemeral => "ephemeral ports, which rarely belong to a service",
     };
     let ports = open.iter().map(|open| {
         let name = open.name().map(|name| format!(" ({name})"));
         format!("{}{}", open.address.port(), name.unwrap_or_default())
     });
-    format!("Left out, {why}: {}.", listed(ports, MOST_LISTED))
+    format!("Skipped {why}: {}.", listed(ports, MOST_LISTED))
 }

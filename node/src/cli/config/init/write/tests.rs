@@ -1,4 +1,4 @@
-//! The whole file, as the configuration reads it.
+//! Tests that load the generated file as a configuration.
 
 use super::{
     super::{
@@ -10,7 +10,7 @@ use super::{
 };
 use crate::config::{Config, Origins};
 
-/// Reads it as `bellwether check config` does, which has nothing to say of it.
+/// Loads a text as `bellwether check config` does, and asserts that there are no warnings or remarks.
 fn read(text: &str) -> Config {
     let directory = tempfile::tempdir().unwrap();
     let file = directory.path().join("b.yaml");
@@ -22,7 +22,7 @@ fn read(text: &str) -> Config {
     config
 }
 
-/// A host on which every name is as bad as names can be.
+/// Builds a host on which every process, container and disk has the given name.
 fn found(name: &str) -> Found {
     let at = |address: &str| Published { address: address.parse().unwrap(), inner: 80 };
     let container = |published: &[Published]| Container {
@@ -82,18 +82,18 @@ fn the_file_says_what_was_found_and_what_was_not() {
     let found = found("nginx");
     let text = found.file("./data");
     for line in [
-        "  # Program nginx\n  - { type: SERVICE, name: nginx-443, check: { tls: { address: \"[::1]:443\", verify: false } } }\n",
+        "  # Process nginx\n  - { type: SERVICE, name: nginx-443, check: { tls: { address: \"[::1]:443\", verify: false } } }\n",
         "  # Port 5432\n  - { type: SERVICE, name: postgres, address: \"10.0.0.1:5432\" }\n",
-        "  # Container nginx (nginx), its port 80\n  - { type: ENDPOINT, name: nginx-8081, url: \"http://127.0.0.1:8081/\", \
+        "  # Container nginx (nginx), port 80\n  - { type: ENDPOINT, name: nginx-8081, url: \"http://127.0.0.1:8081/\", \
          check: { http: { status: [\"200-499\"] } } }\n",
-        "  # Left out, as Bellwether's own: 7420.\n",
+        "  # Skipped Bellwether's own ports: 7420.\n",
         "  # Containers that publish no TCP port, and so have no check: nginx (nginx).\n",
     ] {
         assert!(text.contains(line), "{line}{text}");
     }
     assert_eq!(
         found.summary(),
-        "found 1 disk, 5 services and 2 running containers\nnote: nginx\nnote: only root sees the names of other users' programs"
+        "found 1 disk, 5 services and 2 running containers\nnote: nginx\nnote: only root can see the names of other users' processes"
     );
 }
 
