@@ -1,4 +1,4 @@
-//! `bellwether cost`: what clouds charge, and what for nothing.
+//! `bellwether cost`: cloud cost and waste.
 
 use std::collections::BTreeMap;
 
@@ -16,46 +16,39 @@ use super::{
 };
 
 const COST: [&str; 3] = ["api", "v1", "cost"];
-const NO_BILL: &str = "no source reads a bill; give a cloud's source the key `cost`";
-/// The longest bar, in characters.
+const NO_BILL: &str = "no source reads billing data; set `cost` on a cloud source";
+/// The width of the longest bar, in characters.
 const BAR: f64 = 24.0;
 
 /// `bellwether cost`.
 #[derive(Debug, Clone, Args)]
-#[command(after_help = "Examples:\n  \
-    bellwether cost                                   this month, by owner\n  \
-    bellwether cost --by day --owner shop             what one owner spends each day\n  \
-    bellwether cost --by resource --untagged          what nobody pays for\n  \
-    bellwether cost --by service --month 2026-11      a former month\n  \
-    bellwether cost --waste                           idle, unattached and oversized resources\n  \
-    bellwether get budgets                            how the budgets stand\n\n\
-    Amounts are effective cost: prepayments and discounts are spread over what they paid for.")]
+#[command(after_help = "Examples:\n  bellwether cost                                   this month, by owner\n  bellwether cost --by day --owner shop             the daily cost of one owner\n  bellwether cost --by resource --untagged          resources without an owner\n  bellwether cost --by service --month 2026-11      an earlier month\n  bellwether cost --waste                           idle, unattached and oversized resources\n  bellwether get budgets                            the status of budgets\n\nAmounts are effective cost: prepayments and discounts are amortised over the usage that they cover.")]
 pub(crate) struct CostArgs {
-    /// What each row is about
+    /// Group the cost by this dimension
     #[arg(long, default_value = "owner", value_parser = ["owner", "resource", "day", "service", "account"])]
     by: String,
-    /// A month instead of this one, such as 2026-11
+    /// Month to show, such as 2026-11 [default: this month]
     #[arg(long, value_parser = month, conflicts_with_all = ["from", "to"])]
     month: Option<Day>,
-    /// The first day, such as 2026-12-01
+    /// First day, such as 2026-12-01
     #[arg(long, value_name = "DAY")]
     from: Option<Day>,
-    /// The last day
+    /// Last day
     #[arg(long, value_name = "DAY")]
     to: Option<Day>,
-    /// Only what this owner has spent
+    /// Only the cost of this owner
     #[arg(long)]
     owner: Option<String>,
-    /// Only what has no owner
+    /// Only cost without an owner
     #[arg(long, conflicts_with = "owner")]
     untagged: bool,
-    /// Only what this resource has cost
+    /// Only the cost of this resource
     #[arg(long, value_name = "ID")]
     resource: Option<String>,
-    /// List what costs money and does little for it
+    /// List idle, unattached and oversized resources
     #[arg(long, conflicts_with_all = ["by", "month", "from", "to", "owner", "untagged", "resource"])]
     waste: bool,
-    /// The most rows
+    /// Maximum number of rows
     #[arg(long, default_value_t = 100, value_parser = clap::value_parser!(u16).range(1..=5_000))]
     limit: u16,
 }
@@ -83,7 +76,7 @@ impl CostArgs {
     }
 }
 
-/// Shows what was asked for. Exits 1 if a source is missing from it.
+/// Prints the cost report. Exits 1 if the data of a source is missing.
 pub(super) async fn run(
     args: &CostArgs,
     client: &Client,
@@ -105,7 +98,7 @@ pub(super) async fn run(
     }
     for source in &report.sources {
         let Some(error) = &source.error else { continue };
-        let how = if source.missing { "is left out" } else { "may be out of date" };
+        let how = if source.missing { "is not included" } else { "may be out of date" };
         note(&format!("warning: {} {how}: {error}", source.name));
     }
     Ok(if report.sources.iter().any(|source| source.missing) {
@@ -140,7 +133,7 @@ impl Report {
     fn of_waste(list: WasteListView) -> Self {
         let is_empty = list.resources.is_empty();
         let remark = match is_empty {
-            true => Some("nothing is known to be idle, unattached or oversized"),
+            true => Some("no idle, unattached or oversized resources were found"),
             false => list.sources.is_empty().then_some(NO_BILL),
         };
         Self {
@@ -181,7 +174,7 @@ fn spent(answer: &CostView) -> TableView {
     table
 }
 
-/// A share from 0 to 1, in eighths of a character.
+/// Draws a share from 0 to 1 as a bar, with a resolution of an eighth of a character.
 #[expect(
     clippy::cast_possible_truncation,
     clippy::cast_sign_loss,

@@ -13,10 +13,10 @@ use super::{
     text::{grouped, percent, printable},
 };
 
-/// Where coverage is asked for.
+/// The API path of coverage.
 pub(super) const PATH: [&str; 3] = ["api", "v1", "coverage"];
 
-/// Shows how much of the schedule was kept.
+/// Shows how many scheduled checks ran.
 pub(super) async fn run(
     args: &CoverageArgs,
     client: &Client,
@@ -52,10 +52,10 @@ pub(super) async fn run(
     Ok(Verdict::Bad)
 }
 
-/// The counts, aligned, with the reasons for what was missed.
+/// Formats the counts in aligned columns, with the reasons for missed checks.
 pub(super) fn summary(counts: &CoverageView) -> String {
     if counts.expected == 0 {
-        return "  no check has been due\n".to_owned();
+        return "  no checks were scheduled\n".to_owned();
     }
     let mut lines = vec![
         ("expected".to_owned(), grouped(counts.expected)),
@@ -92,6 +92,6 @@ mod tests {
              \x20   takeover          1\n\
              \x20 covered       99.95 %\n"
         );
-        assert_eq!(summary(&fixture(&json!({"expected": 0}))), "  no check has been due\n");
+        assert_eq!(summary(&fixture(&json!({"expected": 0}))), "  no checks were scheduled\n");
     }
 }

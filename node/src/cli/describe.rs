@@ -24,7 +24,7 @@ use super::{
 use cause::Consequences;
 use metrics::Reader;
 
-/// How many events are shown.
+/// The number of events shown.
 const EVENTS: u64 = 10;
 
 /// The responses that make up the page, as `-o json` prints them.
@@ -38,7 +38,7 @@ struct Description {
     coverage: CoverageView,
 }
 
-/// Shows all that is known of one resource.
+/// Shows the details of one resource.
 pub(super) async fn run(
     id: &ResourceId,
     client: &Client,
@@ -53,7 +53,7 @@ pub(super) async fn run(
     let coverage = client.get(&coverage::PATH, &[], &query).await?.body;
     let policy = match client.get(&RESOURCES, &[id.as_str(), "policy"], &Query::new()).await {
         Ok(answer) => answer.body,
-        // An older node has none to show.
+        // Older nodes do not have this endpoint.
         Err(CliError::Refused(_)) => json!(null),
         Err(error) => return Err(error),
     };
@@ -105,9 +105,9 @@ fn head(
         lines.push(("Problem", format!("{}: {}", dash(&problem.pointer), dash(&problem.detail))));
     }
     for one in &resource.pending {
-        lines.push(("Pending", format!("{} if it lasts: {}", soon(one, now), dash(&one.reason))));
+        lines.push(("Pending", format!("{} if it persists: {}", soon(one, now), dash(&one.reason))));
     }
-    let names = std::iter::once("Caused by").chain(std::iter::repeat("  and that by"));
+    let names = std::iter::once("Caused by").chain(std::iter::repeat("  caused by"));
     lines.extend(names.zip(causes.iter().map(|cause| cause::line(output, cause))));
     lines.push(("Observed", format!("{} ago, at {checked}", age(checked, now))));
     if !is_fed(resource) {
@@ -132,7 +132,7 @@ fn head(
     lines.into_iter().map(|(name, value)| format!("{name:14}{value}\n")).collect()
 }
 
-/// Whether a source sees it, so that there is no check of its own.
+/// Returns true if a source reports the resource's health, so that it has no check of its own.
 fn is_fed(resource: &Resource) -> bool {
     !resource.check["source"].is_null()
 }

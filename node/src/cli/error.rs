@@ -1,4 +1,4 @@
-//! Why a command did not do what was asked, and which exit code says so.
+//! CLI errors and their exit codes.
 
 use std::{io, process::ExitCode};
 
@@ -8,44 +8,44 @@ use model::decode::Problem;
 use reqwest::StatusCode;
 use serde_json::Value;
 
-/// How a command that ran to its end turned out.
+/// The outcome of a command that ran to completion.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Verdict {
-    /// All is as it should be.
+    /// Exit code 0.
     Good,
-    /// What was looked at is not: exit 1, without a message of its own.
+    /// The command found a problem: exit code 1, without a further message.
     Bad,
 }
 
-/// Why a command did not get to its end.
+/// The reason why a command could not complete.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum CliError {
-    /// The node refused.
+    /// The node returned an error response.
     #[error("{0}")]
     Refused(Refusal),
-    /// What was typed contradicts itself.
+    /// The arguments are invalid or contradictory.
     #[error("{0}")]
     Usage(String),
-    /// Something failed here, such as reading a file.
+    /// A local operation failed, such as reading a file.
     #[error("{0}")]
     Failed(String),
-    /// Nobody answers.
+    /// The node is unreachable.
     #[error("{0}")]
     Unreachable(String),
-    /// Standard output is closed: the reader has seen enough.
+    /// The reader closed standard output, as `head` does.
     #[error("standard output is closed")]
     Closed(#[source] io::Error),
 }
 
-/// An answer that is an error.
+/// An error response from the node.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{detail}")]
 pub(crate) struct Refusal {
     /// The HTTP status.
     pub(crate) status: StatusCode,
-    /// What the node says, and what to do.
+    /// The node's message, with hints appended.
     pub(crate) detail: String,
-    /// What is wrong with a document, each with its place; empty where that is not the reason.
+    /// The validation errors of the request, each with its JSON pointer; may be empty.
     pub(crate) faults: Vec<Problem>,
 }
 
@@ -59,7 +59,7 @@ impl From<Verdict> for ExitCode {
 }
 
 impl CliError {
-    /// The exit code that `--help` promises.
+    /// Returns the exit code that `--help` documents.
     pub(crate) fn exit_code(&self) -> ExitCode {
         match self {
             Self::Refused(_) | Self::Failed(_) => ExitCode::FAILURE,
@@ -71,7 +71,7 @@ impl CliError {
 }
 
 impl Refusal {
-    /// Reads a problem document (RFC 9457); other bodies are quoted in part.
+    /// Parses a problem document (RFC 9457). For other bodies, the message names only the status.
     pub(crate) fn read(status: StatusCode, retry_after: Option<&str>, body: &[u8]) -> Self {
         let json: Value = serde_json::from_slice(body).unwrap_or(Value::Null);
         let problem: ProblemView = api::response::decode(&json).unwrap_or_default();
@@ -80,27 +80,27 @@ impl Refusal {
         let mut detail = match texts.into_iter().find(|text| !text.is_empty()) {
             Some(detail) => detail.to_owned(),
             None => format!(
-                "the answer is {status} without a problem document; is this a Bellwether node?"
+                "the server returned {status} without a problem document; is this a Bellwether node?"
             ),
         };
         for error in &problem.errors {
-            // A single one is the detail itself.
+            // A single field error is usually already part of the detail.
             if problem.errors.len() > 1 || !detail.ends_with(&error.detail) {
                 detail.push_str(&format!("\n  {}: {}", error.pointer, error.detail));
             }
         }
         if status == StatusCode::UNAUTHORIZED {
             detail
-                .push_str("\nthe command line takes a token from BELLWETHER_TOKEN or --token-file");
+                .push_str("\nset BELLWETHER_TOKEN or pass --token-file to authenticate");
         }
         if let Some(delay) =
             retry_after.and_then(|text| parse_retry_after(text, super::text::now()))
         {
-            detail.push_str(&format!("\ntry again in {} s", delay.as_secs()));
+            detail.push_str(&format!("\nretry in {} s", delay.as_secs()));
         }
         let id = problem.request_id;
         if status.is_server_error() && !id.is_empty() {
-            detail.push_str(&format!("\nthe node's log has more under request {id}"));
+            detail.push_str(&format!("\nfor details, search the node's log for request {id}"));
         }
         let fault = |FieldView { pointer, detail }| Problem { pointer, detail };
         let faults = problem.errors.into_iter().map(fault).collect();
@@ -122,7 +122,7 @@ mod tests {
         let refusal = Refusal::read(StatusCode::SERVICE_UNAVAILABLE, Some("1"), body);
         assert_eq!(
             refusal.to_string(),
-            "no quorum\ntry again in 1 s\nthe node's log has more under request r1"
+            "no quorum\nretry in 1 s\nfor details, search the node's log for request r1"
         );
         let refusal = Refusal::read(StatusCode::NOT_FOUND, None, b"<html>");
         assert!(refusal.to_string().contains("is this a Bellwether node?"));

@@ -20,12 +20,12 @@ use super::{
 
 pub(crate) use recent::Kind;
 
-/// Where a watch begins that completes a list.
+/// The response header with the cursor at which a watch continues a list.
 const CURSOR: &str = "bellwether-cursor";
-/// The most events of a page.
+/// The maximum number of events per page.
 const PAGE: u32 = 1_000;
 
-/// Lists the events of one resource, or of all.
+/// Lists the events of one resource, or of all resources.
 pub(super) async fn list(
     args: &ListArgs,
     client: &Client,
@@ -54,7 +54,7 @@ async fn of_one(
             (Value::Array(events), cut)
         }
         Err(CliError::Refused(refusal)) if refusal.status.as_u16() == 404 => {
-            // The same question about the resource itself names the nearest id.
+            // Fetch the resource itself, whose error suggests the nearest id.
             one(id, client).await?;
             return Err(CliError::Refused(refusal));
         }
@@ -89,7 +89,7 @@ async fn of_one(
     Ok(Verdict::Good)
 }
 
-/// Follows what happens.
+/// Prints events as they happen.
 pub(super) async fn tail(
     args: &TailArgs,
     client: &Client,
@@ -98,7 +98,7 @@ pub(super) async fn tail(
     let flags = [("labels", args.selector.clone()), ("namespace", args.namespace.clone())];
     let query: Query = flags.into_iter().filter_map(|(name, value)| Some((name, value?))).collect();
     let wanted = args.resource.as_ref().map(ResourceId::as_str);
-    // Where to begin is known before the stream is: what breaks it at once hides nothing.
+    // Get the cursor before opening the stream, so that an immediate disconnect loses no events.
     let head = [("limit", "1"), ("partial", "allow"), ("consistency", "stale")];
     let head = head.map(|(name, value)| (name, value.to_owned())).into();
     let head = client.get(&RESOURCES, &[], &head).await?.headers;
@@ -134,7 +134,7 @@ pub(super) fn kind(event: &EventView) -> &'static str {
     }
 }
 
-/// One event; without a column for the resource if `id` is empty.
+/// Formats one event. The resource column is omitted if `id` is empty.
 pub(super) fn line(output: &Output, event: &EventView, id: &str) -> String {
     status_line(output, kind(event), &event.time, &event.data.infrastructure_status, id)
 }
@@ -155,7 +155,7 @@ fn status_line(
         (_, "") => output.status(health, 0),
         _ => format!("{} → {}", output.status(before, 0), output.status(health, 0)),
     };
-    // The width of what is seen, without the bytes that colour it.
+    // The visible width, excluding colour escape codes.
     let plain = match (kind, before) {
         ("removed", _) => 7,
         ("declared" | "changed", _) => kind.len() + 1 + health.len(),

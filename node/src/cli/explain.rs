@@ -18,10 +18,10 @@ use super::{
 };
 use crate::kinds::{KINDS, SINKS};
 
-/// What stands in place of the default of a key that must be there.
+/// The text in the default column for a required key.
 const REQUIRED: &str = "required";
 
-/// A kind, as people are told of it.
+/// The documentation of a kind.
 struct Topic {
     /// `check`, `source` or `sink`.
     sort: &'static str,
@@ -34,16 +34,16 @@ struct Topic {
 
 enum Measures {
     Nothing,
-    /// What each result has.
+    /// The metrics depend on each result.
     Anything,
     These(&'static [Metric]),
 }
 
-/// Where a source is declared, with what its table does not have.
-const DECLARED: &str = "Declare it below `sources:`. It also takes a `name`; keys of resources such as `labels` and \
-    `interval` stand beside it.";
+/// The note on where to declare a source, and on the keys that its table omits.
+const DECLARED: &str = "Declare it under `sources:`. It also takes a `name`; resource keys such as `labels` and `interval` go next to \
+ it.";
 
-/// All of them, checks first.
+/// Returns all topics, checks first.
 fn topics() -> impl Iterator<Item = Topic> {
     let checks = KINDS.iter().filter(|kind| !kind.is_source).chain(KINDS.sources()).map(topic);
     let sinks = SINKS.iter().map(|kind| Topic {
@@ -69,7 +69,7 @@ fn topic(kind: &Kind) -> Topic {
 }
 
 impl Topic {
-    /// What it is, and where to declare it if that is special.
+    /// Returns the description, with the declaration note for a source.
     fn about(&self) -> String {
         let more = if self.sort == "source" { format!(" {DECLARED}") } else { String::new() };
         format!("{}{more}", self.about)
@@ -226,12 +226,12 @@ fn details(topic: &Topic, output: &Output) -> String {
         format!("{} {}: {}\n\n{}", topic.sort, topic.name, topic.about(), table(topic.keys));
     if let Some(section) = &topic.section {
         page +=
-            &format!("\n`{}:` of the node's configuration: {}\n\n", section.name, section.about);
+            &format!("\n`{}:` in the node's configuration: {}\n\n", section.name, section.about);
         page += &table(section.keys);
     }
     match topic.measures {
         Measures::Nothing => page,
-        Measures::Anything => page + "\nIts metrics are those that its results carry.\n",
+        Measures::Anything => page + "\nIts metrics depend on each result.\n",
         Measures::These(metrics) => {
             let mut table = TableView::new(&["METRIC", "UNIT", "MEANING"]);
             metrics.iter().for_each(|metric| table.row([metric.name, metric.unit, metric.about]));
@@ -240,12 +240,12 @@ fn details(topic: &Topic, output: &Output) -> String {
     }
 }
 
-/// The terminal breaks the lines that are too long: a text that is cut explains nothing.
+/// Renders a table without truncating descriptions; the terminal wraps long lines.
 fn whole(table: &TableView, output: &Output) -> String {
     table.render(output.colour, None)
 }
 
-/// All keys with those within, such as `basic_auth.username`.
+/// Returns all keys, including nested ones such as `basic_auth.username`.
 fn keys(keys: &'static [Key]) -> Vec<(String, &'static Key)> {
     let all = keys.iter().flat_map(|key| {
         let within = self::keys(key.takes.keys());
@@ -256,7 +256,7 @@ fn keys(keys: &'static [Key]) -> Vec<(String, &'static Key)> {
     all.collect()
 }
 
-/// What a key says, with the words that it takes.
+/// Returns the description of a key, with its allowed values.
 fn says(key: &Key) -> String {
     match key.takes {
         Takes::OneOf(_, words) => format!("{} One of {}.", key.about, words.join(", ")),
@@ -264,7 +264,7 @@ fn says(key: &Key) -> String {
     }
 }
 
-/// The default of a key, in a word.
+/// Formats the default of a key.
 fn absent(key: &Key) -> String {
     match key.absent {
         Absent::Refused => REQUIRED.to_owned(),
@@ -273,7 +273,7 @@ fn absent(key: &Key) -> String {
     }
 }
 
-/// A value without JSON's quotes and brackets.
+/// Formats a value without JSON quotes and brackets.
 fn plain(value: &Value) -> String {
     match value {
         Value::Null => String::new(),

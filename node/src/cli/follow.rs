@@ -1,6 +1,6 @@
-//! Follows the stream of changes through disconnects.
+//! Follows the watch stream and reconnects after disconnects.
 //!
-//! Invariant: after a disconnect it resumes where it was; where it cannot, it says so.
+//! Invariant: the stream resumes at its last cursor. If that is impossible, a note is printed.
 
 use std::{ops::ControlFlow, time::Duration};
 
@@ -20,22 +20,23 @@ use super::{
 
 const BACKOFF: Backoff = Backoff::new(Duration::from_millis(250), Duration::from_secs(10));
 
-/// One line of the stream.
+/// One event of the stream.
 #[derive(Debug, Clone)]
 pub(crate) struct Change {
     /// `snapshot`, `declared`, `updated`, `transition` or `removed`.
     pub(crate) kind: String,
-    /// Where to resume after it; none on `snapshot` rows.
+    /// The cursor for resuming after this event; `None` for `snapshot` rows.
     pub(crate) cursor: Option<String>,
-    /// What it tells.
+    /// The payload.
     pub(crate) data: Value,
 }
 
-/// Calls `take` for every change after a place, or for all rows and then every change, until the process is interrupted
-/// or `take` fails.
+/// Calls `take` for every change after `cursor`, or without a cursor for all rows and then every change. Runs until the
+/// process is interrupted or `take` fails.
 ///
 /// # Errors
-/// Where the first connection fails, the node refuses the question, or `take` fails.
+///
+/// The first connection fails, the node rejects the request, or `take` fails.
 pub(crate) async fn follow(
     client: &Client,
     query: &Query,
@@ -50,9 +51,9 @@ pub(crate) async fn follow(
             Ok(response) => {
                 if !first {
                     note(if place.cursor.is_some() {
-                        "connected again"
+                        "reconnected"
                     } else {
-                        "connected again, from the start"
+                        "reconnected, starting from a new snapshot"
                     });
                 }
                 first = false;
@@ -63,10 +64,10 @@ pub(crate) async fn follow(
                     }
                     backoff.reset();
                 }
-                note(&format!("{} has ended the connection", client.shown()));
+                note(&format!("{} closed the connection", client.shown()));
             }
             Err(CliError::Refused(refusal)) if refusal.status == StatusCode::GONE => {
-                note("the node no longer keeps all changes since then; some are missing here");
+                note("the node no longer retains all changes since the disconnect; some are missing from this output");
                 place.cursor = None;
             }
             Err(CliError::Refused(refusal)) if first || !is_passing(refusal.status) => {
@@ -76,28 +77,28 @@ pub(crate) async fn follow(
             Err(error) => note(error.to_string().lines().next().unwrap_or_default()),
         }
         let pause = backoff.next_delay();
-        note(&format!("trying again in {} ms", pause.as_millis()));
+        note(&format!("retrying in {} ms", pause.as_millis()));
         tokio::time::sleep(pause).await;
     }
 }
 
-/// Whether another try may be answered: where many come back at once, some wait for a place.
+/// Returns true if a retry may succeed. When many clients reconnect at once, some are rate limited.
 fn is_passing(status: StatusCode) -> bool {
     status.is_server_error() || status == StatusCode::TOO_MANY_REQUESTS
 }
 
-/// How far the stream was read.
+/// The client's position in the stream.
 struct Place {
     cursor: Option<String>,
-    /// Whether the node lacked what a majority of some shard has when it was heard of last.
+    /// True if the node last reported that it lags behind the quorum of some shard.
     is_cut_off: bool,
 }
 
-/// A node that lacks what others have for so long is told of.
+/// The lag at which the user is warned.
 const CUT_OFF_MS: u64 = 3_000;
 
 impl Place {
-    /// Says so where what is shown may be old, and again where it no longer is.
+    /// Prints a note when the stream becomes stale, and when it recovers.
     fn note_age(&mut self, data: &str) {
         let data: Value = serde_json::from_str(data).unwrap_or_default();
         let age = data["age_ms"].as_u64().unwrap_or_default();
@@ -105,10 +106,11 @@ impl Place {
         if is_cut_off != self.is_cut_off {
             note(&match is_cut_off {
                 true => format!(
-                    "the node may lack what changed in the last {} s: it is cut off, behind, or its disk is full; ask another",
+                    "changes of the last {} s may be missing: the node is partitioned, lagging or out of disk \
+                     space; use another node",
                     age / 1_000
                 ),
-                false => "the node has everything again".to_owned(),
+                false => "the node has caught up".to_owned(),
             });
         }
         self.is_cut_off = is_cut_off;
@@ -132,7 +134,7 @@ impl Place {
                 take(Change { kind: kind.to_owned(), cursor: cursor.clone(), data })?;
             }
         }
-        // Only what was taken is behind us.
+        // Advance the cursor only after the event was handled.
         self.cursor = cursor.or(self.cursor.take());
         Ok(ControlFlow::Continue(()))
     }

@@ -19,10 +19,10 @@ use super::{
 };
 use wanted::Wanted;
 
-/// The most rows of a page.
+/// The maximum number of rows per page.
 const PAGE: &str = "5000";
 
-/// What the argument turned out to be.
+/// The parsed `TYPE|ID` argument.
 enum What {
     All,
     Type(Wanted),
@@ -30,7 +30,7 @@ enum What {
 }
 
 impl What {
-    /// Whether a row that the node has sent is meant.
+    /// Returns true if the selection includes this id.
     fn has(&self, id: &str) -> bool {
         match self {
             Self::All => true,
@@ -79,13 +79,13 @@ pub(super) async fn run(
             |output| output.table(&table),
         )?;
     }
-    // A selection that matches nothing is a mistake, and no reason to be calm.
+    // An empty selection is probably a mistake, so it does not count as healthy.
     let healthy = !rows.is_empty()
         && rows.iter().all(|row| row.health_status == "HEALTHY" && row.stale_since.is_none());
     Ok(if args.exit_status && !healthy { Verdict::Bad } else { Verdict::Good })
 }
 
-/// All that is meant, page by page.
+/// Fetches all pages of the selected resources.
 async fn list(
     args: &GetArgs,
     what: &What,
@@ -99,18 +99,18 @@ async fn list(
     Ok(rows)
 }
 
-/// Why an id and a filter do not go together: it may be a type that is misspelt.
+/// Returns the error for an id that is combined with a filter. The id may be a misspelt type.
 fn not_filtered(id: &ResourceId) -> String {
     let known: Vec<&str> = wanted::known().collect();
     match nearest(id.as_str(), &known) {
         hint if hint.starts_with(", did") && !id.as_str().contains(':') => {
             format!("there is no type `{id}`{hint}")
         }
-        _ => "an id names one resource: leave out --selector, --namespace and --status".to_owned(),
+        _ => "an id selects one resource; omit --selector, --namespace and --status".to_owned(),
     }
 }
 
-/// Asks for one resource; where there is none, names the nearest.
+/// Fetches one resource. If it does not exist, the error suggests the nearest id.
 pub(super) async fn one(id: &ResourceId, client: &Client) -> Result<Value, CliError> {
     match client.get(&RESOURCES, &[id.as_str()], &Query::new()).await {
         Ok(answer) => Ok(answer.body),
@@ -172,7 +172,7 @@ async fn watch(
             return Ok(());
         }
         let mut row = change.data;
-        // A program must see, too, that a row is there no more.
+        // Add the event kind, so that scripts can detect removals.
         if let Some(row) = row.as_object_mut() {
             row.insert("event".to_owned(), json!(change.kind));
         }
@@ -183,7 +183,7 @@ async fn watch(
 }
 
 fn line(output: &Output, kind: &str, row: &Resource) -> String {
-    // Of a row that was removed, or has left the filter, this is the last that was known.
+    // For a row that was removed or no longer matches the filter, this is the last known health.
     let health = output.status(&row.health_status, 11);
     let id = printable(&row.resource_id);
     let time = row.last_updated.to_string();
@@ -206,7 +206,7 @@ mod tests {
         assert!(matches!(what(Some("a b")), Err(CliError::Usage(_))));
         let told = |id: &str| not_filtered(&id.parse().unwrap());
         assert_eq!(told("deploymnt"), "there is no type `deploymnt`, did you mean `deployment`?");
-        assert!(told("host:n1").starts_with("an id names one resource"));
+        assert!(told("host:n1").starts_with("an id selects one resource"));
     }
 
     #[test]

@@ -17,7 +17,7 @@ use super::{
     text::{age, counted, now, printable},
 };
 
-/// Announces, lists or ends windows.
+/// Adds, lists or ends maintenance windows.
 pub(super) async fn run(
     command: &MaintenanceCommand,
     client: &Client,
@@ -41,7 +41,7 @@ async fn add(args: &AddArgs, client: &Client, output: &Output) -> Result<(), Cli
         && let Some(doubt) = reach::doubt(args, client).await?
         && !is_meant(&doubt)?
     {
-        return Err(CliError::Failed("no maintenance was announced".to_owned()));
+        return Err(CliError::Failed("no maintenance window was created".to_owned()));
     }
     let body = body(args, now());
     let answer = client.write(&MAINTENANCE, &args.name, Some(&body)).await?.body;
@@ -64,22 +64,22 @@ async fn add(args: &AddArgs, client: &Client, output: &Output) -> Result<(), Cli
             let covered = covered(stored.as_ref().map(|window| window.covers));
             let within = narrowed(&asked, stored.as_ref().unwrap_or(&asked));
             format!(
-                "{} is announced until {ends}{within}; {covered} shown as MAINTENANCE{from}\n",
+                "{} is scheduled until {ends}{within}; {covered} shown as MAINTENANCE{from}\n",
                 args.name
             )
         },
     )
 }
 
-/// Says so where the node has bounded a window to what its author reaches.
+/// Returns a note if the node narrowed the window's selector to the caller's scope.
 fn narrowed(asked: &WindowView, window: &WindowView) -> String {
     match window.selector.as_deref().unwrap_or_default() {
         selector if selector == asked.selector.as_deref().unwrap_or_default() => String::new(),
-        selector => format!(" for {}, which is as far as you reach", printable(selector)),
+        selector => format!(" for {}, the limit of your scope", printable(selector)),
     }
 }
 
-/// What a window covers, in words.
+/// Describes the resources that a window covers.
 fn covered(count: Option<u64>) -> String {
     match count {
         None => "its resources are".to_owned(),
@@ -96,7 +96,7 @@ fn body(args: &AddArgs, now: WallTime) -> Value {
     let starts = args.starts.unwrap_or(now);
     let ends = args.lasts.map(|span| starts.plus(span)).or(args.until).unwrap_or(starts);
     let mut body = json!({"resource_ids": args.resources, "ends_at": ends});
-    // Without a beginning it begins when the node accepts it, whatever this machine's clock says.
+    // Without `starts_at`, the window starts when the node accepts it, regardless of this machine's clock.
     if args.starts.is_some() {
         body["starts_at"] = json!(starts);
     }
@@ -113,7 +113,7 @@ async fn list(client: &Client, output: &Output) -> Result<(), CliError> {
     let json = client.get(&MAINTENANCE, &[], &Query::new()).await?.body;
     let windows: Vec<WindowView> = decode(&json)?;
     if windows.is_empty() {
-        note("no maintenance is announced");
+        note("there are no maintenance windows");
     }
     output.show(
         &json,
@@ -151,7 +151,7 @@ fn state(window: &WindowView, now: WallTime) -> String {
     }
 }
 
-/// How many resources, and how many ids that none has.
+/// Formats the number of covered resources and of unknown ids.
 fn covers(window: &WindowView) -> String {
     match window.unknown_ids.len() {
         0 => window.covers.to_string(),

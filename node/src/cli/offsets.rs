@@ -1,32 +1,32 @@
-//! Which offsets of a shard were told, by the rule of `docs/events.md`.
+//! Tracks the offsets of a shard that were already seen, following the deduplication rule in `docs/events.md`.
 
 use std::ops::RangeInclusive;
 
 use rangemap::RangeInclusiveSet;
 
-/// Offsets as ranges: there is hardly ever more than one.
+/// A set of offsets, stored as ranges. There is rarely more than one range.
 #[derive(Debug, Default)]
 pub(super) struct Offsets(RangeInclusiveSet<u64>);
 
 impl Offsets {
-    /// Takes them in; false where each of them was there.
+    /// Adds offsets. Returns false if all of them were already present.
     pub(super) fn insert(&mut self, offsets: RangeInclusive<u64>) -> bool {
         let is_new = self.0.gaps(&offsets).next().is_some();
         self.0.insert(offsets);
         is_new
     }
 
-    /// Takes them out.
+    /// Removes offsets.
     pub(super) fn remove(&mut self, offsets: RangeInclusive<u64>) {
         self.0.remove(offsets);
     }
 
-    /// The lowest range of those that follow one another.
+    /// Returns the lowest contiguous range.
     pub(super) fn first(&self) -> Option<&RangeInclusive<u64>> {
         self.0.first()
     }
 
-    /// The highest.
+    /// Returns the highest offset.
     pub(super) fn last(&self) -> Option<u64> {
         self.0.last().map(|range| *range.end())
     }

@@ -1,7 +1,7 @@
-//! Standard output: results only, in the form that was asked for. What is no result goes to standard error.
+//! Writes results to standard output in the requested format, and everything else to standard error.
 //!
-//! Invariant: the command line writes here and nowhere else, so that no text of a node, a peer or a target gets to a
-//! terminal as it came.
+//! Invariant: all CLI output passes through this module, so that text from a node, peer or target never reaches a
+//! terminal unsanitised.
 
 use std::io::{self, IsTerminal, Write};
 
@@ -17,19 +17,19 @@ use super::{
     text::{page, printable},
 };
 
-/// Where results go, and in which form.
+/// The output settings.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Output {
-    /// What was asked for.
+    /// The requested format.
     pub(crate) format: Format,
-    /// Whether colour may be used.
+    /// True if colour is enabled.
     pub(crate) colour: bool,
-    /// How wide the terminal is; none where there is no terminal.
+    /// The terminal width, or `None` if output is not to be truncated.
     pub(crate) width: Option<usize>,
 }
 
 impl Output {
-    /// Colour only on a terminal, and not where `NO_COLOR` is set to anything (no-color.org).
+    /// Enables colour only on a terminal, and only if `NO_COLOR` is unset or empty (no-color.org).
     pub(crate) fn new(common: &Common) -> Self {
         let terminal = io::stdout().is_terminal();
         let unwanted = std::env::var_os("NO_COLOR").is_some_and(|value| !value.is_empty());
@@ -45,10 +45,11 @@ impl Output {
         }
     }
 
-    /// Prints a page.
+    /// Prints sanitised text.
     ///
     /// # Errors
-    /// [`CliError::Closed`] where nobody reads any more.
+    ///
+    /// [`CliError::Closed`] if the reader has closed the pipe.
     pub(crate) fn print(&self, text: &str) -> Result<(), CliError> {
         let mut stdout = io::stdout().lock();
         stdout.write_all(page(text, self.colour).as_bytes()).and_then(|()| stdout.flush()).map_err(
@@ -59,10 +60,12 @@ impl Output {
         )
     }
 
-    /// Prints what the node sent, or what `human` makes of it. Who reads no further still gets the verdict.
+    /// Prints `value` in the requested format, using `human` for tables. A closed pipe is ignored, so that the command
+    /// still returns its own exit code.
     ///
     /// # Errors
-    /// Standard output fails.
+    ///
+    /// Writing to standard output fails.
     pub(crate) fn show(
         &self,
         value: &Value,
@@ -81,9 +84,10 @@ impl Output {
         }
     }
 
-    /// Prints one of many values that come one by one: a line of JSON, or a YAML document.
+    /// Prints one value of a stream, as a JSON line or a YAML document.
     ///
     /// # Errors
+    ///
     /// See [`Output::print`].
     pub(crate) fn show_one(
         &self,
@@ -99,12 +103,12 @@ impl Output {
         }
     }
 
-    /// A table as text.
+    /// Renders a table.
     pub(crate) fn table(&self, view: &TableView) -> String {
         view.render(self.colour, self.width)
     }
 
-    /// The text in a style, where colour may be used.
+    /// Applies a style if colour is enabled.
     pub(crate) fn styled(&self, text: &str, style: Style) -> String {
         if self.colour { format!("{style}{text}{style:#}") } else { text.to_owned() }
     }
@@ -131,16 +135,17 @@ pub(crate) fn status_colour(status: &str) -> Option<AnsiColor> {
     }
 }
 
-/// Tells people something that is no result.
+/// Prints a line to standard error.
 pub(crate) fn note(text: &str) {
-    // Nobody can be told that standard error is closed.
+    // There is nowhere to report a failure of standard error.
     let _ = tell(&format!("{text}\n"));
 }
 
-/// The same in the middle of a line.
+/// Prints to standard error without a trailing newline.
 ///
 /// # Errors
-/// Standard error fails.
+///
+/// Writing to standard error fails.
 pub(crate) fn tell(text: &str) -> io::Result<()> {
     let mut stderr = io::stderr().lock();
     stderr.write_all(page(text, false).as_bytes()).and_then(|()| stderr.flush())

@@ -1,14 +1,14 @@
-//! What a resource will be if something that is wrong with it lasts.
+//! Formats the health that a resource will get if a pending problem persists.
 
 use api::response::PendingView;
 use model::WallTime;
 
 use super::{rows::dash, text::age};
 
-/// `WARNING in 7m`.
+/// Formats a pending change, such as `WARNING in 7m`.
 pub(crate) fn soon(pending: &PendingView, now: WallTime) -> String {
     let status = dash(&pending.health_status);
-    // It counts with the next look, which is a few seconds later.
+    // An overdue change takes effect at the next evaluation, a few seconds later.
     if pending.at > now {
         format!("{status} in {}", age(now, pending.at))
     } else {

@@ -1,23 +1,23 @@
-//! Numbers as people read them: `23.5 GiB`, `3.2 ms`, `12 days`, `41 %`.
+//! Formats numbers with readable units: `23.5 GiB`, `3.2 ms`, `12 days`, `41 %`.
 //!
-//! Invariant: of numbers that are shown together, two read the same only if they are equal, so that a value beyond its
-//! limit never looks as if it were at the limit.
+//! Invariant: numbers that are formatted together look the same only if they are equal, so a value beyond its threshold
+//! never appears to equal it.
 
-/// A unit, and the larger ones in which a large number is read.
+/// A unit with its scaled forms.
 #[derive(Debug)]
 pub(crate) struct Unit {
-    /// How kinds declare it, and how the names of metrics end.
+    /// The names that kinds declare, which are also the suffixes of metric names.
     names: &'static [&'static str],
-    /// How much one is, as the steps count.
+    /// The size of one unit on the scale of `steps`.
     size: f64,
     steps: &'static [(&'static str, f64)],
-    /// What follows the step.
+    /// A suffix such as `/s`.
     per: &'static str,
-    /// How many digits say enough, if no other number is near.
+    /// The number of significant digits, unless more are needed to distinguish two numbers.
     digits: usize,
 }
 
-/// More digits say nothing of a number with 53 bits.
+/// The precision of an `f64`.
 const MOST_DIGITS: usize = 15;
 const KIB: f64 = 1_024.0;
 const SIZES: &[(&str, f64)] = &[
@@ -46,13 +46,13 @@ const UNITS: &[Unit] = &[
 ];
 
 impl Unit {
-    /// The one that a kind declares.
+    /// Looks up a unit by the name that a kind declares.
     pub(crate) fn declared(name: &str) -> Option<&'static Self> {
         UNITS.iter().find(|unit| unit.names.contains(&name))
     }
 
-    /// The one that the name of a metric ends in, as those of plugins do. Behind a colon stands what it is of, or a
-    /// number that tells equal names apart.
+    /// Infers the unit from the suffix of a metric name, as for plugin metrics. A colon separates an instance name or a
+    /// disambiguating number.
     pub(crate) fn of_name(metric: &str) -> Option<&'static Self> {
         let ends = |part: &str, name: &str| {
             part.strip_suffix(name).is_some_and(|rest| rest.is_empty() || rest.ends_with('_'))
@@ -62,7 +62,7 @@ impl Unit {
         metric.split(':').find_map(of_part)
     }
 
-    /// Each of these numbers, in the same order.
+    /// Formats the numbers, preserving their order.
     pub(crate) fn show(&self, numbers: &[f64]) -> Vec<String> {
         let mut digits = self.digits;
         loop {
@@ -74,7 +74,7 @@ impl Unit {
         }
     }
 
-    /// One number in the first step of which it has fewer than the next step is.
+    /// Formats a number in the largest step that it reaches.
     fn text(&self, number: f64, digits: usize) -> String {
         let larger = self.steps.iter().skip(1).map(|(_, size)| *size).chain([f64::INFINITY]);
         let mut written = self.steps.iter().zip(larger).map(|((name, size), larger)| {
@@ -89,13 +89,13 @@ impl Unit {
     }
 }
 
-/// A size in bytes.
+/// Formats a size in bytes.
 #[expect(clippy::cast_precision_loss, reason = "three digits are shown")]
 pub(crate) fn size(bytes: u64) -> String {
     BYTES.text(bytes as f64, BYTES.digits)
 }
 
-/// Rounds to so many digits, but no whole number to tens or hundreds.
+/// Rounds to `digits` significant digits, but never beyond the nearest integer.
 fn rounded(number: f64, digits: usize) -> f64 {
     let short = format!("{number:.*e}", digits - 1).parse().unwrap_or(number);
     if short.fract() == 0.0 { number.round() } else { short }

@@ -1,4 +1,4 @@
-//! `bellwether query`: PromQL, as a table or a chart.
+//! `bellwether query`: runs a PromQL query and prints a table or a chart.
 
 mod chart;
 
@@ -25,16 +25,16 @@ use chart::Chart;
     bellwether query 'up == 0' --at 2026-12-24T18:00:00Z\n\n\
     `bellwether series top` shows which metrics there are.")]
 pub(crate) struct QueryArgs {
-    /// The query, in PromQL
+    /// PromQL expression
     #[arg(value_name = "EXPR", allow_hyphen_values = true)]
     expr: String,
-    /// Draw this span, such as 30m or 7d
+    /// Run a range query over this duration, such as 30m or 7d, and draw a chart
     #[arg(long, value_name = "SPAN")]
     range: Option<Millis>,
-    /// Between two points of it; if absent, what fills the width
+    /// Step of the range query [default: chosen to fill the terminal width]
     #[arg(long, value_name = "SPAN", requires = "range")]
     step: Option<Millis>,
-    /// The time, or the end of the span, in RFC 3339; now if absent
+    /// Evaluation time, or end of the range, in RFC 3339 [default: now]
     #[arg(long, value_name = "TIME", value_parser = time)]
     at: Option<WallTime>,
 }
@@ -54,7 +54,7 @@ pub(super) async fn run(
         None => query.extend(args.at.map(|at| ("time", at.to_string()))),
         Some(range) => {
             let step = args.step.unwrap_or(Millis((range.0 / chart::points(width)).max(1)));
-            // So that the last point is the newest.
+            // Align the start so that the last point falls on `end`.
             let start = end.minus(step.times(range.0 / step.0.max(1)));
             query.extend([
                 ("start", start.to_string()),
@@ -100,7 +100,7 @@ pub(super) async fn run(
     Ok(Verdict::Good)
 }
 
-/// The labels of a series that are wanted, as a selector.
+/// Formats the selected labels of a series as a selector.
 fn selector(series: &Value, wanted: impl Fn(&str, &Value) -> bool) -> String {
     let labels = || {
         series["metric"]

@@ -1,4 +1,4 @@
-//! `bellwether events replay`: decides stored transitions again, or has a sink sent them again.
+//! `bellwether events replay`: re-evaluates stored transitions, or resends stored events to a sink.
 
 mod compare;
 mod decide;
@@ -20,33 +20,14 @@ use super::{
     text::now,
 };
 
-/// The heading of flags that have a sink sent events again.
-const SINK: &str = "To send events to a sink instead";
+/// The help heading of the flags for resending events.
+const SINK: &str = "Options for resending to a sink";
 
 /// `bellwether events replay`.
 #[derive(Debug, Clone, Args)]
-#[command(after_help = "Examples:\n  \
-    bellwether events replay --since 7d                  is everything decided as it was?\n  \
-    bellwether events replay --thresholds new.yaml       what would other thresholds decide?\n  \
-    bellwether events replay --thresholds new.yaml -l team=shop --since 24h -o json\n  \
-    bellwether events replay --thresholds new.yaml host:n1 --limit 50\n  \
-    bellwether events replay --sink pulsar               send all stored events to it again\n  \
-    bellwether events replay --sink pulsar --from 3:1200 --yes\n\n\
-new.yaml holds `thresholds:` alone, as a declaration has it:\n  \
-    thresholds:\n    \
-      cpu_usage_percent: { warning: 80, critical: 95, hysteresis: 5, for: 30s }\n\n\
-The command decides each stored transition again, from the state before it, and changes nothing.\n\
-It cannot find transitions that did not happen but would have with the new thresholds, because\n\
-only what led to a transition is stored. The state before is the one that the former thresholds\n\
-had led to, with their levels and hold times. Events of removed resources are left out.\n\n\
-Without --thresholds the policy in force decides. The command then exits 1 if a transition of the\n\
-present declaration is decided differently: that would be a fault of Bellwether. With --thresholds\n\
-the differences are the answer, and the exit code is 0.\n\n\
-With --sink the command does what `bellwether sinks reset` does, and shows the progress until the\n\
-sink has all events. Events that are sent again keep their ids: a consumer that drops repeated ids\n\
-sees nothing twice. Ctrl-C ends the command; the replay goes on.")]
+#[command(after_help = "Examples:\n  bellwether events replay --since 7d                  check that past transitions are reproducible\n  bellwether events replay --thresholds new.yaml       preview the effect of other thresholds\n  bellwether events replay --thresholds new.yaml -l team=shop --since 24h -o json\n  bellwether events replay --thresholds new.yaml host:n1 --limit 50\n  bellwether events replay --sink pulsar               resend all stored events to this sink\n  bellwether events replay --sink pulsar --from 3:1200 --yes\n\nnew.yaml contains only `thresholds:`, in the same format as in a resource:\n  thresholds:\n    cpu_usage_percent: { warning: 80, critical: 95, hysteresis: 5, for: 30s }\n\nThe command re-evaluates each stored transition from the state before it, and changes nothing.\nIt cannot find additional transitions that the new thresholds would have caused, because only\nthe inputs of actual transitions are stored. The prior state, including levels and hold times,\nis the one that the old thresholds produced. Events of removed resources are skipped.\n\nWithout --thresholds, the current policy is used. The command then exits 1 if a transition of the\ncurrent declaration evaluates differently, which would be a bug in Bellwether. With --thresholds,\ndifferences are the expected output, and the exit code is 0.\n\nWith --sink, the command acts like `bellwether sinks reset` and shows the progress until the sink\nhas caught up. Resent events keep their ids, so a consumer that deduplicates by id sees none\ntwice. Ctrl-C ends the command, but the replay continues.")]
 pub(crate) struct ReplayArgs {
-    /// Resources by id; all of them if absent
+    /// Resource IDs [default: all resources]
     #[arg(value_name = "ID", conflicts_with_all = ["selector", "namespace"])]
     resources: Vec<ResourceId>,
     /// Only resources with these labels
@@ -55,20 +36,20 @@ pub(crate) struct ReplayArgs {
     /// Only resources in this namespace
     #[arg(short, long, value_name = "NAMESPACE")]
     namespace: Option<String>,
-    /// Decide with the thresholds of this file instead of those in force
+    /// Evaluate with the thresholds in this file instead of the current ones
     #[arg(long, value_name = "FILE")]
     thresholds: Option<PathBuf>,
-    /// Only transitions since then; all stored ones if absent
+    /// Only transitions within this duration or since this time [default: all stored transitions]
     #[arg(long, value_name = "DURATION|TIME")]
     since: Option<Since>,
     /// Only the latest transitions of each resource, at most this many
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=1_000_000))]
     limit: Option<u32>,
-    /// Send stored events to this sink again
+    /// Resend stored events to this sink
     #[arg(help_heading = SINK, long, value_name = "NAME", conflicts_with_all =
         ["resources", "selector", "namespace", "thresholds", "since", "limit"])]
     sink: Option<String>,
-    /// The first event to send: the oldest of every shard, or this one of some shards [default: oldest]
+    /// First event to resend: the oldest of every shard, or an offset in specific shards [default: oldest]
     #[arg(help_heading = SINK, long, value_name = "oldest|SHARD:OFFSET", requires = "sink",
         value_delimiter = ',')]
     from: Vec<ResetTo>,
@@ -77,14 +58,14 @@ pub(crate) struct ReplayArgs {
     yes: bool,
 }
 
-/// Since when: how far back, or a time.
+/// A start time, relative to now or absolute.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Since {
     Ago(Millis),
     At(WallTime),
 }
 
-/// Does it.
+/// Runs `events replay`.
 pub(super) async fn run(
     args: &ReplayArgs,
     client: &Client,

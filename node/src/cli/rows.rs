@@ -1,4 +1,4 @@
-//! Decodes responses into the API's types, and reads JSON that has none: check specs, audit entries, Prometheus results.
+//! Decodes responses into the API's types, and reads untyped JSON: check specs, audit entries and Prometheus results.
 
 use serde::de::DeserializeOwned;
 use serde_json::Value;
@@ -42,7 +42,7 @@ pub(crate) fn names<T>(items: &[T], name: impl Fn(&T) -> &str) -> Vec<String> {
     items.iter().map(|item| name(item).to_owned()).collect()
 }
 
-/// A text that is safe for a terminal; `-` if it is empty.
+/// Sanitises a text for a terminal; `-` if it is empty.
 pub(crate) fn dash(text: &str) -> String {
     if text.is_empty() { "-".to_owned() } else { printable(text) }
 }
@@ -52,12 +52,12 @@ pub(crate) fn or_dash(value: Option<impl ToString>) -> String {
     dash(&value.map(|value| value.to_string()).unwrap_or_default())
 }
 
-/// A text within a value; empty where there is none.
+/// Returns the string at `key`, or an empty string.
 pub(crate) fn text<'a>(value: &'a Value, key: &str) -> &'a str {
     value[key].as_str().unwrap_or_default()
 }
 
-/// A scalar within a value, for people; `-` where there is none.
+/// Formats a scalar for display; `-` if it is null.
 pub(crate) fn shown(value: &Value) -> String {
     match value {
         Value::Null => "-".to_owned(),

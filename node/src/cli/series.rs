@@ -1,4 +1,4 @@
-//! `bellwether series`: who makes series.
+//! `bellwether series`: series cardinality.
 
 use clap::Subcommand;
 use model::Millis;
@@ -17,19 +17,16 @@ use super::{
 /// `bellwether series`.
 #[derive(Debug, Clone, Subcommand)]
 pub(crate) enum SeriesCommand {
-    /// Show the metrics, jobs and labels that make the most series
-    #[command(after_help = "Examples:\n  \
-        bellwether series top\n  \
-        bellwether series top http_requests_total         which label makes this metric large\n  \
-        bellwether series top '{job=\"shop\"}' --since 7d   with the series that have ended")]
+    /// Show the metrics, jobs and labels with the most time series
+    #[command(after_help = "Examples:\n  bellwether series top\n  bellwether series top http_requests_total         find the high-cardinality labels of this metric\n  bellwether series top '{job=\"shop\"}' --since 7d   include series that have ended")]
     Top {
         /// Only series that match this selector
         #[arg(value_name = "SELECTOR")]
         selector: Option<String>,
-        /// Series count that had a sample within this span
+        /// Count series that had a sample within this duration
         #[arg(long, default_value = "1h", value_name = "SPAN")]
         since: Millis,
-        /// The most rows of each table
+        /// Maximum number of rows per table
         #[arg(long, default_value_t = 10, value_parser = clap::value_parser!(u16).range(1..=10_000))]
         limit: u16,
     },
@@ -60,7 +57,7 @@ fn shown(data: &Value, since: Millis, output: &Output) -> String {
     let [series, samples] = ["series", "samples"].map(|key| grouped(number(&kept[key])));
     let [disk, memory] = ["diskBytes", "memoryBytes"].map(|key| size(number(&kept[key])));
     let mut out = format!(
-        "{} series within {since}. The node keeps {series} series and {samples} samples, in {disk} of disk and {memory} of memory.\n",
+        "{} series within {since}. The node stores {series} series and {samples} samples, using {disk} of disk and {memory} of memory.\n",
         grouped(all)
     );
     for (key, headings) in [

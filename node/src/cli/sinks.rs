@@ -1,4 +1,4 @@
-//! `bellwether sinks`: where events go, and from where on they are sent again.
+//! `bellwether sinks`: lists event sinks and resets their cursors.
 
 mod list;
 mod reset;
@@ -14,29 +14,24 @@ use super::{
 
 pub(super) use reset::{acknowledged, look, reset};
 
-/// Where the sinks are asked for.
+/// The API path of the sinks.
 pub(super) const SINKS: [&str; 3] = ["api", "v1", "sinks"];
 
-/// What is done with sinks; they are listed where nothing is said.
+/// The subcommands of `bellwether sinks`. Without one, the sinks are listed.
 #[derive(Debug, Subcommand)]
 pub(crate) enum SinksCommand {
-    /// Send events to a sink again, or skip those that it has not acknowledged
+    /// Resend events to a sink, or skip those that it has not acknowledged
     Reset(ResetArgs),
 }
 
 /// `bellwether sinks reset`.
 #[derive(Debug, Clone, Args)]
-#[command(after_help = "Examples:\n  \
-    bellwether sinks reset pulsar --to oldest        send all stored events again\n  \
-    bellwether sinks reset pulsar --to latest        skip what it has not acknowledged\n  \
-    bellwether sinks reset pulsar --to 3:1200        continue shard 3 with event 1200\n\n\
-    Events that are sent again keep their ids: a consumer that drops repeated ids sees nothing\n\
-    twice. The command asks for confirmation first.")]
+#[command(after_help = "Examples:\n  bellwether sinks reset pulsar --to oldest        resend all stored events\n  bellwether sinks reset pulsar --to latest        skip all unacknowledged events\n  bellwether sinks reset pulsar --to 3:1200        continue shard 3 with event 1200\n\nResent events keep their ids, so a consumer that deduplicates by id sees none twice.\nThe command asks for confirmation first.")]
 pub(crate) struct ResetArgs {
-    /// The sink
+    /// Name of the sink
     #[arg(value_name = "NAME")]
     name: String,
-    /// Which event to continue with
+    /// Event to continue with
     #[arg(long, value_name = "oldest|latest|SHARD:OFFSET")]
     to: ResetTo,
     /// Do not ask for confirmation
@@ -44,7 +39,7 @@ pub(crate) struct ResetArgs {
     yes: bool,
 }
 
-/// Does it.
+/// Runs `bellwether sinks`.
 pub(super) async fn run(
     command: Option<&SinksCommand>,
     client: &Client,

@@ -1,4 +1,4 @@
-//! `bellwether sources`: what finds resources by itself, and how well it sees.
+//! `bellwether sources`: lists discovery sources and their state.
 
 mod rehearsal;
 
@@ -24,19 +24,17 @@ const SOURCES: [&str; 4] = ["api", "v1", "infrastructure", "sources"];
 
 /// `bellwether sources`.
 #[derive(Debug, Clone, Args)]
-#[command(after_help = "Examples:\n  \
-    bellwether sources                                    how well each sees, and what it spends a day\n  \
-    bellwether sources --dry-run --config my.yaml         the same before it runs")]
+#[command(after_help = "Examples:\n  bellwether sources                                    the state and daily API cost of each source\n  bellwether sources --dry-run --config my.yaml         test the sources of a file without running a node")]
 pub(crate) struct SourcesArgs {
-    /// Ask no node: list once from here, with this shell's credentials, and make no call that costs money
+    /// Run discovery once locally, with this shell's credentials, without a node and without billable API calls
     #[arg(long, requires = "config")]
     pub(crate) dry_run: bool,
-    /// The configuration whose sources are tried
+    /// Configuration file with the sources to test
     #[arg(short, long, value_name = "FILE", requires = "dry_run")]
     config: Option<PathBuf>,
 }
 
-/// Shows the sources. Exits 1 if one of them does not see.
+/// Lists the sources. Exits 1 if one is failing.
 pub(super) async fn run(client: &Client, output: &Output) -> Result<Verdict, CliError> {
     let sources = client.get(&SOURCES, &[], &Query::new()).await?.body;
     show(&sources, output)
@@ -45,7 +43,7 @@ pub(super) async fn run(client: &Client, output: &Output) -> Result<Verdict, Cli
 fn show(json: &Value, output: &Output) -> Result<Verdict, CliError> {
     let sources: Vec<SourceView> = decode(json)?;
     if sources.is_empty() && output.format == Format::Table {
-        note("there are no sources; declare some below `sources:` in the configuration");
+        note("there are no sources; declare them under `sources:` in the configuration");
         return Ok(Verdict::Good);
     }
     output.show(

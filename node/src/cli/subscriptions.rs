@@ -1,4 +1,4 @@
-//! `bellwether subscriptions`: who consumes the events of a sink, and how far they are.
+//! `bellwether subscriptions`: manages the subscriptions on a sink's topic.
 
 use api::response::{SinkView, SubscriptionView};
 use clap::{Args, Subcommand};
@@ -14,58 +14,58 @@ use super::{
     text::{grouped, printable},
 };
 
-/// Where the sinks are asked for.
+/// The API path of the sinks.
 const SINKS: [&str; 3] = ["api", "v1", "sinks"];
 
 /// `bellwether subscriptions`.
 #[derive(Debug, Args)]
 pub(crate) struct SubscriptionsArgs {
-    /// The sink; if absent, the only one that is a topic of Pulsar
+    /// Name of the sink [default: the only Pulsar sink]
     #[arg(long, global = true, value_name = "NAME")]
     sink: Option<String>,
     #[command(subcommand)]
     command: SubscriptionsCommand,
 }
 
-/// What is done with them.
+/// The subcommands of `bellwether subscriptions`.
 #[derive(Debug, Subcommand)]
 enum SubscriptionsCommand {
-    /// List subscriptions, with the events that each has not acknowledged yet
+    /// List subscriptions with their backlog of unacknowledged events
     #[command(after_help = "Examples:\n  \
         bellwether subscriptions list\n  \
         bellwether subscriptions list -o json | jq '.[] | select(.backlog > 1000) | .name'")]
     List,
-    /// Create a subscription, so that events are kept for it before its first consumer connects
+    /// Create a subscription, so that events are retained for it before its first consumer connects
     #[command(after_help = "Examples:\n  \
         bellwether subscriptions create pager\n  \
         bellwether subscriptions create report --from oldest")]
     Create {
-        /// The name of the subscription
+        /// Name of the subscription
         #[arg(value_name = "SUBSCRIPTION")]
         name: String,
-        /// Which event it begins with
+        /// Event to start with
         #[arg(long, value_name = "oldest|latest|TIME", default_value = "latest")]
         from: SubscribeFrom,
     },
-    /// Move a subscription, so that it gets events again or skips some
+    /// Move a subscription's position to redeliver or skip events
     #[command(after_help = "Examples:\n  \
         bellwether subscriptions reset report --to oldest\n  \
         bellwether subscriptions reset pager --to 2027-01-31T22:00:00Z")]
     Reset {
-        /// The name of the subscription
+        /// Name of the subscription
         #[arg(value_name = "SUBSCRIPTION")]
         name: String,
-        /// Which event it continues with
+        /// Event to continue with
         #[arg(long, value_name = "oldest|latest|TIME")]
         to: SubscribeFrom,
         /// Do not ask for confirmation
         #[arg(short, long)]
         yes: bool,
     },
-    /// Delete a subscription, whose consumers must have stopped
+    /// Delete a subscription; its consumers must be disconnected
     #[command(after_help = "Example:\n  bellwether subscriptions delete report")]
     Delete {
-        /// The name of the subscription
+        /// Name of the subscription
         #[arg(value_name = "SUBSCRIPTION")]
         name: String,
         /// Do not ask for confirmation
@@ -74,7 +74,7 @@ enum SubscriptionsCommand {
     },
 }
 
-/// Does it.
+/// Runs a `subscriptions` subcommand.
 pub(super) async fn run(
     args: &SubscriptionsArgs,
     client: &Client,
@@ -91,7 +91,7 @@ pub(super) async fn run(
         SubscriptionsCommand::Create { name, from } => {
             let query = vec![("from", from.to_string())];
             client.put(&SINKS, &[&sink, "subscriptions", name], &query).await?;
-            done(&format!("events are kept for {} from now on", printable(name)))
+            done(&format!("{} is created; events are retained for it from now on", printable(name)))
         }
         SubscriptionsCommand::Reset { name, to, yes } => {
             let what = format!("{} continues with {}", printable(name), words(*to));
@@ -103,7 +103,7 @@ pub(super) async fn run(
             done(&what)
         }
         SubscriptionsCommand::Delete { name, yes } => {
-            let what = format!("no events will be kept for {} any more", printable(name));
+            let what = format!("events will no longer be retained for {}", printable(name));
             if !yes && !is_meant(&what)? {
                 return unchanged();
             }
@@ -113,14 +113,14 @@ pub(super) async fn run(
     }
 }
 
-/// The only sink that can have subscriptions.
+/// Returns the name of the only Pulsar sink.
 fn only_topic(sinks: &[SinkView]) -> Result<String, CliError> {
     let topics = sinks.iter().filter(|sink| sink.kind.as_deref() == Some("pulsar"));
     let names: Vec<&str> = topics.map(|sink| &*sink.name).collect();
     match &names[..] {
         [only] => Ok((*only).to_owned()),
         [] => Err(CliError::Failed(
-            "no node publishes into a topic of Pulsar; see `bellwether sinks`".to_owned(),
+            "no Pulsar sink is configured; see `bellwether sinks`".to_owned(),
         )),
         several => Err(CliError::Failed(format!(
             "there are several sinks; choose one with --sink: {}",
@@ -186,7 +186,7 @@ mod tests {
         let of = |sinks: Vec<SinkView>| only_topic(&sinks);
         assert_eq!(of(vec![sink("file", "file"), sink("p", "pulsar")]).unwrap(), "p");
         let none = of(vec![sink("file", "file")]).unwrap_err().to_string();
-        assert!(none.contains("no node publishes into a topic"), "{none}");
+        assert!(none.contains("no Pulsar sink is configured"), "{none}");
         let several = of(vec![sink("p", "pulsar"), sink("q", "pulsar")]).unwrap_err().to_string();
         assert_eq!(several, "there are several sinks; choose one with --sink: p, q");
     }

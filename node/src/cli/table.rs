@@ -1,4 +1,4 @@
-//! Tables for people: aligned columns without lines, the last one cut to the terminal.
+//! Borderless tables with aligned columns. The last column is truncated to the terminal width.
 
 use anstyle::AnsiColor;
 use comfy_table::{Cell, Color, ContentArrangement, Table, presets::NOTHING};
@@ -10,10 +10,10 @@ use super::{
 
 /// Spaces between columns.
 const GAP: u16 = 2;
-/// What is left of the last column on a very narrow terminal.
+/// The minimum width of the last column on a narrow terminal.
 const NARROWEST: usize = 10;
 
-/// Rows of texts under headings. The column `STATUS` is coloured.
+/// A table of strings. The `STATUS` column is coloured.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct TableView {
     headings: Vec<&'static str>,
@@ -21,18 +21,18 @@ pub(crate) struct TableView {
 }
 
 impl TableView {
-    /// A table without rows.
+    /// Creates an empty table.
     pub(crate) fn new(headings: &[&'static str]) -> Self {
         Self { headings: headings.to_vec(), rows: Vec::new() }
     }
 
-    /// Adds a row; it has as many texts as there are headings.
+    /// Adds a row, which must have one cell per heading.
     pub(crate) fn row<const N: usize>(&mut self, cells: [&str; N]) {
         debug_assert_eq!(N, self.headings.len(), "a row fits its headings");
         self.rows.push(cells.into_iter().map(printable).collect());
     }
 
-    /// Takes a column out.
+    /// Removes a column.
     pub(crate) fn leave_out(&mut self, heading: &str) {
         if let Some(column) = self.headings.iter().position(|known| *known == heading) {
             self.headings.remove(column);
@@ -40,7 +40,7 @@ impl TableView {
         }
     }
 
-    /// The text, every line ending in a line break.
+    /// Renders the table. Every line ends in a newline.
     pub(crate) fn render(&self, colour: bool, width: Option<usize>) -> String {
         let last = self.headings.len().saturating_sub(1);
         let room = width.map_or(usize::MAX, |width| self.room_for_last(width));
@@ -133,7 +133,7 @@ mod tests {
         assert!(!table().render(false, None).contains('\u{1b}'));
         let output = Output { format: Format::Table, colour: true, width: None };
         for text in [text, output.status("CRITICAL", 0)] {
-            assert_eq!(page(&text, true), text, "it is printed so");
+            assert_eq!(page(&text, true), text, "sanitising preserves our own styles");
         }
     }
 }

@@ -1,22 +1,22 @@
-//! Texts for people: what a stranger may not do to a terminal, ages, counts, percentages.
+//! Text formatting: sanitising for terminals, ages, counts and percentages.
 
 use model::{Millis, WallTime, terminal::is_control};
 
-/// More than the codes of a style of ours take: `38;5;7m`.
+/// An upper bound on the length of our own SGR codes, such as `38;5;7m`.
 const LONGEST_STYLE: usize = 8;
 
-/// A text of somebody else's, as a part of a line.
+/// Replaces the control characters in untrusted text with spaces.
 pub(crate) fn printable(text: &str) -> String {
     text.chars().map(|c| if is_control(c) { ' ' } else { c }).collect()
 }
 
-/// The same, line breaks kept.
+/// Like [`printable`], but preserves newlines.
 pub(crate) fn printable_lines(text: &str) -> String {
     text.chars().map(|c| if is_control(c) && c != '\n' { ' ' } else { c }).collect()
 }
 
-/// A whole page for people, whoever its parts are from: beside line breaks and tabs, nothing steers the terminal but the
-/// styles that we write ourselves.
+/// Sanitises complete output. Replaces all control characters except newlines, tabs and, if `styled`, our own style
+/// sequences.
 pub(crate) fn page(text: &str, styled: bool) -> String {
     let mut page = String::with_capacity(text.len());
     let mut rest = text;
@@ -33,14 +33,15 @@ pub(crate) fn page(text: &str, styled: bool) -> String {
     page
 }
 
-/// A line of the log as it goes to a terminal. Its styles are the logger's, which quotes those of others itself.
+/// Sanitises a log line for a terminal. Escape characters are preserved: they come from the logger, which escapes those
+/// in field values itself.
 pub(crate) fn log_line(line: &str) -> String {
     let text = line.strip_suffix('\n').unwrap_or(line);
     let shown = text.chars().map(|c| if is_control(c) && c != '\u{1b}' { ' ' } else { c });
     shown.chain(['\n']).collect()
 }
 
-/// The sequence that a text begins with, where it is one of ours: bold, a colour, or the end of them.
+/// Returns the escape sequence at the start of `text` if it is one that we emit: bold, a colour or a reset.
 fn own_style(text: &str) -> Option<&str> {
     let codes = text.strip_prefix("\u{1b}[")?;
     let end = codes.bytes().take(LONGEST_STYLE).position(|byte| byte == b'm')?;
@@ -51,7 +52,7 @@ fn own_style(text: &str) -> Option<&str> {
     is_own.then(|| &text[.."\u{1b}[".len() + codes.len() + 1])
 }
 
-/// At most `width` characters; what is cut ends in an ellipsis.
+/// Truncates a text to `width` characters, ending in an ellipsis.
 pub(crate) fn cut(text: &str, width: usize) -> String {
     if text.chars().count() <= width {
         return text.to_owned();
@@ -60,7 +61,7 @@ pub(crate) fn cut(text: &str, width: usize) -> String {
     format!("{}…", kept.trim_end())
 }
 
-/// How long ago, such as `5m`, `1h30m` or `12d`: two units while the first is small.
+/// Formats an age such as `5m`, `1h30m` or `12d`. A second unit is added if the first count is below 10.
 pub(crate) fn age(since: WallTime, now: WallTime) -> String {
     const UNITS: [(&str, u64); 4] = [("d", 86_400), ("h", 3_600), ("m", 60), ("s", 1)];
     let seconds = now.since(since).0 / 1_000;
@@ -77,20 +78,20 @@ pub(crate) fn age(since: WallTime, now: WallTime) -> String {
     }
 }
 
-/// The age of an RFC 3339 time, or what was sent instead.
+/// Formats the age of an RFC 3339 time, or returns the text itself if it is not one.
 pub(crate) fn age_of(time: &str, now: WallTime) -> String {
     WallTime::parse_rfc3339(time).map_or_else(|| printable(time), |since| age(since, now))
 }
 
-/// Now, by this machine's clock.
+/// Returns the current time of this machine.
 pub(crate) fn now() -> WallTime {
     let since_1970 = std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH);
     let millis = since_1970.map_or(0, |since| since.as_millis());
     WallTime(0).plus(Millis(u64::try_from(millis).unwrap_or(u64::MAX)))
 }
 
-/// `part` of `whole` in percent, cut and never rounded up: 100 % is only what is complete. The nearer it is to all or to
-/// nothing, the more decimals it has.
+/// Formats `part` of `whole` as a percentage, truncated so that only a complete result shows 100 %. Values near 0 % or
+/// 100 % get more decimals.
 pub(crate) fn percent(part: u64, whole: u64) -> String {
     if whole == 0 || part == whole {
         return "100 %".to_owned();
@@ -108,7 +109,7 @@ pub(crate) fn percent(part: u64, whole: u64) -> String {
     format!("{kept} %")
 }
 
-/// A count in groups of three digits, such as `1,234,567`.
+/// Formats a count with thousands separators, such as `1,234,567`.
 pub(crate) fn grouped(count: u64) -> String {
     let digits = count.to_string();
     let mut text = String::new();
@@ -121,7 +122,7 @@ pub(crate) fn grouped(count: u64) -> String {
     text
 }
 
-/// `1 shard`, `2 shards`.
+/// Formats a count with its noun: `1 shard`, `2 shards`.
 pub(crate) fn counted(count: usize, thing: &str) -> String {
     let ending = if count == 1 { "" } else { "s" };
     format!("{} {thing}{ending}", grouped(count as u64))

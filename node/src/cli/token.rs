@@ -15,48 +15,43 @@ use super::{
     text::{age, now, printable},
 };
 
-/// Where tokens are made, listed and revoked.
+/// The API path of tokens.
 pub(super) const TOKENS: [&str; 3] = ["api", "v1", "tokens"];
 const ME: [&str; 3] = ["api", "v1", "me"];
 
 /// `bellwether token`.
 #[derive(Debug, Subcommand)]
 pub(crate) enum TokenCommand {
-    /// Make a token, and print it; it is shown this once
-    #[command(after_help = "Examples:\n  \
-        bellwether token create --role viewer dashboard\n  \
-        bellwether token create --role operator -l team=shop --expires-in 90d ci\n  \
-        bellwether --server unix:/var/lib/bellwether token create --role admin ann\n\n\
-        The last one needs no token: it asks the node's own socket in its data directory, as the node's user or as root. \
-        So the first token is made, and one after a lock-out.")]
+    /// Create a token and print it; it cannot be displayed again
+    #[command(after_help = "Examples:\n  bellwether token create --role viewer dashboard\n  bellwether token create --role operator -l team=shop --expires-in 90d ci\n  bellwether --server unix:/var/lib/bellwether token create --role admin ann\n\nThe last example needs no token: it uses the Unix socket in the node's data directory, as the node's user or as root. Use it to create the first token, or to recover from a lockout.")]
     Create {
-        /// Whom or what it is for
+        /// Name of the user or service that the token is for
         #[arg(value_name = "NAME")]
         name: String,
-        /// What its bearer may do: viewer (see), reporter (report observations), operator (see, report, declare,
-        /// maintain) or admin
+        /// Role: viewer (read), reporter (report observations), operator (read, report, declare resources, schedule
+        /// maintenance) or admin
         #[arg(long)]
         role: Role,
-        /// Only with resources that have these labels; the others are not there for its bearer
+        /// Limit the token to resources with these labels; others are hidden from it
         #[arg(short = 'l', long, value_name = "SELECTOR", value_parser = selector)]
         selector: Option<String>,
-        /// How long it lasts; until it is revoked if absent
+        /// Lifetime of the token [default: until revoked]
         #[arg(long, value_name = "DURATION")]
         expires_in: Option<Millis>,
     },
     /// List tokens, without their secrets
     #[command(after_help = "Example:\n  bellwether token list")]
     List,
-    /// Revoke a token; what is open with it ends
+    /// Revoke a token and close its open streams
     #[command(after_help = "Example:\n  bellwether token revoke 3f9a1c0b2d4e")]
     Revoke {
-        /// Its id, as `token list` shows it, or its name if no other has that
+        /// Token ID from `token list`, or the token's name if it is unique
         #[arg(value_name = "ID")]
         id: String,
     },
 }
 
-/// Makes, lists or revokes tokens.
+/// Creates, lists or revokes tokens.
 pub(super) async fn run(
     command: &TokenCommand,
     client: &Client,
@@ -79,8 +74,8 @@ pub(super) async fn run(
             output.show(&json, |_| vec![token.clone()], |_| format!("{token}\n"))?;
             if output.format == Format::Table {
                 note(&format!(
-                    "this is shown once; to show it to a node: export BELLWETHER_TOKEN=…; to revoke it: bellwether \
-                     token revoke {id}"
+                    "Copy it now: it cannot be displayed again. To use it: export BELLWETHER_TOKEN=…; to revoke \
+                     it: bellwether token revoke {id}"
                 ));
             }
         }
@@ -104,7 +99,7 @@ pub(super) async fn run(
     Ok(Verdict::Good)
 }
 
-/// The id of the token that has this id or name.
+/// Resolves a token id or name to its id.
 fn meant<'a>(tokens: &'a [TokenView], wanted: &str) -> Result<&'a str, CliError> {
     let by_id = tokens.iter().filter(|token| token.id == wanted);
     let by_name = tokens.iter().filter(|token| token.name == wanted);
@@ -116,7 +111,7 @@ fn meant<'a>(tokens: &'a [TokenView], wanted: &str) -> Result<&'a str, CliError>
             "there is no token {wanted}; see `bellwether token list`"
         ))),
         _ => Err(CliError::Failed(format!(
-            "several tokens are called {wanted}; name one by its id: {}",
+            "several tokens are named {wanted}; specify one by its id: {}",
             found.join(", ")
         ))),
     }
@@ -138,7 +133,7 @@ fn table(tokens: &[TokenView]) -> TableView {
     table
 }
 
-/// Shows who the caller is to the node.
+/// Shows the caller's identity, role and scope.
 pub(super) async fn whoami(client: &Client, output: &Output) -> Result<Verdict, CliError> {
     let json = client.get(&ME, &[], &Query::new()).await?.body;
     let me: CallerView = decode(&json)?;
@@ -148,7 +143,7 @@ pub(super) async fn whoami(client: &Client, output: &Output) -> Result<Verdict, 
 
 fn described(me: &CallerView) -> String {
     let Some(id) = &me.id else {
-        return "anybody: this node asks nobody for credentials\n".to_owned();
+        return "anonymous: this node does not require authentication\n".to_owned();
     };
     let (id, name) = (printable(id), printable(&me.name));
     let name = if name.is_empty() { String::new() } else { format!(" ({name})") };
@@ -183,6 +178,6 @@ mod tests {
             "token:a1 (ci), operator of resources with team=shop\n"
         );
         let anybody = json!({"id": null, "name": "", "role": "admin", "selector": ""});
-        assert!(described(&fixture(&anybody)).starts_with("anybody"));
+        assert!(described(&fixture(&anybody)).starts_with("anonymous"));
     }
 }

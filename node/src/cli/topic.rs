@@ -16,15 +16,15 @@ use super::{
     rows::text,
 };
 
-/// How long to wait before a partition that has ended is read again.
+/// The delay before reconnecting to a partition.
 const PAUSE: Duration = Duration::from_secs(2);
 
-/// What was told of each shard.
+/// The offsets that were already printed, by shard.
 #[derive(Default)]
 struct Told(HashMap<String, Offsets>);
 
 impl Told {
-    /// Whether an event, or some of what a gap stands for, was not told before.
+    /// Records an event or gap, and returns true if any of its offsets is new.
     fn is_new(&mut self, event: &Value) -> bool {
         let place = format!(
             "{}/{}/{}",
@@ -38,7 +38,7 @@ impl Told {
     }
 }
 
-/// Prints events as they come to a topic, each once, until interrupted.
+/// Prints the events of a topic as they arrive, without duplicates, until interrupted.
 pub(super) async fn tail(args: &TailArgs, output: &Output) -> Result<Verdict, CliError> {
     let reader = &args.topic.reader()?;
     let partitions = reader.partitions().await.map_err(|e| CliError::Failed(e.to_string()))?;
@@ -47,7 +47,7 @@ pub(super) async fn tail(args: &TailArgs, output: &Output) -> Result<Verdict, Cl
     Ok(Verdict::Good)
 }
 
-/// One partition, through disconnects.
+/// Follows one partition, reconnecting after errors.
 async fn follow(
     args: &TailArgs,
     reader: &TopicReader,
@@ -77,14 +77,14 @@ async fn follow(
             return Err(error);
         }
         if let Err(error) = ended {
-            note(&format!("{error}; trying again"));
+            note(&format!("{error}; retrying"));
         }
         sleep(PAUSE).await;
     }
 }
 
 fn is_wanted(args: &TailArgs, event: &Value) -> bool {
-    // A gap is of no resource, and may be of any.
+    // A gap has no subject and may cover events of any resource.
     let subject = text(event, "subject");
     args.resource.as_ref().is_none_or(|id| subject.is_empty() || subject == id.as_str())
 }
@@ -120,7 +120,7 @@ mod tests {
         let order = [("a", 0, 5), ("a", 0, 6), ("a", 0, 5), ("a", 1, 5), ("b", 0, 5), ("a", 0, 7)];
         let new = order.map(|(cluster, shard, offset)| told.is_new(&event(cluster, shard, offset)));
         assert_eq!(new, [true, true, false, true, true, true]);
-        // The sink was reset, and sends what was decided before it began.
+        // After a reset, the sink sends events that are older than its first one.
         let new = [3, 4, 5].map(|offset| told.is_new(&event("a", 0, offset)));
         assert_eq!(new, [true, true, false]);
         assert!(!told.is_new(&json!({})));

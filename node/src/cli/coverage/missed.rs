@@ -1,4 +1,4 @@
-//! `bellwether coverage --missed`: who was not checked, and why.
+//! `bellwether coverage --missed`: resources with missed checks, and the reasons.
 
 use std::collections::BTreeMap;
 
@@ -15,7 +15,7 @@ use super::super::{
 };
 
 const PATH: [&str; 4] = ["api", "v1", "coverage", "missed"];
-/// The most resources that are asked for.
+/// The maximum number of resources to request.
 const MOST: usize = 1_000;
 
 pub(super) async fn list(
@@ -36,9 +36,9 @@ pub(super) async fn list(
         },
     )?;
     match missed.len() {
-        0 => note(&format!("every check of the last {} was made", args.since)),
+        0 => note(&format!("no checks were missed in the last {}", args.since)),
         MOST => note(&format!(
-            "these are the {MOST} with the most missed checks; narrow the selection with -l"
+            "showing the {MOST} resources with the most missed checks; narrow the selection with -l"
         )),
         _ => {}
     }
@@ -57,7 +57,7 @@ fn table(rows: &[MissedView]) -> TableView {
     table
 }
 
-/// `overload 12, restart 3`: what occurred most comes first.
+/// Formats the reasons by descending count, such as `overload 12, restart 3`.
 fn reasons(missed: &BTreeMap<String, u64>) -> String {
     let mut counts: Vec<_> = missed.iter().map(|(reason, count)| (reason, *count)).collect();
     counts.sort_by_key(|(_, count)| std::cmp::Reverse(*count));

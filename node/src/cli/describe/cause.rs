@@ -1,4 +1,4 @@
-//! What a resource's trouble follows from, down to its root, and what follows from that of the resource.
+//! The chain of causes of an unhealthy resource, up to the root cause, and the resources that it affects.
 
 use model::WallTime;
 use reqwest::StatusCode;
@@ -13,21 +13,22 @@ use crate::cli::{
     text::{age, cut, grouped, now, printable},
 };
 
-/// The most causes that are followed.
+/// The maximum length of the chain of causes.
 const DEEPEST: usize = 16;
-/// The most resources of a health that are looked through for what follows.
+/// The maximum number of resources per health status that are scanned for affected ones.
 const MOST: usize = 20_000;
-/// So many of those that follow are shown.
+/// The maximum number of affected resources shown.
 const SHOWN: usize = 10;
 
-/// The resources that one resource suppresses: their number, and the first of them.
+/// The resources that one resource suppresses: their number, and the first few.
 #[derive(Deserialize)]
 pub(super) struct Consequences {
     count: u64,
     resources: Vec<Resource>,
 }
 
-/// The causes, the root last. One that cannot be read is the last, with the reason.
+/// Fetches the causes, with the root cause last. A cause that cannot be fetched ends the chain, with the error as its
+/// reason.
 pub(super) async fn causes(resource: &Resource, client: &Client) -> Result<Vec<Value>, CliError> {
     let mut causes = Vec::new();
     let mut seen = vec![resource.resource_id.to_string()];
@@ -54,10 +55,10 @@ fn cause_of(resource: &Resource) -> Option<&str> {
 
 fn told(refusal: Refusal) -> String {
     let is_gone = refusal.status == StatusCode::NOT_FOUND;
-    if is_gone { "is gone".to_owned() } else { refusal.detail }
+    if is_gone { "no longer exists".to_owned() } else { refusal.detail }
 }
 
-/// How many resources follow from this one, and the first of them. What is well is no cause.
+/// Fetches the number of affected resources and the first few of them. A healthy resource affects none.
 pub(super) async fn consequences(resource: &Resource, client: &Client) -> Result<Value, CliError> {
     let mut found = Vec::new();
     if resource.health_status != "HEALTHY" {
@@ -80,7 +81,7 @@ async fn suppressed(
         .into();
     let rows = match client.list(&RESOURCES, &[], &query, MOST).await {
         Ok(rows) => rows,
-        // The rest of the page is worth showing.
+        // The rest of the page is still useful.
         Err(CliError::Refused(_)) => Vec::new(),
         Err(error) => return Err(error),
     };
@@ -89,7 +90,7 @@ async fn suppressed(
     Ok(own.map(|(_, json)| json).collect())
 }
 
-/// A resource in a line, such as `node:prod:n7 CRITICAL for 5m: silent since 10:02`.
+/// Formats a resource on one line, such as `node:prod:n7 CRITICAL for 5m: not ready`.
 pub(super) fn line(output: &Output, row: &Resource) -> String {
     let (id, reason) = (dash(&row.resource_id), printable(&row.reason));
     let status = &row.health_status;
@@ -102,7 +103,7 @@ pub(super) fn line(output: &Output, row: &Resource) -> String {
     format!("{id} {}{lasted}{reason}", output.status(status, 0))
 }
 
-/// The section of what follows; empty if nothing does.
+/// Formats the section of affected resources; empty if there are none.
 pub(super) fn page(output: &Output, consequences: &Consequences) -> String {
     let count = consequences.count;
     if count == 0 {
@@ -116,7 +117,7 @@ pub(super) fn page(output: &Output, consequences: &Consequences) -> String {
     let more = count.saturating_sub(rows.len() as u64);
     let more = if more > 0 { format!("  and {} more\n", grouped(more)) } else { String::new() };
     let others =
-        if count == 1 { "another".to_owned() } else { format!("{} others", grouped(count)) };
+        if count == 1 { "1 other resource".to_owned() } else { format!("{} other resources", grouped(count)) };
     format!("\nCause of {others}\n{lines}{more}")
 }
 
@@ -140,7 +141,7 @@ mod tests {
             "cluster_id": "prod", "suppressed_by": cause.map(|id| json!({"resource_id": id, "revision": 1}))})
     }
 
-    /// A node that has these resources, for as long as the test runs.
+    /// Starts a mock node that serves these resources until the test ends.
     async fn node(rows: Vec<Value>) -> Client {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let base = format!("http://{}", listener.local_addr().unwrap());
@@ -188,9 +189,9 @@ mod tests {
         };
         let found = causes(&fixture(&deployment), &client).await.unwrap();
         assert_eq!(lines(&found), ["pod:a UNKNOWN: pod:a fails", "node:a CRITICAL: node:a fails"]);
-        assert_eq!(causes(&fixture(&rows[2]), &client).await.unwrap().len(), 1, "a circle ends");
+        assert_eq!(causes(&fixture(&rows[2]), &client).await.unwrap().len(), 1, "a cycle terminates");
         let gone = causes(&fixture(&row("z", "WARNING", Some("none"))), &client).await.unwrap();
-        assert_eq!(lines(&gone), ["none is gone"]);
+        assert_eq!(lines(&gone), ["none no longer exists"]);
     }
 
     #[tokio::test]
@@ -201,7 +202,7 @@ mod tests {
         let found =
             consequences(&fixture(&row("node:a", "CRITICAL", None)), &client).await.unwrap();
         let text = page(&OUTPUT, &fixture(&found));
-        assert!(text.starts_with("\nCause of 12 others\n  pod:0 UNKNOWN: pod:0 fails\n"), "{text}");
+        assert!(text.starts_with("\nCause of 12 other resources\n  pod:0 UNKNOWN: pod:0 fails\n"), "{text}");
         assert!(text.ends_with("  pod:9 UNKNOWN: pod:9 fails\n  and 2 more\n"), "{text}");
         let well = consequences(&fixture(&row("node:a", "HEALTHY", None)), &client).await.unwrap();
         assert_eq!(page(&OUTPUT, &fixture(&well)), "");

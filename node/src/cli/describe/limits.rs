@@ -1,4 +1,4 @@
-//! The thresholds of a resource, and on which side of them its metrics are.
+//! The thresholds of a resource, and the state of its metrics against them.
 
 use model::{Severity, threshold::Threshold};
 
@@ -7,7 +7,7 @@ use super::{
     metrics::Reader,
 };
 
-/// A line for each limit, and what of the declaration does nothing.
+/// Formats one line per threshold, followed by warnings about settings that have no effect.
 pub(super) fn page(reader: &Reader<'_>) -> String {
     let lines: Vec<[String; 4]> =
         reader.thresholds().map(|(name, threshold)| line(name, &threshold, reader)).collect();
@@ -34,7 +34,7 @@ fn line(name: &str, threshold: &Threshold, reader: &Reader<'_>) -> [String; 4] {
         Some(Some(Severity::Critical)) => "beyond critical",
     };
     let numbers = [worst, threshold.warning, threshold.critical];
-    // Together, so that a value that is beyond its limit does not look equal to it.
+    // Format the numbers together, so that a value beyond its threshold never looks equal to it.
     let present: Vec<f64> = numbers.into_iter().flatten().collect();
     let mut texts = reader.show(name, &present).into_iter();
     let [value, warning, critical] = numbers.map(|number| number.and_then(|_| texts.next()));
@@ -42,7 +42,7 @@ fn line(name: &str, threshold: &Threshold, reader: &Reader<'_>) -> [String; 4] {
     [printable(name), value, stand.to_owned(), words(threshold, [warning, critical])]
 }
 
-/// Values by how bad they are.
+/// Orders values from best to worst for a threshold.
 #[derive(PartialEq)]
 struct Ordered(Threshold, f64);
 
@@ -63,7 +63,7 @@ impl Ord for Ordered {
     }
 }
 
-/// `warning above 85 %, critical above 95 %, for 30s`.
+/// Formats a threshold, such as `warning above 85 %, critical above 95 %, for 30s`.
 fn words(threshold: &Threshold, [warning, critical]: [Option<String>; 2]) -> String {
     let side = match threshold.direction {
         model::threshold::Direction::Above => "above",

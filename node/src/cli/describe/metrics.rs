@@ -1,4 +1,4 @@
-//! What was measured, with units, and what each value says.
+//! Formats the metrics of a resource, with units and descriptions.
 
 use api::response::PolicyView;
 use model::{kind::Metric, threshold::Threshold};
@@ -10,20 +10,20 @@ use super::super::{
 };
 use crate::kinds::KINDS;
 
-/// All of a share. Almost all, such as 99.97 %, is not shown as that.
+/// 100 %. A value such as 99.97 % must not be rounded up to it.
 const ALL: f64 = 100.0;
-/// What is left of a description on a very narrow terminal.
+/// The minimum width of a description on a narrow terminal.
 const NARROWEST: usize = 10;
 
 /// Reads the metrics of one resource.
 pub(super) struct Reader<'a> {
-    /// Measured values only: one that was not measured is absent.
+    /// The measured values. Metrics without a value are omitted.
     measured: Vec<(&'a str, f64)>,
-    /// What its kind of check declares; empty if nobody knows before.
+    /// The metrics that the kind of check declares; empty if they are only known at run time.
     declared: &'static [Metric],
-    /// The thresholds by metric or family, and what of the declaration does nothing.
+    /// The thresholds by metric or family, and warnings about settings that have no effect.
     pub(super) policy: &'a PolicyView,
-    /// Numbers of the check: any can be the limit of a metric, as `min_days` is.
+    /// The numeric settings of the check. Any of them may be a limit for a metric, such as `min_days`.
     in_check: Vec<f64>,
 }
 
@@ -51,7 +51,7 @@ impl<'a> Reader<'a> {
         }
     }
 
-    /// A line for each value. Descriptions are cut to the terminal.
+    /// Formats one line per value. Descriptions are truncated to the terminal width.
     pub(super) fn page(&self, width: Option<usize>) -> String {
         let rows: Vec<_> =
             self.measured.iter().map(|(name, value)| self.row(name, *value)).collect();
@@ -69,7 +69,7 @@ impl<'a> Reader<'a> {
         rows.into_iter().map(line).collect()
     }
 
-    /// The name of a metric, its value beside its limits, and what it says.
+    /// Returns a metric's name, its value (precise enough to differ from its thresholds) and its description.
     fn row(&self, name: &str, value: f64) -> (String, String, &'static str) {
         let thresholds = self.thresholds().filter(|(limit, _)| meets(limit, name));
         let limits = thresholds.flat_map(|(_, limit)| [limit.warning, limit.critical]).flatten();
@@ -79,7 +79,7 @@ impl<'a> Reader<'a> {
         (printable(name), shown, declared.map_or("", |metric| metric.about))
     }
 
-    /// The thresholds that this version can read.
+    /// Returns the thresholds that this version can decode.
     pub(super) fn thresholds(&self) -> impl Iterator<Item = (&'a str, Threshold)> {
         let all = self.policy.thresholds.as_object().into_iter().flatten();
         all.filter_map(|(name, limit)| {
@@ -92,7 +92,7 @@ impl<'a> Reader<'a> {
         self.measured.iter().filter(move |(name, _)| meets(limit, name)).map(|(_, value)| *value)
     }
 
-    /// Numbers of a metric or family as people read them, in the same order.
+    /// Formats numbers in the unit of a metric or family, preserving their order.
     pub(super) fn show(&self, metric: &str, numbers: &[f64]) -> Vec<String> {
         let Some(unit) = self.unit(metric) else {
             return numbers.iter().map(f64::to_string).collect();
@@ -112,7 +112,7 @@ impl<'a> Reader<'a> {
     }
 }
 
-/// Whether a metric is the one that is meant, or one of the family.
+/// Returns true if `metric` equals `meant` or belongs to that family.
 fn meets(meant: &str, metric: &str) -> bool {
     match meant.strip_suffix('*') {
         Some(family) => metric.starts_with(family),

@@ -1,4 +1,4 @@
-//! Why a resource has no result.
+//! Explains why a resource has no check result.
 
 use api::response::CoverageView;
 
@@ -10,9 +10,9 @@ use super::{
     is_fed,
 };
 
-/// A sentence where no check of the last hour had a result; none where one had.
+/// Returns an explanation if no check in the last hour had a result.
 pub(super) fn why(resource: &Resource, coverage: &CoverageView) -> Option<String> {
-    // The reason of what a source feeds says why it has not seen it.
+    // A resource that a source reports on already has the explanation in its reason.
     if is_fed(resource) || resource.health_status != "UNKNOWN" || coverage.ok + coverage.failed > 0
     {
         return None;
@@ -21,13 +21,13 @@ pub(super) fn why(resource: &Resource, coverage: &CoverageView) -> Option<String
         let ttl = shown(&push["ttl"]);
         let path = "POST /api/v1/infrastructure/resources/ID/observations";
         let has_reported = resource.reason.contains("; the last report was ");
-        let state = if has_reported { "the report is overdue" } else { "nobody has reported" };
-        return Some(format!("{state}; a report is due every {ttl}, by {path}"));
+        let state = if has_reported { "the report is overdue" } else { "has never reported" };
+        return Some(format!("{state}; a report is expected every {ttl}, with {path}"));
     }
     let most = coverage.missed.iter().max_by_key(|(_, n)| **n);
     Some(match most.filter(|(_, n)| **n > 0) {
         None => {
-            format!("no check has ended yet; one is due every {}", resource.interval)
+            format!("no check has finished yet; one is scheduled every {}", resource.interval)
         }
         Some((reason, _)) => reason_in_words(reason, resource),
     })
@@ -35,20 +35,20 @@ pub(super) fn why(resource: &Resource, coverage: &CoverageView) -> Option<String
 
 fn reason_in_words(reason: &str, resource: &Resource) -> String {
     let because = match reason {
-        "resolver" => "the resolver of the monitor's host does not answer",
-        "no_route" => "the monitor's host has no route to the target",
-        "resources" => "the monitor's host has no file descriptors, ports or memory left",
-        "permission" => "the monitor's host does not permit the probe",
-        "crashed" => "the probe ended without a result; the reason and the node's log say more",
+        "resolver" => "the DNS resolver of the monitoring host is not responding",
+        "no_route" => "the monitoring host has no route to the target",
+        "resources" => "the monitoring host is out of file descriptors, ports or memory",
+        "permission" => "the monitoring host does not permit the probe",
+        "crashed" => "the probe crashed; see the reason and the node's log",
         "secret" => "a file or a secret that the check needs could not be read",
         "overload" => "the node was overloaded; see `bellwether coverage`",
         "takeover" | "restart" => "the node was down, or another node had not taken over yet",
-        "changed" => "its declaration changed while it was checked",
+        "changed" => "the declaration changed during the check",
         "no_prober" if resource.check["host"].is_object() => {
             let node = shown(&resource.check["host"]["node"]);
-            return format!("the node `{node}`, which checks its own host, is away");
+            return format!("node `{node}`, which must run this host check, is unreachable");
         }
-        "no_prober" => "the node that leads its shard cannot make this check; the reason says why",
+        "no_prober" => "the leader of the resource's shard cannot run this check; see the reason",
         other => return format!("checks were missed: {}", printable(other)),
     };
     because.to_owned()
@@ -69,12 +69,12 @@ mod tests {
         let none = json!({"expected": 0, "ok": 0, "failed": 0, "missed": {}});
         let why = |row: &Value, coverage: &Value| why(&fixture(row), &fixture(coverage));
         let told = |row: &Value, coverage: &Value| why(row, coverage).unwrap_or_default();
-        assert!(told(&tcp, &none).starts_with("no check has ended yet"));
+        assert!(told(&tcp, &none).starts_with("no check has finished yet"));
         let missed = json!({"expected": 3, "missed": {"restart": 1, "no_prober": 2}});
         let host = row(json!({"host": {"node": "n7"}}));
-        assert_eq!(told(&host, &missed), "the node `n7`, which checks its own host, is away");
+        assert_eq!(told(&host, &missed), "node `n7`, which must run this host check, is unreachable");
         assert!(
-            told(&row(json!({"push": {"ttl": "1h"}})), &missed).starts_with("nobody has reported")
+            told(&row(json!({"push": {"ttl": "1h"}})), &missed).starts_with("has never reported")
         );
         assert_eq!(why(&tcp, &json!({"ok": 1})), None);
         assert_eq!(why(&row(json!({"source": {"feed": "pods"}})), &none), None);

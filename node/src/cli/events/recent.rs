@@ -1,4 +1,4 @@
-//! `bellwether events list` without a resource: what happened to all of them, the newest last.
+//! `bellwether events list` without an id: the recent events of all resources, oldest first.
 
 use api::response::EventView;
 use clap::ValueEnum;
@@ -14,19 +14,19 @@ use super::super::{
 };
 
 const PATH: [&str; 4] = ["api", "v1", "infrastructure", "events"];
-/// The most events of a page.
+/// The maximum number of events per page.
 const PAGE: u32 = 1_000;
 
-/// What an event tells.
+/// The kind of an event.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub(crate) enum Kind {
     /// A resource was declared for the first time
     Declared,
-    /// Its declaration changed
+    /// A resource's declaration changed
     Changed,
-    /// Its health changed
+    /// A resource's health changed
     Transition,
-    /// It was removed
+    /// A resource was removed
     Removed,
 }
 
@@ -55,7 +55,7 @@ pub(super) async fn list(
     let mut events = client.list(&PATH, &[], &query, most.saturating_add(1)).await?;
     let is_cut = events.len() > most;
     events.truncate(most);
-    // The node begins with the newest, which people read last.
+    // The node returns the newest first; print it last.
     events.reverse();
     let json = Value::Array(events);
     let events: Vec<EventView> = decode(&json)?;
@@ -71,7 +71,7 @@ pub(super) async fn list(
         note("no stored event matches");
         if args.selector.is_some() {
             note(
-                "labels of removed resources are known for an hour; leave the selector out to see all",
+                "labels of removed resources are retained for one hour; omit the selector to see all events",
             );
         }
     } else if is_cut {

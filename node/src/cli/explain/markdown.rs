@@ -1,4 +1,4 @@
-//! The same as a page of the documentation, where what several kinds have is told once.
+//! Generates docs/checks.md. Keys and metrics that several kinds share are listed once.
 
 use model::kind::Key;
 
@@ -13,10 +13,10 @@ threshold; one that was not measured is absent, never 0. `make fix` writes this 
 
 ";
 
-/// Points to [`HEAD`]'s section.
+/// The link to the shared section of [`HEAD`].
 const SHARED: &str = "[Shared](#shared-by-several-kinds)";
 
-/// A line of a table: a key with its default, or a metric.
+/// A table row: a key with its default, or a metric.
 #[derive(Debug, Clone, PartialEq)]
 struct Row {
     name: String,
@@ -24,7 +24,7 @@ struct Row {
     says: String,
 }
 
-/// The whole page.
+/// Renders the page.
 pub(crate) fn page() -> String {
     let topics: Vec<Topic> = topics().collect();
     let all_keys = in_several(&topics.iter().map(|topic| of_keys(topic.keys)).collect::<Vec<_>>());
@@ -40,12 +40,12 @@ fn section(topic: &Topic, all_keys: &[Row], all_metrics: &[Row]) -> String {
     let mut text = format!("\n## {heading}{}\n\n{}\n\n{own}", topic.name, topic.about());
     if let Some(section) = &topic.section {
         text +=
-            &format!("\n`{}:` of the node's configuration: {}\n\n", section.name, section.about);
+            &format!("\n`{}:` in the node's configuration: {}\n\n", section.name, section.about);
         text += &rows(&of_keys(section.keys), all_keys, "keys");
     }
     match topic.measures {
         Measures::Nothing => {}
-        Measures::Anything => text += "\nIts metrics are those that its results carry.\n",
+        Measures::Anything => text += "\nIts metrics depend on each result.\n",
         Measures::These(_) => {
             text += &("\n".to_owned() + &rows(&of_metrics(topic), all_metrics, "metrics"));
         }
@@ -69,7 +69,7 @@ fn of_metrics(topic: &Topic) -> Vec<Row> {
     metrics.iter().map(row).collect()
 }
 
-/// What several tables have alike. Whatever a declaration needs is told where it is needed.
+/// Returns the rows that occur in several tables. Required keys are excluded, so that each kind lists them.
 fn in_several(tables: &[Vec<Row>]) -> Vec<Row> {
     let mut found = Vec::new();
     for (n, table) in tables.iter().enumerate() {
@@ -84,7 +84,7 @@ fn in_several(tables: &[Vec<Row>]) -> Vec<Row> {
     found
 }
 
-/// The table of what is a kind's own, and the names of what others have, too.
+/// Renders the table of a kind's own rows, followed by the names of its shared rows.
 fn rows(all: &[Row], shared: &[Row], what: &str) -> String {
     let is_shared = |row: &Row| shared.contains(row);
     let own: Vec<Row> = all.iter().filter(|row| !is_shared(row)).cloned().collect();
@@ -111,7 +111,7 @@ fn table(rows: &[Row]) -> String {
     text
 }
 
-/// A text that ends no cell.
+/// Escapes `|` for a Markdown table cell.
 pub(super) fn cell(text: &str) -> String {
     text.replace('|', "\\|")
 }
@@ -126,7 +126,7 @@ mod tests {
     #[test]
     fn integration_clouds_the_documentation_has_the_tables_of_the_kinds() {
         let written = include_str!("../../../../docs/checks.md");
-        assert_eq!(page(), written, "`make fix` makes docs/checks.md anew");
+        assert_eq!(page(), written, "`make fix` regenerates docs/checks.md");
     }
 
     #[test]
@@ -141,7 +141,7 @@ mod tests {
             const IS_SOURCE: bool = true;
         }
         let text = section(&topic(&Kind::of::<Flock>()), &[], &[]);
-        let start = "\n## source flock\n\nSheep. Declare it below `sources:`.";
+        let start = "\n## source flock\n\nSheep. Declare it under `sources:`.";
         assert!(text.starts_with(start), "{text}");
         assert!(text.contains("| `meadow` |  | Where. |"), "{text}");
     }

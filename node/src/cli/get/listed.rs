@@ -1,4 +1,4 @@
-//! The table of a list.
+//! The tables of `bellwether get`.
 
 use std::collections::BTreeSet;
 
@@ -11,7 +11,7 @@ use super::super::{
     text::{age, now},
 };
 
-/// Resources with their ids, and with their names if a cloud has given them ids such as `i-0a1b`.
+/// Lists resources by id, with a name column if a cloud assigned opaque ids such as `i-0a1b`.
 pub(super) fn table(rows: &[Resource]) -> TableView {
     let now = now();
     let mut table = TableView::new(&["ID", "NAME", "TYPE", "STATUS", "SINCE", "REASON"]);
@@ -33,7 +33,7 @@ pub(super) fn table(rows: &[Resource]) -> TableView {
     table
 }
 
-/// Resources of one type as kubectl shows them, if there are parts of clusters among them. Others have their ids.
+/// Lists resources of one type in kubectl's layout if any belongs to a cluster, and by id otherwise.
 pub(super) fn of_type(rows: &[Resource]) -> TableView {
     let clusters: BTreeSet<&str> =
         rows.iter().filter_map(|row| row.cluster_id.as_deref()).collect();
@@ -62,7 +62,7 @@ pub(super) fn of_type(rows: &[Resource]) -> TableView {
     table
 }
 
-/// Why it is so, or what will soon be wrong with what is well.
+/// Returns the reason for the health, or the pending problem of a healthy resource.
 fn reason(row: &Resource, now: WallTime) -> String {
     match row.pending.first().filter(|_| row.health_status == "HEALTHY") {
         Some(pending) => format!("{} ({})", pending.reason, soon(pending, now)),

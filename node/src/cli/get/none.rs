@@ -1,11 +1,11 @@
-//! What is said where nothing is found: that all is well, or how it is instead.
+//! The message for an empty result.
 
 use std::collections::BTreeMap;
 
 use super::super::{args::GetArgs, client::Client, error::CliError, text::grouped};
 use super::{What, list};
 
-/// A sentence for people.
+/// Explains an empty result. With `--status`, it summarises the health of the other resources.
 pub(super) async fn told(args: &GetArgs, what: &What, client: &Client) -> Result<String, CliError> {
     let Some(wanted) = args.status else { return Ok(nothing(args, what)) };
     let rows = match list(&GetArgs { status: None, ..args.clone() }, what, client).await {

@@ -1,11 +1,11 @@
-//! What can be typed for a type of resource: its own name, or what kubectl or a cloud calls it.
+//! Parses a resource type from its own name, or from the name that kubectl or a cloud uses.
 
 use model::ResourceType::{
     self, KubernetesCluster, KubernetesNode, KubernetesPod, Namespace, Service, StorageVolume,
     Workload,
 };
 
-/// Resources of a type, or those of them whose ids begin alike.
+/// Selects resources by type and, optionally, by id prefix.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Wanted {
     /// The type.
@@ -13,7 +13,7 @@ pub(super) struct Wanted {
     prefix: &'static str,
 }
 
-/// Each in the singular and in short, with the type and the beginning of the ids.
+/// The aliases: singular name, short name, resource type and id prefix.
 const WORDS: [(&str, &str, ResourceType, &str); 19] = [
     ("cluster", "", KubernetesCluster, ""),
     ("node", "no", KubernetesNode, ""),
@@ -37,7 +37,7 @@ const WORDS: [(&str, &str, ResourceType, &str); 19] = [
 ];
 
 impl Wanted {
-    /// Types are found in any case, with dashes, and in the plural.
+    /// Parses a type name. Ignores case, and accepts dashes and plurals.
     pub(super) fn named(argument: &str) -> Option<Self> {
         let name = argument.replace('-', "_").to_lowercase();
         let ending = if name.ends_with("sses") { "es" } else { "s" };
@@ -52,13 +52,13 @@ impl Wanted {
         Some(Self { resource_type, prefix })
     }
 
-    /// Whether a resource of the type is meant.
+    /// Returns true if the id has the required prefix.
     pub(super) fn has(&self, id: &str) -> bool {
         id.starts_with(self.prefix)
     }
 }
 
-/// All that can be typed.
+/// Returns all accepted type names.
 pub(super) fn known() -> impl Iterator<Item = &'static str> {
     let words = WORDS.iter().flat_map(|(long, short, ..)| [*long, *short]);
     let types = ResourceType::ALL.iter().map(|known| known.as_str());

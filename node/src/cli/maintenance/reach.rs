@@ -1,4 +1,4 @@
-//! Looks at what a window would cover before it is announced.
+//! Checks which resources a maintenance window would cover before it is created.
 
 use model::ResourceId;
 use reqwest::StatusCode;
@@ -10,11 +10,11 @@ use super::super::{
     get::one,
 };
 
-/// Ids beyond this number are not looked for one by one: the node's answer counts them.
+/// The maximum number of ids to look up individually. The node's response counts the rest.
 const LOOKED_FOR: usize = 100;
 
-/// What is probably not meant: ids that no resource has, and labels that none has. None where all is well, or
-/// where the node does not say.
+/// Returns a warning about unknown ids and about a selector that matches nothing. Returns `None` if there are none, or
+/// if the node rejects the lookups.
 pub(super) async fn doubt(args: &AddArgs, client: &Client) -> Result<Option<String>, CliError> {
     let mut doubts = Vec::new();
     for id in args.resources.iter().take(LOOKED_FOR) {
@@ -26,7 +26,7 @@ pub(super) async fn doubt(args: &AddArgs, client: &Client) -> Result<Option<Stri
             Ok(answer) if answer.body.as_array().is_some_and(Vec::is_empty) => {
                 doubts.push(format!("no resource has the labels `{selector}`"));
             }
-            // Whatever the node minds, it says of the window, too.
+            // If the node rejects the lookup, creating the window will report the same error.
             Ok(_) | Err(CliError::Refused(_)) => {}
             Err(error) => return Err(error),
         }

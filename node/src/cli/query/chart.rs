@@ -1,4 +1,4 @@
-//! Series as lines of Braille dots, of which a character has two by four.
+//! Draws series as line charts with Braille characters, each of which has 2 x 4 dots.
 
 use std::fmt::Write;
 
@@ -12,7 +12,7 @@ use super::{
 };
 
 const ROWS: usize = 12;
-/// The characters left of the plot.
+/// The width of the axis labels, in characters.
 const AXIS: usize = 10;
 const COLOURS: [AnsiColor; 6] = [
     AnsiColor::Cyan,
@@ -22,28 +22,28 @@ const COLOURS: [AnsiColor; 6] = [
     AnsiColor::Blue,
     AnsiColor::Red,
 ];
-/// So many series are drawn and listed: those with the highest values.
+/// The maximum number of series drawn. Those with the highest values are chosen.
 const MOST: usize = 12;
 
 fn columns(width: usize) -> usize {
     width.clamp(64, 200) - AXIS - 2
 }
 
-/// How many points fill a terminal of this width.
+/// Returns the number of points that fill a terminal of this width.
 pub(super) fn points(width: usize) -> u64 {
     2 * columns(width) as u64
 }
 
 struct Line {
     name: String,
-    /// Seconds since 1970, and finite values.
+    /// Unix timestamps in seconds, each with a finite value.
     points: Vec<(f64, f64)>,
     range: (f64, f64),
 }
 
 pub(super) struct Chart {
     lines: Vec<Line>,
-    /// The labels that all have.
+    /// The labels that all series share.
     title: String,
     span: (f64, f64),
 }
@@ -54,7 +54,7 @@ fn extent(values: impl Iterator<Item = f64>) -> (f64, f64) {
     })
 }
 
-/// Four digits, and a prefix for thousands.
+/// Formats a number with four digits and an SI prefix.
 fn short(value: f64) -> String {
     let prefixes = [(1e12, "T"), (1e9, "G"), (1e6, "M"), (1e3, "k")].into_iter();
     let (scale, prefix) =
@@ -74,7 +74,7 @@ fn short(value: f64) -> String {
 }
 
 impl Chart {
-    /// Of the result of a range query, over a span or that of its samples.
+    /// Builds a chart from a range query result. Without `span`, the time range is that of the samples.
     pub(super) fn of(all: &[Value], span: Option<(WallTime, WallTime)>) -> Self {
         let is_shared =
             |name: &str, value: &Value| all.iter().all(|series| series["metric"][name] == *value);
@@ -107,7 +107,7 @@ impl Chart {
 
     pub(super) fn draw(&self, output: &Output, width: usize) -> String {
         if self.lines.is_empty() {
-            return "There is no finite number to draw. Of a histogram, draw histogram_quantile(0.9, …).\n".to_owned();
+            return "There are no finite values to draw. For a histogram, use histogram_quantile(0.9, …).\n".to_owned();
         }
         let (lines, columns) = (&self.lines[..self.lines.len().min(MOST)], columns(width));
         let (low, high) = extent(lines.iter().flat_map(|line| [line.range.0, line.range.1]));
@@ -166,14 +166,14 @@ impl Chart {
         if self.lines.len() > MOST {
             let _ = writeln!(
                 out,
-                "{} lower series are left out; -o json has all.",
+                "{} series with lower values are not shown; -o json has all of them.",
                 self.lines.len() - MOST
             );
         }
         out
     }
 
-    /// The dots of each character, row by row, and the line that colours it.
+    /// Returns the dots of each character, row by row, and the index of the line that colours it.
     fn dots(&self, lines: &[Line], (low, high): (f64, f64), columns: usize) -> Vec<(u32, usize)> {
         let mut cells = vec![(0, 0); columns * ROWS];
         let place = |value: f64, (from, to): (f64, f64), dots: usize| {
@@ -183,7 +183,7 @@ impl Chart {
             let usual =
                 line.points.windows(2).map(|two| two[1].0 - two[0].0).fold(f64::INFINITY, f64::min);
             for (place_in_line, to) in line.points.iter().enumerate() {
-                // A gap in the samples is one in the line.
+                // A gap in the samples is drawn as a gap in the line.
                 let from = line.points[..place_in_line]
                     .last()
                     .filter(|before| to.0 - before.0 < 1.5 * usual)

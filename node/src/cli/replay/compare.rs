@@ -1,4 +1,4 @@
-//! Compares what was decided with what would be. Pure: no node, no clock.
+//! Compares stored transitions with their re-evaluation. Uses neither a node nor a clock.
 
 use std::collections::BTreeMap;
 
@@ -13,30 +13,30 @@ use serde_json::{Value, json};
 /// Thresholds by metric.
 pub(super) type Thresholds = BTreeMap<String, Threshold>;
 
-/// The rules of one resource, and the declaration that they are of.
+/// The policy of one resource, and the generation of its declaration.
 #[derive(Debug)]
 pub(super) struct Rules {
     generation: u64,
     policy: Policy,
-    /// Whether they are others than those in force.
+    /// True if the thresholds are candidates instead of the current ones.
     candidate: bool,
 }
 
-/// What comes of one transition.
+/// The result of re-evaluating one transition.
 #[derive(Debug, PartialEq)]
 pub(super) enum Outcome {
-    /// It would be decided as it was.
+    /// The result is unchanged.
     Same,
-    /// It would not.
+    /// The result differs.
     Differs(Value),
-    /// It was decided by rules that are no longer in force, and are not stored.
+    /// The transition was evaluated with an earlier policy, which is not stored.
     Earlier,
-    /// What it was decided from is missing, or has a form that this version does not know.
+    /// The inputs are missing, or have a format that this version does not know.
     Unreadable,
 }
 
 impl Rules {
-    /// Those in force, as the node sent them, or the same with the candidate's thresholds.
+    /// Decodes the current policy from the node, and substitutes the candidate thresholds if there are any.
     pub(super) fn of(sent: &Value, candidate: Option<&Thresholds>) -> Option<Self> {
         let mut policy: Policy = serde_json::from_value(sent.clone()).ok()?;
         if let Some(thresholds) = candidate {
@@ -46,7 +46,7 @@ impl Rules {
         Some(Self { generation, policy, candidate: candidate.is_some() })
     }
 
-    /// Decides one stored transition again.
+    /// Re-evaluates one stored transition.
     pub(super) fn judge(&self, event: &EventView) -> Outcome {
         let inputs = event.data.decided_from.clone().map(serde_json::from_value::<Inputs>);
         let Some(Ok(inputs)) = inputs else { return Outcome::Unreadable };
@@ -139,7 +139,7 @@ mod tests {
         }
         let stricter = Rules::of(&sent(90.0), None).unwrap().policy.thresholds;
         let rules = Rules::of(&in_force, Some(&stricter)).unwrap();
-        assert_eq!(rules.judge(&warned(7)), Outcome::Same, "only the reason is another");
+        assert_eq!(rules.judge(&warned(7)), Outcome::Same, "only the reason differs");
     }
 
     #[test]

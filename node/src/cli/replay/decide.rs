@@ -1,4 +1,4 @@
-//! Decides stored transitions again, and shows those that would be others.
+//! Re-evaluates stored transitions and shows those with a different result.
 
 use std::path::Path;
 
@@ -23,9 +23,9 @@ use crate::{
     config::load_thresholds,
 };
 
-/// Resources that are asked about at once.
+/// The number of resources fetched concurrently.
 const AT_ONCE: usize = 8;
-/// After so many resources it says how far it is.
+/// Progress is reported after each batch of this many resources.
 const SAY: usize = 1_000;
 
 pub(super) async fn run(
@@ -33,7 +33,7 @@ pub(super) async fn run(
     client: &Client,
     output: &Output,
 ) -> Result<Verdict, CliError> {
-    // A file that cannot be used is no reason to ask anybody.
+    // Validate the file before sending any request.
     let candidate = args.thresholds.as_deref().map(load).transpose()?;
     let rows = select::resources(args, client).await?;
     let (sum, differing) = judge(args, &rows, candidate.as_ref(), client).await?;
@@ -64,7 +64,7 @@ async fn judge(
 ) -> Result<(Sum, Vec<Value>), CliError> {
     let since = args.since.map(super::Since::moment);
     let asked = rows.iter().map(|row| select::history(row, args.limit, since, client));
-    // In the order of the resources, so that the same question gets the same answer.
+    // Preserve the order of the resources, so that the output is deterministic.
     let mut histories = stream::iter(asked).buffered(AT_ONCE);
     let (mut sum, mut differing, mut looked_at) = (Sum::default(), Vec::new(), 0);
     while let Some(history) = histories.next().await {

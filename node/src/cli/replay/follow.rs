@@ -1,4 +1,4 @@
-//! Follows a sink until it has what its shards held when the replay began.
+//! Reports a sink's progress until it has all events that existed when the replay started.
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -19,20 +19,20 @@ use crate::cli::{
 };
 
 const LOOK: Duration = Duration::from_secs(1);
-/// A sink in trouble that has taken nothing for so long is not waited for.
+/// The command gives up on a failing sink after this long without progress.
 const STANDSTILL: Duration = Duration::from_secs(60);
 
-/// What the sink is to have.
+/// The offsets that the sink must reach.
 #[derive(Debug, PartialEq, Eq)]
 struct Goal {
-    /// The last event of each shard. Those that come later are no part of the replay, so that it ends
-    /// on a busy cluster, too.
+    /// The last offset of each shard at the start. Later events are excluded, so that the replay also ends on a busy
+    /// cluster.
     heads: BTreeMap<ShardId, u64>,
-    /// Events to be acknowledged, all shards together.
+    /// The number of events to acknowledge, across all shards.
     total: u64,
 }
 
-/// Says how far the sink is until it has all, or gives up. It goes on without this command.
+/// Prints progress until the sink has caught up or stalls. The replay does not depend on this command.
 pub(super) async fn follow(
     name: &str,
     changed: &[SinkResetView],
@@ -41,7 +41,7 @@ pub(super) async fn follow(
     let on_its_own = || {
         let shown = printable(name);
         note(&format!(
-            "the replay goes on without this command; `bellwether sinks` shows how far {shown} is"
+            "the replay continues in the background; `bellwether sinks` shows the progress of {shown}"
         ));
     };
     let verdict = tokio::select! {
@@ -76,7 +76,7 @@ async fn until_level(
             note(found);
         }
         trouble = found;
-        // A node that follows shows for a moment how far the sink was before the reset.
+        // Require two polls in a row, because a follower may briefly report the cursor from before the reset.
         if left == 0 && was_level {
             note(&format!("{} has all events", printable(name)));
             return Ok(Verdict::Good);
@@ -88,19 +88,19 @@ async fn until_level(
     }
 }
 
-/// What is wrong with the sink, and what went wrong last.
+/// Describes the state and the last error of an unhealthy sink.
 fn trouble_of(name: &str, sink: &SinkView) -> Option<String> {
     let state = sink.state.as_deref().unwrap_or_default();
     let (name, error) = (printable(name), or_dash(sink.last_error.as_ref()));
     match state {
         "ok" => None,
-        "" => Some(format!("no node that answers has the sink {name}")),
+        "" => Some(format!("no reachable node runs the sink {name}")),
         _ => Some(format!("{name} is {}: {error}", printable(state))),
     }
 }
 
 impl Goal {
-    /// All that the shards hold; `changed` says after which events the sink begins.
+    /// Targets the current head of each shard. `changed` has the cursors after the reset.
     fn of(sink: &SinkView, changed: &[SinkResetView]) -> Self {
         let (mut heads, mut total) = (BTreeMap::new(), 0);
         for one in &sink.shards {
@@ -161,7 +161,7 @@ mod tests {
         sink.state = None;
         assert_eq!(
             trouble_of("pulsar", &sink).unwrap(),
-            "no node that answers has the sink pulsar"
+            "no reachable node runs the sink pulsar"
         );
     }
 }

@@ -1,4 +1,4 @@
-//! Which resources are meant, and the transitions of each.
+//! Fetches the selected resources and their transitions.
 
 use api::response::EventView;
 use model::WallTime;
@@ -14,13 +14,14 @@ use crate::cli::{
     rows::{Resource, decode},
 };
 
-/// The most events of a page.
+/// The maximum number of events per page.
 const PAGE: u64 = 1_000;
 
-/// The resources that are meant.
+/// Fetches the selected resources.
 ///
 /// # Errors
-/// One that is named is not there, or the node does not answer.
+///
+/// A given id does not exist, or the request fails.
 pub(super) async fn resources(
     args: &ReplayArgs,
     client: &Client,
@@ -46,10 +47,11 @@ pub(super) async fn resources(
     Ok(rows)
 }
 
-/// The transitions of one resource and its policy. None where it was removed meanwhile.
+/// Fetches the transitions and the policy of one resource. Returns `None` if it was removed meanwhile.
 ///
 /// # Errors
-/// The node does not answer, or refuses.
+///
+/// A request fails.
 pub(super) async fn history(
     row: &Resource,
     limit: Option<u32>,
@@ -58,7 +60,7 @@ pub(super) async fn history(
 ) -> Result<Option<(Vec<EventView>, Value)>, CliError> {
     let id = &*row.resource_id;
     let last = row.sequence.0;
-    // The first event tells of the declaration, and decides nothing.
+    // The first event is the declaration, not a transition.
     let after = limit.map_or(1, |limit| last.saturating_sub(limit.into()).max(1));
     if last <= 1 {
         return Ok(Some((Vec::new(), Value::Null)));
@@ -72,7 +74,7 @@ pub(super) async fn history(
     let Some(events) = found(client.list(&RESOURCES, &[id, "events"], &query, most).await)? else {
         return Ok(None);
     };
-    // Asked for last, so that no transition is of a later declaration than the policy.
+    // Fetch the policy last, so that no transition is from a later declaration than the policy.
     let policy = found(client.get(&RESOURCES, &[id, "policy"], &Query::new()).await)?;
     let mut events: Vec<EventView> = decode(&events.into())?;
     events.retain(|event| is_wanted(event, since));
@@ -84,7 +86,7 @@ fn is_wanted(event: &EventView, since: Option<WallTime>) -> bool {
     kind(event) == "transition" && since.is_none_or(|since| time.is_none_or(|time| time >= since))
 }
 
-/// None where there is no such resource any more.
+/// Maps a 404 response to `None`.
 fn found<T>(answer: Result<T, CliError>) -> Result<Option<T>, CliError> {
     match answer {
         Ok(value) => Ok(Some(value)),

@@ -1,4 +1,4 @@
-//! Has a sink sent stored events again: what `sinks reset` does, but never forwards.
+//! Resends stored events to a sink. This is `sinks reset`, except that it never skips events.
 
 use std::collections::BTreeSet;
 
@@ -31,7 +31,7 @@ pub(super) async fn run(
     }
 }
 
-/// Where it begins: everywhere with the oldest, or in each shard that is named at one place.
+/// Validates `--from`: either `oldest` for all shards, or at most one offset per shard.
 fn places(from: &[ResetTo]) -> Result<Vec<ResetTo>, CliError> {
     let refuse = |detail: String| Err(CliError::Usage(detail));
     let mut shards = BTreeSet::new();
@@ -56,7 +56,7 @@ fn places(from: &[ResetTo]) -> Result<Vec<ResetTo>, CliError> {
     Ok(if from.is_empty() { vec![ResetTo::Oldest] } else { from.to_vec() })
 }
 
-/// A beginning behind what the sink has would lose what lies between.
+/// Rejects a start offset beyond the sink's cursor, which would skip the events in between.
 fn passes_over_none(name: &str, places: &[ResetTo], sink: &SinkView) -> Result<(), CliError> {
     for place in places {
         let ResetTo::Next(shard, next) = place else { continue };

@@ -1,4 +1,4 @@
-//! What is said of transitions that were decided again.
+//! Formats the results of re-evaluating transitions.
 
 use serde_json::Value;
 
@@ -9,13 +9,13 @@ use crate::cli::{
     text::{counted, cut, grouped, printable},
 };
 
-/// How much of the first reason a terminal has room for.
+/// The maximum width of the original reason on a terminal.
 const REASON: usize = 40;
 
-/// How many transitions came out how.
+/// The number of transitions by outcome.
 #[derive(Debug, Default)]
 pub(super) struct Sum {
-    /// Resources that were looked at.
+    /// The number of resources examined.
     pub(super) resources: usize,
     transitions: u64,
     differ: u64,
@@ -34,26 +34,26 @@ impl Sum {
         }
     }
 
-    /// All of it in one line.
+    /// Formats the summary as one line.
     pub(super) fn line(&self) -> String {
         let transitions = counted(usize::try_from(self.transitions).unwrap_or(0), "transition");
         let of = format!("of {transitions} of {}", counted(self.resources, "resource"));
         let (skipped, why) = (self.earlier + self.unreadable, self.why());
         if skipped > 0 && skipped == self.transitions {
-            return format!("none {of} can be decided again: {why}");
+            return format!("none {of} can be re-evaluated: {why}");
         }
         let differ = if self.differ == 0 { "none".to_owned() } else { grouped(self.differ) };
         if skipped == 0 {
             return format!("{differ} {of} would differ");
         }
         let skipped = grouped(skipped);
-        format!("{differ} {of} would differ; {skipped} cannot be decided again: {why}")
+        format!("{differ} {of} would differ; {skipped} cannot be re-evaluated: {why}")
     }
 
-    /// Why some cannot be decided again.
+    /// Lists the reasons why transitions could not be re-evaluated.
     fn why(&self) -> String {
         let reasons = [
-            (self.earlier, "decided by an earlier declaration, whose policy is not stored"),
+            (self.earlier, "evaluated with an earlier declaration, whose policy is not stored"),
             (self.unreadable, "stored without inputs that this version can read"),
         ];
         let told = reasons.into_iter().filter(|(count, _)| *count > 0);
@@ -66,15 +66,15 @@ fn were(count: u64) -> &'static str {
     if count == 1 { "was" } else { "were" }
 }
 
-/// What is said of the first transition that the policy in force decides otherwise than it did.
+/// Formats the error for a transition that the current policy does not reproduce.
 pub(super) fn offence(difference: &Value) -> String {
     let said = |key: &str| {
         let decision = &difference[key];
         format!("{} ({})", shown(&decision["health_status"]), shown(&decision["reason"]))
     };
     format!(
-        "error: event {} of {} at {} was decided as {}, and now as {}: \
-         the same inputs must lead to the same decision, please report this",
+        "error: event {} of {} at {} was evaluated as {}, and now as {}: the same inputs must give the same \
+         result; please report this bug",
         shown(&difference["sequence"]),
         printable(text(difference, "resource_id")),
         printable(text(difference, "time")),
@@ -83,7 +83,7 @@ pub(super) fn offence(difference: &Value) -> String {
     )
 }
 
-/// One line for each transition; on a terminal both reasons have room.
+/// Builds a table with one row per transition. On a terminal, the first reason is truncated so that both fit.
 pub(super) fn table(differing: &Value, is_terminal: bool) -> TableView {
     let headings = ["TIME", "RESOURCE", "BEFORE", "DECIDED", "WOULD BE", "REASON", "NEW REASON"];
     let mut table = TableView::new(&headings);
@@ -122,9 +122,9 @@ mod tests {
         }
         assert_eq!(
             sum.line(),
-            "1 of 6 transitions of 2 resources would differ; 3 cannot be decided again: \
-             2 were decided by an earlier declaration, whose policy is not stored, \
-             1 was stored without inputs that this version can read"
+            "1 of 6 transitions of 2 resources would differ; 3 cannot be re-evaluated: 2 were evaluated with an \
+             earlier declaration, whose policy is not stored, 1 was stored without inputs that this version can \
+             read"
         );
     }
 
@@ -134,8 +134,8 @@ mod tests {
         sum.count(&Outcome::Earlier);
         assert_eq!(
             sum.line(),
-            "none of 1 transition of 1 resource can be decided again: \
-             1 was decided by an earlier declaration, whose policy is not stored"
+            "none of 1 transition of 1 resource can be re-evaluated: 1 was evaluated with an earlier \
+             declaration, whose policy is not stored"
         );
     }
 
@@ -151,9 +151,8 @@ mod tests {
         assert!(line.ends_with("HEALTHY   cpu 91.2 above 85  -"), "{text}");
         assert_eq!(
             offence(&one),
-            "error: event 2 of host:a at 2026-11-21T10:00:00.000Z was decided as WARNING \
-             (cpu 91.2 above 85), and now as HEALTHY (-): the same inputs must lead to the same decision, \
-             please report this"
+            "error: event 2 of host:a at 2026-11-21T10:00:00.000Z was evaluated as WARNING (cpu 91.2 above 85), \
+             and now as HEALTHY (-): the same inputs must give the same result; please report this bug"
         );
     }
 }

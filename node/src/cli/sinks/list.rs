@@ -1,4 +1,4 @@
-//! `bellwether sinks` without a command.
+//! `bellwether sinks` without a subcommand.
 
 use api::response::SinkView;
 
@@ -12,7 +12,7 @@ use crate::cli::{
     text::grouped,
 };
 
-/// Shows where events go and how far they got. Exits 1 where a sink is broken.
+/// Lists the sinks with their state and lag. Exits 1 if a sink is broken.
 pub(super) async fn run(client: &Client, output: &Output) -> Result<Verdict, CliError> {
     let json = client.get(&SINKS, &[], &Query::new()).await?.body;
     let sinks: Vec<SinkView> = decode(&json)?;
@@ -37,14 +37,14 @@ fn table(sinks: &[SinkView]) -> TableView {
             &or_dash(sink.state.as_ref()),
             &grouped(sink.lag_events),
             &format!("{:.2}", sink.events_per_second),
-            &format!("{}/{} level", level.count(), sink.shards.len()),
+            &format!("{}/{} caught up", level.count(), sink.shards.len()),
             &last_error(sink),
         ]);
     }
     table
 }
 
-/// What went wrong last, with the node's name where it may be one of several.
+/// Returns the last error, prefixed with the node's name if there are several nodes.
 fn last_error(sink: &SinkView) -> String {
     let error = or_dash(sink.last_error.as_ref());
     let at =
@@ -55,12 +55,12 @@ fn last_error(sink: &SinkView) -> String {
     }
 }
 
-/// A line for each node that did not say how its sinks are.
+/// Returns a line for each node that did not report the state of its sinks.
 fn silent(sinks: &[SinkView]) -> Vec<String> {
     let nodes = sinks.iter().flat_map(|sink| &sink.nodes);
     let silent = nodes.filter(|on| on.state.is_none()).map(|on| {
         let (node, why) = (dash(&on.node), or_dash(on.last_error.as_ref()));
-        format!("{node} does not say how its sinks are: {why}")
+        format!("{node} did not report the state of its sinks: {why}")
     });
     let mut lines: Vec<String> = silent.collect();
     lines.sort();
@@ -101,6 +101,6 @@ mod tests {
 
     #[test]
     fn who_is_silent_is_named_once() {
-        assert_eq!(silent(&sinks()), ["n3 does not say how its sinks are: it is away"]);
+        assert_eq!(silent(&sinks()), ["n3 did not report the state of its sinks: it is away"]);
     }
 }

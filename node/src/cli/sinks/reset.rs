@@ -1,4 +1,4 @@
-//! `bellwether sinks reset`, and what `events replay --sink` does of it.
+//! `bellwether sinks reset`, and the parts that `events replay --sink` shares with it.
 
 use api::response::{SinkResetView, SinkView};
 use model::{ShardId, delivery::ResetTo};
@@ -25,16 +25,17 @@ pub(super) async fn run(
     {
         None => Ok(Verdict::Bad),
         Some(_) => {
-            note(&format!("see `bellwether sinks` for how far {} is", printable(&args.name)));
+            note(&format!("see `bellwether sinks` for the progress of {}", printable(&args.name)));
             Ok(Verdict::Good)
         }
     }
 }
 
-/// The sink of this name, as the node shows it.
+/// Fetches the sink with this name.
 ///
 /// # Errors
-/// The node does not answer.
+///
+/// The request fails.
 pub(in crate::cli) async fn look(
     name: &str,
     client: &Client,
@@ -43,12 +44,12 @@ pub(in crate::cli) async fn look(
     Ok(sinks.into_iter().find(|sink| sink.name == name))
 }
 
-/// Has a sink go on at these places and shows where that is. Where `asked` is given, which is the
-/// sink as it is, the person is asked before, and `None` means that it is not meant. Who has it done
-/// to a sink that is not there is refused, and told which are.
+/// Moves a sink's cursors and prints the new positions. If `asked` holds the sink's current state, prompts first and
+/// returns `None` if the user declines.
 ///
 /// # Errors
-/// The node refuses, or does not answer.
+///
+/// The request fails. For an unknown sink, the node's error lists the existing ones.
 pub(in crate::cli) async fn reset(
     name: &str,
     places: &[ResetTo],
@@ -87,7 +88,7 @@ fn numbers(changed: &[SinkResetView]) -> Vec<String> {
     changed.iter().map(|one| one.shard.to_string()).collect()
 }
 
-/// What will come of it, in one sentence.
+/// Describes the effect of a reset, for the confirmation prompt.
 fn consequence(name: &str, to: ResetTo, sink: &SinkView) -> String {
     let name = printable(name);
     match to {
@@ -112,7 +113,7 @@ fn consequence(name: &str, to: ResetTo, sink: &SinkView) -> String {
     }
 }
 
-/// Up to which event of a shard the sink has all.
+/// Returns the last offset of a shard that the sink has acknowledged.
 pub(in crate::cli) fn acknowledged(sink: &SinkView, shard: ShardId) -> u64 {
     sink.shards.iter().find(|one| one.shard == shard).map_or(0, |one| one.cursor_offset)
 }

@@ -1,4 +1,4 @@
-//! `bellwether sources --dry-run`: what the sources of a file would find and spend.
+//! `bellwether sources --dry-run`: shows what the sources of a file would discover and cost.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -33,11 +33,11 @@ use crate::{
 };
 
 const LOOK: Duration = Duration::from_millis(500);
-/// People are told after so long how far it is.
+/// The interval between progress messages.
 const PROGRESS: Duration = Duration::from_secs(5);
 const PATIENCE: Duration = Duration::from_secs(600);
 
-/// What a source has told of.
+/// The ids of the resources that a source has reported.
 #[derive(Default)]
 struct Told(Mutex<BTreeSet<ResourceId>>);
 
@@ -49,7 +49,7 @@ impl Listener for Told {
     fn turned(&self) {}
 }
 
-/// Has each source list everything once. Exits 1 if one of them does not see.
+/// Runs one full discovery for each source. Exits 1 if one is failing.
 pub(crate) async fn rehearse(args: &SourcesArgs, output: &Output) -> Result<Verdict, CliError> {
     let origins = Origins {
         file: args.config.clone(),
@@ -71,7 +71,7 @@ pub(crate) async fn rehearse(args: &SourcesArgs, output: &Output) -> Result<Verd
     show(&Value::Array(tried), output)
 }
 
-/// A source as `GET …/sources` would show it.
+/// Runs one source and returns its state in the format of `GET …/sources`.
 async fn one(spec: &ResourceSpec, probe: &dyn Probe) -> Value {
     let (told, source) = (Told::default(), probe.source());
     let finding = match &source {
@@ -103,12 +103,12 @@ async fn one(spec: &ResourceSpec, probe: &dyn Probe) -> Value {
         "last_updated": now(), "resources": resources, "metrics": {"extra": metrics.extra}})
 }
 
-/// What the probe finds once everything is listed.
+/// Polls the probe until the initial discovery is complete, and returns its result.
 async fn listed(name: &str, probe: &dyn Probe) -> Finding {
     let (began, mut told) = (Instant::now(), Instant::now());
     loop {
         let finding = probe.run(Instant::now() + LOOK).await;
-        // Also after the last listing: what it has found is told a moment later.
+        // Also wait after the last listing, because its resources are reported a moment later.
         sleep(LOOK).await;
         match &finding {
             Finding::Missed { detail, .. } if began.elapsed() < PATIENCE => {
@@ -122,7 +122,7 @@ async fn listed(name: &str, probe: &dyn Probe) -> Finding {
     }
 }
 
-/// How many resources have each health.
+/// Counts the discovered resources by health.
 fn counted(source: &dyn Source, ids: &BTreeSet<ResourceId>) -> BTreeMap<HealthStatus, u64> {
     let mut counts = BTreeMap::from(HealthStatus::ALL.map(|status| (status, 0)));
     for id in ids {
