@@ -1,6 +1,6 @@
-//! `bellwether events verify`: whether files of events hold everything once and in order.
+//! `bellwether events verify`: checks that event files contain every event once and in order.
 //!
-//! Invariant: one pass over the events; memory grows with resources and shards, not with events.
+//! Invariant: events are streamed, so memory grows with resources and shards, not with events.
 
 mod acknowledged;
 mod findings;
@@ -34,12 +34,12 @@ use merge::Merge;
 #[cfg(feature = "pulsar")]
 pub(super) use topic::run as run_topic;
 
-/// Verifies files and prints what was found. Exits 1 where anything is wrong.
+/// Verifies files and prints the report. Exits 1 if there are problems.
 pub(super) fn run(files: &[PathBuf], output: &Output) -> Result<Verdict, CliError> {
     show(&verify(files)?, output)
 }
 
-/// The same of the files of a node's own sink, while it runs.
+/// Verifies the files of a running node's file sink.
 pub(super) async fn run_own(client: &Client, output: &Output) -> Result<Verdict, CliError> {
     let mut files = event_files(client).await?;
     let acknowledged =
@@ -50,7 +50,7 @@ pub(super) async fn run_own(client: &Client, output: &Output) -> Result<Verdict,
         if now == files {
             break merge;
         }
-        // They were rotated meanwhile.
+        // The files were rotated meanwhile; open them again.
         files = now;
     };
     let mut report = merge.and_then(Merge::run).map_err(|failure| unreadable(&files, &failure))?;
@@ -67,7 +67,7 @@ fn show(report: &Report, output: &Output) -> Result<Verdict, CliError> {
     Ok(if report.findings.is_clean() { Verdict::Good } else { Verdict::Bad })
 }
 
-/// Reads all files as one history.
+/// Verifies all files as one history.
 fn verify(files: &[PathBuf]) -> Result<Report, CliError> {
     Merge::open(files).and_then(Merge::run).map_err(|failure| unreadable(files, &failure))
 }

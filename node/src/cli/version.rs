@@ -7,10 +7,10 @@ use super::{
     output::Output,
 };
 
-/// Fail points and seeded bugs make a node untrustworthy: it must not pass for another.
+/// Marks a build with fail points and seeded bugs, so that it cannot be mistaken for a production build.
 const SUFFIX: &str = if cfg!(feature = "chaos") { "+chaos" } else { "" };
 
-/// Prints what this binary is.
+/// Prints the version and platform of this binary.
 pub(super) fn run(output: &Output) -> Result<Verdict, CliError> {
     let version = format!("{}{SUFFIX}", env!("CARGO_PKG_VERSION"));
     let (system, machine) = (std::env::consts::OS, std::env::consts::ARCH);

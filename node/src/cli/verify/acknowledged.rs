@@ -1,4 +1,5 @@
-//! How far the cluster says that its sinks hold events: an end that is missing shows in no file and in no topic.
+//! The offsets that sinks have acknowledged, according to the cluster. They reveal missing events at the end, which a
+//! file or topic alone cannot show.
 
 use std::collections::BTreeMap;
 
@@ -19,18 +20,19 @@ use crate::cli::{
     sinks::SINKS,
 };
 
-/// See the module. To be asked for before anything is read.
+/// The acknowledged offsets. Fetch them before reading any events.
 pub(super) struct Acknowledged {
     cluster: ClusterLife,
-    /// The last offset of each shard that has any.
+    /// The last acknowledged offset of each shard that has one.
     shards: BTreeMap<u64, u64>,
 }
 
 impl Acknowledged {
-    /// By the sink that is meant. Where there are several, each holds what the one holds that is furthest behind.
+    /// Fetches the offsets of the matching sink. If several match, uses the lowest offset of each shard.
     ///
     /// # Errors
-    /// The node does not answer, or no node runs such a sink.
+    ///
+    /// The request fails, or no sink matches.
     pub(super) async fn of(
         is_meant: impl Fn(&SinkView) -> bool,
         client: &Client,
@@ -38,7 +40,7 @@ impl Acknowledged {
         let cluster = decode(&client.get(&CLUSTER, &[], &Query::new()).await?.body)?;
         let sinks: Vec<_> = decode(&client.get(&SINKS, &[], &Query::new()).await?.body)?;
         Self::read(is_meant, &cluster, &sinks)
-            .ok_or_else(|| CliError::Failed(format!("no sink of {} writes there", client.shown())))
+            .ok_or_else(|| CliError::Failed(format!("no sink of {} writes to this destination", client.shown())))
     }
 
     fn read(
@@ -60,13 +62,14 @@ impl Acknowledged {
         Some(Self { cluster, shards })
     }
 
-    /// Reports each shard that ends too early. That nothing is there of one is told, and no fault: a broker drops
-    /// what every subscription has had, and a file begins with what comes.
+    /// Reports each shard whose events end before the acknowledged offset. A shard without any events only gets a note:
+    /// a broker drops messages that all subscriptions have consumed, and a file may have been started later.
     pub(super) fn judge(&self, report: &mut Report) {
         let is_ours = |stream: &StreamId| stream.cluster == self.cluster;
         if !report.ends.is_empty() && !report.ends.keys().any(is_ours) {
             note(
-                "the node belongs to another cluster, or to a later incarnation of this one: events that are missing at the end are not found",
+                "the node belongs to another cluster, or to a later incarnation of this one, so missing events \
+                 at the end cannot be detected",
             );
             return;
         }
@@ -135,6 +138,6 @@ mod tests {
             ]
         );
         assert_eq!(found(2, &[(1, 5)]), [""; 0], "a broker drops what was consumed");
-        assert_eq!(found(1, &[(0, 7)]), [""; 0], "another life's offsets say nothing");
+        assert_eq!(found(1, &[(0, 7)]), [""; 0], "offsets of another incarnation are ignored");
     }
 }

@@ -1,4 +1,4 @@
-//! What was found: counts for all, places for the first.
+//! The verification report: a count of all problems, and the locations of the first ones.
 
 use std::{collections::BTreeMap, path::PathBuf};
 
@@ -12,49 +12,49 @@ use super::{
 };
 use crate::cli::text::{grouped, printable};
 
-/// How many offenders are shown.
+/// The maximum number of problems shown.
 const SHOWN: usize = 20;
 
 /// A line of a file.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct At {
-    /// Which file, in the order of the command line.
+    /// The index of the file on the command line.
     pub(super) file: usize,
-    /// Which line, from 1.
+    /// The line number, starting at 1.
     pub(super) line: u64,
 }
 
-/// All that is wrong, the first of it with its place.
+/// The problems found.
 #[derive(Debug, Default)]
 pub(super) struct Findings {
-    /// How many.
+    /// The total number of problems.
     pub(super) count: u64,
-    /// The first of them.
+    /// The first problems, with their locations.
     pub(super) first: Vec<(At, String)>,
 }
 
-/// What the files hold, and what is wrong with them.
+/// The statistics and problems of the verified files.
 #[derive(Debug, Default)]
 pub(super) struct Report {
     /// The files.
     pub(super) files: Vec<PathBuf>,
-    /// Distinct events.
+    /// The number of distinct events.
     pub(super) events: u64,
-    /// What repeats and what is lost.
+    /// The counts of duplicate and lost events.
     pub(super) totals: Totals,
-    /// Shards that they are of.
+    /// The number of shards.
     pub(super) shards: usize,
-    /// Resources that they are of.
+    /// The number of resources.
     pub(super) resources: usize,
-    /// The earliest.
+    /// The time of the earliest event.
     pub(super) first: Option<WallTime>,
-    /// The latest.
+    /// The time of the latest event.
     pub(super) last: Option<WallTime>,
-    /// Where the last offset of each shard stands.
+    /// The last offset of each shard, and its location.
     pub(super) ends: BTreeMap<StreamId, (u64, At)>,
-    /// Whether there were too many events to compare every id with every other.
+    /// True if there were too many events to check all ids for uniqueness.
     pub(super) ids_forgotten: bool,
-    /// What is wrong.
+    /// The problems.
     pub(super) findings: Findings,
 }
 
@@ -66,7 +66,7 @@ struct Offender<'a> {
 }
 
 impl Findings {
-    /// Notes one.
+    /// Records a problem.
     pub(super) fn report(&mut self, at: At, detail: impl FnOnce() -> String) {
         self.count += 1;
         if self.first.len() < SHOWN {
@@ -74,7 +74,7 @@ impl Findings {
         }
     }
 
-    /// Takes those of another look at the same.
+    /// Appends the problems from another pass over the same events.
     #[cfg(feature = "pulsar")]
     pub(super) fn extend(&mut self, others: Self) {
         self.count += others.count;
@@ -82,14 +82,14 @@ impl Findings {
         self.first.extend(others.first.into_iter().take(room));
     }
 
-    /// Whether nothing is wrong.
+    /// Returns true if there are no problems.
     pub(super) fn is_clean(&self) -> bool {
         self.count == 0
     }
 }
 
 impl Report {
-    /// Takes into account how far a line reaches.
+    /// Updates the last offset of the line's shard.
     pub(super) fn reaches(&mut self, line: &Line) {
         let (last, at) = (line.last_offset(), line.at());
         let end = self.ends.entry(line.stream()).or_insert((last, at));
@@ -98,15 +98,15 @@ impl Report {
         }
     }
 
-    /// Takes the time of an event into account.
+    /// Extends the time range to include an event.
     pub(super) fn saw(&mut self, time: WallTime) {
         self.first = Some(self.first.map_or(time, |first| first.min(time)));
         self.last = Some(self.last.map_or(time, |last| last.max(time)));
     }
 
-    /// For programs.
+    /// Formats the report as JSON.
     pub(super) fn to_json(&self) -> Value {
-        // A name need not be UTF-8.
+        // A file name may not be valid UTF-8.
         let name = |file: usize| self.files[file].display().to_string();
         let files: Vec<String> = (0..self.files.len()).map(name).collect();
         let offenders: Vec<Offender<'_>> = self
@@ -124,12 +124,12 @@ impl Report {
         })
     }
 
-    /// The places of the first offenders.
+    /// Returns the locations of the first problems.
     pub(super) fn names(&self) -> Vec<String> {
         self.findings.first.iter().map(|(at, _)| self.place(*at)).collect()
     }
 
-    /// For people.
+    /// Formats the report as text.
     pub(super) fn to_text(&self) -> String {
         let mut text: String = self
             .findings

@@ -1,7 +1,7 @@
-//! Where the offsets of each shard begin, and where they begin again behind files that a sink has deleted.
+//! The first offset of each shard, overall and after files that a sink has deleted.
 //!
-//! A sink deletes its oldest files. What other nodes wrote before may still be there, so that a hole between
-//! both is no loss.
+//! A sink deletes its oldest files, while older files of other nodes may still exist. A hole between the two is not a
+//! loss.
 
 use std::{
     collections::BTreeMap,
@@ -13,19 +13,19 @@ use sink_file::Rotated;
 
 use super::{merge::next_line, reader::Lines, told::StreamId};
 
-/// What is known before anything is judged.
+/// The start offsets, which are collected in a first pass.
 #[derive(Default)]
 pub(super) struct Firsts {
     /// The lowest offset in any file.
     pub(super) lowest: BTreeMap<StreamId, u64>,
-    /// The same in the files of one sink.
+    /// The lowest offset in the files of each sink.
     of_sinks: BTreeMap<(PathBuf, StreamId), u64>,
-    /// The oldest rotated file of each sink.
+    /// The number of each sink's oldest rotated file.
     oldest: BTreeMap<PathBuf, u64>,
 }
 
 impl Firsts {
-    /// Reads a file, whose place in the order of the command line is `file`.
+    /// Scans a file. `file` is its index on the command line.
     pub(super) fn read(&mut self, file: usize, path: &Path, lines: &mut Lines) -> io::Result<()> {
         let (sink, number) = sink_of(path);
         if let Some(number) = number {
@@ -42,8 +42,8 @@ impl Firsts {
         Ok(())
     }
 
-    /// The highest offset of each stream before which a sink may have deleted what is missing: the first that it still
-    /// has, or any where it has none.
+    /// Returns, for each stream, the offset below which rotation may have deleted events: the first offset that a
+    /// deleting sink still has, or `u64::MAX` if it has none.
     pub(super) fn behind_deleted(&self) -> BTreeMap<StreamId, u64> {
         let deleting = self.oldest.iter().filter(|(_, oldest)| **oldest > 1).map(|(sink, _)| sink);
         let deleting: Vec<&PathBuf> = deleting.collect();
@@ -58,7 +58,7 @@ impl Firsts {
     }
 }
 
-/// The sink that a file is of, and its number if it was rotated away.
+/// Returns the path of a file's sink, and the file's number if it was rotated.
 fn sink_of(path: &Path) -> (PathBuf, Option<u64>) {
     let rotated = Rotated::parse(path).map(|rotated| (rotated.of, Some(rotated.number)));
     rotated.unwrap_or_else(|| (path.to_owned(), None))

@@ -1,4 +1,4 @@
-//! A line that stands for events that are lost: retention took them before the sink had them.
+//! A gap record, which replaces events that retention deleted before the sink received them.
 
 use std::borrow::Cow;
 
@@ -14,20 +14,20 @@ use super::{
 /// The CloudEvents type of a gap, as sinks write it.
 const GAP_TYPE: &str = "io.bellwether.infrastructure.gap.v1";
 
-/// A run of offsets that counts as present (SEMANTICS 9, 10).
+/// A range of offsets that counts as present (SEMANTICS 9, 10).
 ///
 /// Invariant: `1 <= from <= to`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Gap {
-    /// Where it stands.
+    /// The location of the line.
     pub(super) at: At,
-    /// Where its offsets count.
+    /// The stream that the offsets belong to.
     pub(super) stream: StreamId,
-    /// The first offset that is lost.
+    /// The first lost offset.
     pub(super) from: u64,
-    /// The last one, which is the line's own place in its stream.
+    /// The last lost offset, which is also the offset of the gap record itself.
     pub(super) to: u64,
-    /// When it was noticed, long after what it stands for.
+    /// The time at which the gap was detected, long after the lost events.
     pub(super) time: WallTime,
 }
 
@@ -60,10 +60,11 @@ struct Data {
 }
 
 impl Gap {
-    /// Reads a line without its line break; nothing where it is of another type.
+    /// Parses a line without its newline. Returns `None` if it is not a gap record.
     ///
     /// # Errors
-    /// What is wrong with it, for people.
+    ///
+    /// The gap record is invalid.
     pub(super) fn parse(line: &[u8], at: At) -> Option<Result<Self, String>> {
         let Type { kind } = serde_json::from_slice(line).ok()?;
         (kind == GAP_TYPE).then(|| read(line, at))

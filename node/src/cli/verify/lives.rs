@@ -1,4 +1,4 @@
-//! The events of each resource: from `declared` to `removed`, each following the one before.
+//! Checks that the events of each resource form an unbroken sequence from `declared` to `removed`.
 
 use std::collections::HashMap;
 
@@ -9,11 +9,11 @@ use super::{
     told::{ClusterLife, Told},
 };
 
-/// What is known of every resource.
+/// The latest state of every resource.
 #[derive(Default)]
 pub(super) struct Lives(HashMap<(ClusterLife, Box<str>), Life>);
 
-/// The life that a resource leads at present.
+/// The state of a resource's current incarnation.
 struct Life {
     incarnation: Incarnation,
     sequence: u64,
@@ -23,15 +23,14 @@ struct Life {
 }
 
 impl Lives {
-    /// How many resources there are.
+    /// Returns the number of resources.
     pub(super) fn len(&self) -> usize {
         self.0.len()
     }
 
-    /// Takes the next event of a resource. `whole` tells that all of its shard's events before
-    /// it are here, too, so that a life must begin with its declaration. `lost_until` is the
-    /// last offset that a gap stands for: where the resource's event before is older, the gap
-    /// may have some that lay between.
+    /// Checks the next event of a resource. `whole` is true if all earlier events of its shard are present, so that an
+    /// incarnation must start with its declaration. `lost_until` is the last offset covered by a gap; if the resource's
+    /// previous event is older, the gap may include events in between.
     pub(super) fn take(
         &mut self,
         told: &Told,
@@ -78,7 +77,7 @@ fn not_removed(told: &Told, before: &Life) -> Option<String> {
     })
 }
 
-/// The first event of a life that is seen.
+/// Checks the first available event of an incarnation.
 fn begins(told: &Told, whole: bool) -> Option<String> {
     match (told.kind, told.sequence) {
         (EventKind::Declared, 1) => told
@@ -95,7 +94,7 @@ fn begins(told: &Told, whole: bool) -> Option<String> {
     }
 }
 
-/// An event after another of the same life; over a gap it need not be the next one.
+/// Checks an event against the previous one of its incarnation. Across a gap, the sequence may jump.
 fn follows(told: &Told, before: &Life, over_gap: bool) -> Option<String> {
     let wanted = before.sequence + 1;
     if before.removed {
@@ -103,7 +102,7 @@ fn follows(told: &Told, before: &Life, over_gap: bool) -> Option<String> {
     }
     if told.sequence > wanted && !over_gap {
         let last = told.sequence - 1;
-        return Some(format!("lacks sequence {}", range(wanted, last)));
+        return Some(format!("is missing sequence {}", range(wanted, last)));
     }
     if told.sequence < wanted {
         return Some(format!("has sequence {} after {}", told.sequence, before.sequence));
@@ -114,13 +113,13 @@ fn follows(told: &Told, before: &Life, over_gap: bool) -> Option<String> {
             Some(format!("was {} before, but this event says {previous}", before.status))
         }
         (EventKind::StatusUpdated, None) => {
-            Some("does not say what its health was before".to_owned())
+            Some("has no previous health".to_owned())
         }
         _ => None,
     }
 }
 
-/// `3` or `3 to 5`.
+/// Formats a range as `3` or `3 to 5`.
 pub(super) fn range(from: u64, to: u64) -> String {
     if from == to { from.to_string() } else { format!("{from} to {to}") }
 }

@@ -1,7 +1,7 @@
-//! Reads all files side by side: first whatever is due, else by the time of the events.
+//! Merges all files: lines whose offset is due come first, and ties are broken by event time.
 //!
-//! A file whose next event waits for another file's is left alone while others have events
-//! that are due, so that clocks of nodes need not agree.
+//! A file whose next event depends on another file is paused while other files have due events, so the nodes' clocks
+//! need not agree.
 
 use std::{io, path::PathBuf};
 
@@ -15,10 +15,10 @@ use super::{
     told::Line,
 };
 
-/// A file's index and why it cannot be read.
+/// The index of a file, and its read error.
 pub(super) type Failure = (usize, io::Error);
 
-/// All files, and what is known so far.
+/// The open files and the verification state.
 pub(super) struct Merge {
     files: Vec<Input>,
     streams: Streams,
@@ -33,7 +33,7 @@ struct Input {
 }
 
 impl Merge {
-    /// Opens the files: from here on their names may change.
+    /// Opens all files, so that later rotation does not affect the result.
     pub(super) fn open(paths: &[PathBuf]) -> Result<Self, Failure> {
         let open = |(file, path): (usize, &PathBuf)| match Lines::open(path) {
             Ok(lines) => Ok(Input { lines, head: None }),
@@ -48,8 +48,7 @@ impl Merge {
         })
     }
 
-    /// Reads everything. More than one file is read twice: where a shard's offsets begin is only known once all of
-    /// them were seen.
+    /// Verifies all files. With several files, a first pass finds the start offset of each shard.
     pub(super) fn run(mut self) -> Result<Report, Failure> {
         if self.files.len() > 1 {
             let mut firsts = Firsts::default();
@@ -101,7 +100,7 @@ impl Merge {
             self.report.saw(told.time);
             if !self.ids.insert(told.id) {
                 let subject = &told.subject;
-                let detail = || format!("{subject}: it has the id of an earlier event");
+                let detail = || format!("{subject}: has the same id as an earlier event");
                 self.report.findings.report(told.at, detail);
             }
             self.lives.take(&told, whole, lost_until, &mut self.report.findings);
@@ -109,7 +108,7 @@ impl Merge {
     }
 }
 
-/// The next line that is an event or a gap; the others are findings.
+/// Returns the next valid event or gap, and reports invalid lines to `findings`.
 pub(super) fn next_line(
     file: usize,
     lines: &mut Lines,

@@ -1,4 +1,4 @@
-//! Reads a file line by line, however long its lines claim to be.
+//! Reads a file line by line, with a limit on the line length.
 
 use std::{
     fs::File,
@@ -8,10 +8,10 @@ use std::{
     time::Duration,
 };
 
-/// The longest line, in bytes; events are far smaller.
+/// The maximum line length, in bytes. Events are far smaller.
 const MAX_LINE: usize = 1 << 20;
 const BUFFER: usize = 256 * 1024;
-/// How often, and after how long, the rest of the last line is looked for: a node may be writing it.
+/// The number of retries for an incomplete last line, which a node may still be writing.
 const LOOKS: usize = 10;
 const PAUSE: Duration = Duration::from_millis(20);
 
@@ -22,11 +22,11 @@ pub(super) struct Lines {
     number: u64,
 }
 
-/// What a line turned out to be.
+/// The result of reading a line.
 pub(super) enum Line<'a> {
-    /// A whole line, without its line break.
+    /// A complete line, without its newline.
     Whole(&'a [u8]),
-    /// The last line, broken off before its line break.
+    /// The last line, which has no newline.
     Torn,
     /// Longer than any event.
     TooLong,
@@ -38,13 +38,13 @@ impl Lines {
         Ok(Self { input, line: Vec::new(), number: 0 })
     }
 
-    /// Goes back to the first line. The file is the same, whatever has its name by now.
+    /// Returns to the first line of the same file, even if it was renamed meanwhile.
     pub(super) fn rewind(&mut self) -> io::Result<()> {
         self.number = 0;
         self.input.rewind()
     }
 
-    /// The next line and its number, from 1.
+    /// Returns the next line and its number, starting at 1.
     pub(super) fn next(&mut self) -> io::Result<Option<(u64, Line<'_>)>> {
         self.line.clear();
         if self.read()? == 0 {
@@ -69,7 +69,7 @@ impl Lines {
         Ok(Some((self.number, line)))
     }
 
-    /// Reads on in the line, and says how much.
+    /// Reads more of the current line, and returns the number of bytes read.
     fn read(&mut self) -> io::Result<usize> {
         let left = (MAX_LINE + 1 - self.line.len()) as u64;
         self.input.by_ref().take(left).read_until(b'\n', &mut self.line)

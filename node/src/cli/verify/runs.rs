@@ -1,8 +1,8 @@
-//! What a topic holds, as files whose offsets rise.
+//! Splits the messages of a topic into temporary files with ascending offsets.
 //!
-//! A topic may hold an event again after a kill, and one for the first time after later ones: where its broker had
-//! lost it, or the sink was reset. Each event is kept once, and what came late in a file of its own, so that all
-//! files are one history. Where it came late, what had come before it has to follow it again.
+//! A topic can contain duplicates after a crash. It can also contain an event for the first time after later ones, if
+//! the broker lost it or the sink was reset. Each event is stored once, and late events go to a separate file, so that
+//! all files form one history. After a late event, the events that overtook it must appear again.
 
 use std::{
     cmp::Reverse,
@@ -22,42 +22,42 @@ use super::{
 };
 use crate::cli::offsets::Offsets;
 
-/// The most files of a partition, all of which are open at once. More than two are rare.
+/// The maximum number of files per partition; all are open at once. More than two are rare.
 const MOST: usize = 16;
-/// The events of a shard that repeats are compared with: those of the highest offsets.
+/// The number of most recent events per shard that duplicates are compared with.
 const REMEMBERED: usize = 100_000;
 
-/// See the module. The files are gone with it.
+/// The temporary files of a topic, which are deleted on drop.
 pub(super) struct Runs {
     directory: TempDir,
     partitions: Vec<String>,
-    /// Messages of the partition that is read.
+    /// The number of messages read from the current partition.
     messages: u64,
     runs: Vec<Run>,
     told: BTreeMap<StreamId, Told>,
     again: u64,
-    /// Repeats that are none.
+    /// Duplicates whose content differs from the original.
     others: Findings,
 }
 
-/// One file.
+/// One temporary file.
 struct Run {
     partition: usize,
     path: PathBuf,
     file: BufWriter<File>,
     lines: u64,
     last: BTreeMap<StreamId, u64>,
-    /// Lines, and the messages that they were, where these do not just follow those before.
+    /// Pairs of line and message number, recorded wherever the message numbers jump.
     places: Vec<(u64, u64)>,
 }
 
-/// What was told of a shard.
+/// The offsets of a shard that were seen so far.
 #[derive(Default)]
 struct Told {
     told: Offsets,
-    /// What came before an earlier one, and not again since.
+    /// Offsets that overtook an earlier offset and have not been repeated since.
     early: Offsets,
-    /// The last earlier one.
+    /// The location and offset of the last late event.
     late: Option<(At, u64)>,
     /// The fingerprints of events by their offset, at most [`REMEMBERED`].
     fingerprints: BTreeMap<u64, u64>,
@@ -76,13 +76,13 @@ impl Runs {
         })
     }
 
-    /// What is taken from now on is of this partition.
+    /// Starts the next partition.
     pub(super) fn begin(&mut self, partition: String) {
         self.partitions.push(partition);
         self.messages = 0;
     }
 
-    /// Takes the next message; nothing where it is none of ours.
+    /// Adds the next message, which is `None` if it is not a Bellwether event.
     pub(super) fn take(&mut self, event: Option<&Value>) -> io::Result<()> {
         self.messages += 1;
         let Some(event) = event else { return Ok(()) };
@@ -105,7 +105,7 @@ impl Runs {
                 }
                 Some((line.stream(), line.first_offset(), line.last_offset()))
             }
-            // It is kept all the same: the verdict on the files says what is wrong with it.
+            // Store the invalid message anyway; verifying the files reports the error.
             Err(_) => None,
         };
         let run = self.run_for(at.file, place)?;
@@ -115,14 +115,14 @@ impl Runs {
         run.write(&text, at.line)
     }
 
-    /// The files, complete.
+    /// Flushes the files and returns their paths.
     pub(super) fn files(&mut self) -> io::Result<Vec<PathBuf>> {
         self.runs.iter_mut().try_for_each(|run| run.file.flush())?;
         Ok(self.runs.iter().map(|run| run.path.clone()).collect())
     }
 
-    /// The verdict on the files as one on the topic: partitions and the numbers of their messages take the
-    /// place of files and lines.
+    /// Converts the report on the files into a report on the topic, with partitions and message numbers instead of
+    /// files and lines.
     pub(super) fn judge(self, mut report: Report) -> Report {
         for (at, _) in &mut report.findings.first {
             *at = self.runs[at.file].place(at.line);
@@ -146,7 +146,7 @@ impl Runs {
         report
     }
 
-    /// The file whose offsets rise with these, and end the closest before them.
+    /// Returns the file whose last offset is closest below these offsets, creating one if necessary.
     fn run_for(
         &mut self,
         partition: usize,
@@ -186,7 +186,7 @@ impl Run {
         writeln!(self.file, "{text}")
     }
 
-    /// Which message a line was.
+    /// Maps a line to its partition and message number.
     fn place(&self, line: u64) -> At {
         let at = self.places.partition_point(|(from, _)| *from <= line);
         let (from, message) = at.checked_sub(1).map_or((1, 1), |at| self.places[at]);
@@ -195,7 +195,7 @@ impl Run {
 }
 
 impl Told {
-    /// Takes a line; false where all of it was told before.
+    /// Records a line. Returns false if all its offsets were already seen.
     fn take(&mut self, line: &Line) -> bool {
         let (first, last) = (line.first_offset(), line.last_offset());
         let highest = self.told.last().unwrap_or(0);
@@ -214,7 +214,7 @@ impl Told {
         is_new
     }
 
-    /// Whether an event differs from the one that was told at its offset (SEMANTICS 8).
+    /// Returns true if an event differs from the earlier event at its offset (SEMANTICS 8).
     fn had_another(&self, line: &Line) -> bool {
         let Line::Event(event) = line else { return false };
         self.fingerprints.get(&event.offset).is_some_and(|told| *told != event.fingerprint)

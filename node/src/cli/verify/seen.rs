@@ -1,8 +1,8 @@
-//! Whether an id was seen before, within a bounded memory.
+//! Detects duplicate event ids in bounded memory.
 
 use std::collections::HashSet;
 
-/// Ids of one generation; at most two are kept.
+/// The number of ids per generation. At most two generations are retained.
 const GENERATION: usize = 4_000_000;
 
 /// The ids of the last 4 to 8 million events.
@@ -14,7 +14,7 @@ pub(super) struct SeenIds {
 }
 
 impl SeenIds {
-    /// Notes an id; false where it is known already.
+    /// Adds an id. Returns false if it is already present.
     pub(super) fn insert(&mut self, id: u64) -> bool {
         if self.current.len() >= GENERATION {
             self.forgotten |= !self.former.is_empty();
@@ -23,7 +23,7 @@ impl SeenIds {
         !self.former.contains(&id) && self.current.insert(id)
     }
 
-    /// Whether ids had to be forgotten.
+    /// Returns true if any ids were evicted.
     pub(super) fn has_forgotten(&self) -> bool {
         self.forgotten
     }

@@ -1,4 +1,4 @@
-//! One shard's offsets: what came early waits, and each is passed once.
+//! Reorders the offsets of one shard: early lines are buffered, and each offset is emitted once.
 
 use std::{
     collections::{BTreeMap, VecDeque},
@@ -11,35 +11,35 @@ use super::{
     told::Told,
 };
 
-/// The offsets of which a repeat in another file is compared byte for byte.
+/// The number of recent offsets for which a duplicate in another file is compared by content.
 const REMEMBERED: usize = 4_096;
 
-/// One shard's offsets.
+/// The reorder buffer of one shard.
 ///
-/// Invariant: all below `next` was passed; nothing that waits is below it.
+/// Invariant: all offsets below `next` were emitted, and no buffered line is below it.
 pub(super) struct Stream {
     /// The lowest offset in any file.
     pub(super) first: u64,
-    /// The offset that is due.
+    /// The next offset to emit.
     pub(super) next: u64,
-    /// The last offset that is lost by a gap; 0 where there is none.
+    /// The last offset lost in a gap; 0 if there is none.
     pub(super) lost_until: u64,
     waiting: BTreeMap<u64, Told>,
-    /// Gaps that reach beyond `next`, by their first offset.
+    /// Gaps that extend beyond `next`, by their first offset.
     gaps: BTreeMap<u64, Gap>,
     recent: VecDeque<u64>,
 }
 
-/// An offset whose turn has come.
+/// The next item in offset order.
 pub(super) enum Passed {
-    /// By an event.
+    /// An event.
     Event(Told),
-    /// By so many that are lost.
+    /// This many lost events.
     Lost(u64),
 }
 
 impl Stream {
-    /// A stream whose lowest offset is `first`.
+    /// Creates a stream whose lowest offset is `first`.
     pub(super) fn new(first: u64) -> Self {
         Self {
             first,
@@ -51,12 +51,12 @@ impl Stream {
         }
     }
 
-    /// How many lines wait for others.
+    /// Returns the number of buffered lines.
     pub(super) fn waits(&self) -> usize {
         self.waiting.len() + self.gaps.len()
     }
 
-    /// Takes an event; false where another file had one at its offset.
+    /// Buffers an event. Returns false if another file already had this offset.
     pub(super) fn take(&mut self, told: Told, findings: &mut Findings) -> bool {
         let twin = match told.offset < self.next {
             true => self.remembered(told.offset),
@@ -72,7 +72,7 @@ impl Stream {
         true
     }
 
-    /// Takes a gap; false where it says nothing new. A repeat may differ in its time.
+    /// Buffers a gap. Returns false if it adds nothing new. A duplicate may have a different time.
     pub(super) fn take_gap(&mut self, gap: Gap) -> bool {
         let known = self.gaps.get(&gap.from).is_some_and(|held| gap.to <= held.to);
         if known || gap.to < self.next {
@@ -82,7 +82,7 @@ impl Stream {
         true
     }
 
-    /// Passes what is due. An event counts before a gap over it, which another file can have.
+    /// Emits the next due item. An event takes precedence over a gap from another file that covers it.
     pub(super) fn pass(&mut self) -> Option<Passed> {
         if let Some(told) = self.waiting.remove(&self.next) {
             self.remember(told.fingerprint);
@@ -98,8 +98,8 @@ impl Stream {
         Some(Passed::Lost(lost))
     }
 
-    /// Goes on with the first line that waits; returns it, and what is missing before it.
-    /// To be called when nothing is due.
+    /// Skips to the first buffered line, and returns its location and the missing offsets. Call this only when nothing
+    /// is due.
     pub(super) fn skip_missing(&mut self) -> Option<(At, RangeInclusive<u64>)> {
         let event = self.waiting.first_key_value().map(|(offset, told)| (*offset, told.at));
         let gap = self.gaps.first_key_value().map(|(from, gap)| (*from, gap.at));
@@ -109,7 +109,7 @@ impl Stream {
         Some((at, missing))
     }
 
-    /// The gap that covers the offset that is due; those that were passed are forgotten.
+    /// Returns the gap that covers `next`, and drops gaps that end before it.
     fn gap_at_next(&mut self) -> Option<Gap> {
         while let Some(entry) = self.gaps.first_entry().filter(|entry| *entry.key() <= self.next) {
             if entry.get().to >= self.next {
@@ -125,7 +125,7 @@ impl Stream {
         self.recent.clear();
     }
 
-    /// The fingerprints of the last events of which none is missing between them.
+    /// Records a fingerprint. `recent` covers only the latest contiguous run of events.
     fn remember(&mut self, fingerprint: u64) {
         if self.recent.len() == REMEMBERED {
             self.recent.pop_front();
@@ -133,7 +133,7 @@ impl Stream {
         self.recent.push_back(fingerprint);
     }
 
-    /// The fingerprint of an event that was passed; nothing where that is too long ago.
+    /// Returns the fingerprint of an emitted event, or `None` if it is too old.
     fn remembered(&self, offset: u64) -> Option<u64> {
         let back = usize::try_from(self.next - offset).ok()?;
         self.recent.len().checked_sub(back).map(|at| self.recent[at])

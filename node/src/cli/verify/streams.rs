@@ -1,7 +1,7 @@
-//! The offsets of each shard: contiguous, over all files together.
+//! Checks that the offsets of each shard are contiguous across all files.
 //!
-//! A leader writes into its own node's file, so that the next offset of a shard can stand in
-//! another file; lines that come early wait, at most [`MAX_WAITING`] of them.
+//! Each leader writes to its own node's file, so the next offset of a shard can be in another file. Early lines are
+//! buffered, up to [`MAX_WAITING`].
 
 use std::collections::{BTreeMap, HashMap};
 
@@ -13,13 +13,13 @@ use super::{
     told::{Line, StreamId, Told},
 };
 
-/// The most lines that wait for others.
+/// The maximum number of buffered lines.
 const MAX_WAITING: usize = if cfg!(test) { 1_000 } else { 100_000 };
 
 /// All streams.
 pub(super) struct Streams {
     streams: BTreeMap<StreamId, Stream>,
-    /// Offsets up to which a sink may have deleted what is missing.
+    /// The offset of each stream below which rotation may have deleted events.
     behind_deleted: BTreeMap<StreamId, u64>,
     /// The last offset of each stream in each file.
     in_file: HashMap<(usize, StreamId), u64>,
@@ -28,33 +28,33 @@ pub(super) struct Streams {
     totals: Totals,
 }
 
-/// What was counted over all streams.
+/// Counts across all streams.
 #[derive(Debug, Clone, Copy, Default)]
 pub(super) struct Totals {
-    /// Events and gaps that stood in more than one file.
+    /// Events and gaps that appeared in more than one file.
     pub(super) repeats: u64,
     /// Gaps.
     pub(super) gaps: u64,
-    /// Events that gaps stand for, those that another file holds left out.
+    /// Events covered by gaps, excluding those that another file contains.
     pub(super) lost: u64,
-    /// Events whose files a sink has deleted, while other files hold what was before.
+    /// Events in files that a sink has deleted, while other files contain earlier events.
     pub(super) deleted: u64,
-    /// What a topic held again.
+    /// Duplicate events in a topic.
     pub(super) again: u64,
 }
 
-/// An event whose turn has come.
+/// An event that is next in offset order.
 pub(super) struct Due {
     /// The event.
     pub(super) told: Told,
-    /// Whether everything from offset 1 on came before it.
+    /// True if all offsets from 1 up to this event were present.
     pub(super) whole: bool,
-    /// The last offset before it that a gap stands for; 0 where there is none.
+    /// The last earlier offset that a gap covers; 0 if there is none.
     pub(super) lost_until: u64,
 }
 
 impl Streams {
-    /// `firsts` are empty where only one file is read.
+    /// `firsts` is empty if only one file is read.
     pub(super) fn new(firsts: &Firsts, files: usize) -> Self {
         let streams = firsts.lowest.iter().map(|(id, first)| (*id, Stream::new(*first))).collect();
         let max_waiting = if files > 1 { MAX_WAITING } else { 0 };
@@ -68,25 +68,25 @@ impl Streams {
         }
     }
 
-    /// How many streams there are.
+    /// Returns the number of streams.
     pub(super) fn len(&self) -> usize {
         self.streams.len()
     }
 
-    /// What was counted so far.
+    /// Returns the counts so far.
     pub(super) fn totals(&self) -> Totals {
         self.totals
     }
 
-    /// Whether a line waits for none before it. A gap does: another file can have the events that it stands for, and
-    /// they come first. Where no more can wait, they are in none.
+    /// Returns true if a line can be processed without waiting for another. A gap waits until the buffer is full,
+    /// because another file may contain the events that it covers.
     pub(super) fn is_due(&self, line: &Line) -> bool {
         let is_next = |stream: &Stream| line.first_offset() <= stream.next;
         let may_come = matches!(line, Line::Event(_)) || self.waiting >= self.max_waiting;
         may_come && self.streams.get(&line.stream()).is_none_or(is_next)
     }
 
-    /// Takes the next line of a file; returns the events whose turn has come.
+    /// Adds the next line of a file, and returns the events that became due.
     pub(super) fn take(&mut self, line: Line, findings: &mut Findings) -> Vec<Due> {
         if !self.is_in_order(&line, findings) {
             return Vec::new();
@@ -110,7 +110,7 @@ impl Streams {
         due
     }
 
-    /// Gives up waiting: what is missing now is in no file.
+    /// Drains the buffers. Offsets that are still missing are in no file.
     pub(super) fn finish(&mut self, findings: &mut Findings) -> Vec<Due> {
         let mut due = Vec::new();
         while let Some(longest) = self.longest() {
@@ -119,7 +119,7 @@ impl Streams {
         due
     }
 
-    /// Within one file offsets only rise (SEMANTICS 11).
+    /// Within one file, offsets must increase (SEMANTICS 11).
     fn is_in_order(&mut self, line: &Line, findings: &mut Findings) -> bool {
         let key = (line.at().file, line.stream());
         let (shard, offset) = (key.1.shard, line.last_offset());

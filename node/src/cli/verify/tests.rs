@@ -1,4 +1,4 @@
-//! Doctored files, one for each defect.
+//! Tests with corrupted files, one for each defect.
 
 mod gaps;
 #[cfg(feature = "pulsar")]
@@ -15,7 +15,7 @@ use serde_json::Value;
 use super::*;
 use model::{HealthStatus, WallTime};
 
-/// A sound history that tests then spoil.
+/// A valid history that tests then corrupt.
 #[derive(Default)]
 struct History {
     events: Vec<Value>,
@@ -166,7 +166,7 @@ fn payloads_that_contradict_their_envelope_are_found() {
 fn a_lost_line_is_a_gap_of_its_shard_and_of_its_resource() {
     assert_eq!(
         found(|h| drop(h.events.remove(3))),
-        ["0:6: offset 2 of shard 1 is missing before this line", "0:6: b: lacks sequence 2",]
+        ["0:6: offset 2 of shard 1 is missing before this line", "0:6: b: is missing sequence 2",]
     );
 }
 
@@ -197,7 +197,7 @@ fn a_file_that_begins_later_may_begin_within_a_life() {
     let mut history = History::sound();
     history.events.drain(..2);
     assert_eq!(report_of(&[history.lines()]).1, [""; 0]);
-    // Offset 1 is here, so that all of the life must be, too.
+    // Offset 1 is present, so the incarnation must be complete.
     let shown = found(|h| {
         h.events.remove(1);
         h.events[2]["offset"] = "1".into();
@@ -214,7 +214,7 @@ fn a_lost_transition_shows_in_what_was_before() {
         spoiled("WARNING".into()),
         ["0:7: b: was CRITICAL before, but this event says WARNING"]
     );
-    assert_eq!(spoiled(Value::Null), ["0:7: b: does not say what its health was before"]);
+    assert_eq!(spoiled(Value::Null), ["0:7: b: has no previous health"]);
 }
 
 #[test]
@@ -236,7 +236,7 @@ fn an_id_is_used_once() {
         h.events[3]["id"] = h.events[2]["id"].clone();
         h.events[3]["data"]["event_id"] = h.events[2]["id"].clone();
     });
-    assert_eq!(shown, ["0:4: b: it has the id of an earlier event"]);
+    assert_eq!(shown, ["0:4: b: has the same id as an earlier event"]);
 }
 
 #[test]
@@ -267,7 +267,7 @@ fn semantics_11_the_files_of_several_nodes_are_one_history() {
     let (_, shown) = report_of(&[pick(&[0, 5, 6]), pick(&[1, 3, 4])]);
     assert_eq!(
         shown,
-        ["1:3: offset 2 of shard 0 is missing before this line", "1:3: a: lacks sequence 2"]
+        ["1:3: offset 2 of shard 0 is missing before this line", "1:3: a: is missing sequence 2"]
     );
 }
 
@@ -318,7 +318,7 @@ fn a_file_that_is_far_ahead_waits_for_the_others() {
     assert_eq!(report.events, 300);
 }
 
-/// The files of a node that led twice are there, and the oldest of the one that led meanwhile are not.
+/// The files of a node that led twice exist, but the oldest files of the leader in between were deleted.
 #[test]
 fn what_rotation_deleted_between_two_nodes_files_is_no_loss() {
     use HealthStatus::{Healthy, Unknown};

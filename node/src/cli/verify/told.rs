@@ -1,4 +1,4 @@
-//! One line of a file as an event or a gap, as far as the verdicts need it.
+//! Parses a line into an event or a gap, with only the fields that verification needs.
 
 use std::{
     borrow::Cow,
@@ -13,59 +13,59 @@ use uuid::Uuid;
 
 use super::{findings::At, gap::Gap};
 
-/// Whose offsets are counted together: a shard within a life of its cluster (SEMANTICS 12).
+/// An offset sequence: one shard within one incarnation of a cluster (SEMANTICS 12).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(super) struct StreamId {
-    /// The life of the cluster.
+    /// The incarnation of the cluster.
     pub(super) cluster: ClusterLife,
     /// The shard.
     pub(super) shard: u64,
 }
 
-/// Another cluster, or one that was restored from a backup, counts anew.
+/// An incarnation of a cluster. Offsets restart in another cluster, and after a restore from a backup.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(super) struct ClusterLife {
     /// The cluster's id.
     pub(super) id: Uuid,
-    /// Its incarnation.
+    /// The incarnation number.
     pub(super) incarnation: u64,
 }
 
-/// One line.
+/// A parsed line.
 #[derive(Debug)]
 pub(super) enum Line {
     /// An event.
     Event(Told),
-    /// What stands for events that are lost.
+    /// A record that replaces lost events.
     Gap(Gap),
 }
 
-/// One event.
+/// A parsed event.
 #[derive(Debug, Clone)]
 pub(super) struct Told {
-    /// Where it stands.
+    /// The location of the line.
     pub(super) at: At,
-    /// A fingerprint of the whole line: a repeat is the same byte for byte (SEMANTICS 8).
+    /// A hash of the whole line. A duplicate must be identical byte for byte (SEMANTICS 8).
     pub(super) fingerprint: u64,
-    /// The part of its id that no two share: 62 bits of a SHA-1 hash and the variant.
+    /// The unique half of the event id: 62 bits of a SHA-1 hash, and the UUID variant.
     pub(super) id: u64,
-    /// Where its offset counts.
+    /// The stream that the offset belongs to.
     pub(super) stream: StreamId,
-    /// The place in its stream.
+    /// The position in the stream.
     pub(super) offset: u64,
-    /// The resource.
+    /// The resource id.
     pub(super) subject: Box<str>,
-    /// Which life of the resource.
+    /// The incarnation of the resource.
     pub(super) incarnation: Incarnation,
-    /// The place among the events of that life.
+    /// The position among the events of that incarnation.
     pub(super) sequence: u64,
-    /// What it tells.
+    /// The kind of event.
     pub(super) kind: EventKind,
-    /// The health from now on.
+    /// The new health.
     pub(super) status: HealthStatus,
-    /// The health before.
+    /// The previous health.
     pub(super) previous: Option<HealthStatus>,
-    /// When.
+    /// The time of the event.
     pub(super) time: WallTime,
 }
 
@@ -110,21 +110,22 @@ struct Status<'a> {
     previous_status: Option<HealthStatus>,
 }
 
-/// A number, or a text that holds one: CloudEvents extensions have no 64-bit integers. The highest
-/// is none, because another follows each.
+/// A number, or a string that contains one, because CloudEvents extensions have no 64-bit integers. `u64::MAX` is
+/// rejected, so that adding 1 cannot overflow.
 #[derive(Default)]
 pub(super) struct Number(pub(super) u64);
 
 impl Line {
-    /// Reads a line without its line break.
+    /// Parses a line without its newline.
     ///
     /// # Errors
-    /// What is wrong with it, for people.
+    ///
+    /// The line is neither a valid event nor a valid gap.
     pub(super) fn parse(line: &[u8], at: At) -> Result<Self, String> {
         if line.trim_ascii().is_empty() {
             return Err("an empty line".to_owned());
         }
-        // Gaps are rare and lack most of an event: a line is read as one only if it is none.
+        // Gaps are rare and have few of an event's fields, so try them only if the line is not an event.
         match serde_json::from_slice(line) {
             Ok(raw) => Told::check(raw, line, at).map(Self::Event),
             Err(e) => match Gap::parse(line, at) {
@@ -134,7 +135,7 @@ impl Line {
         }
     }
 
-    /// Where it stands.
+    /// Returns the location of the line.
     pub(super) fn at(&self) -> At {
         match self {
             Self::Event(told) => told.at,
@@ -142,7 +143,7 @@ impl Line {
         }
     }
 
-    /// Where its offsets count.
+    /// Returns the stream that the line belongs to.
     pub(super) fn stream(&self) -> StreamId {
         match self {
             Self::Event(told) => told.stream,
@@ -150,7 +151,7 @@ impl Line {
         }
     }
 
-    /// The first offset that it is or stands for.
+    /// Returns the first offset that the line covers.
     pub(super) fn first_offset(&self) -> u64 {
         match self {
             Self::Event(told) => told.offset,
@@ -158,7 +159,7 @@ impl Line {
         }
     }
 
-    /// The last offset that it is or stands for.
+    /// Returns the last offset that the line covers.
     pub(super) fn last_offset(&self) -> u64 {
         match self {
             Self::Event(told) => told.offset,
@@ -166,7 +167,7 @@ impl Line {
         }
     }
 
-    /// When it was written.
+    /// Returns the time of the line.
     pub(super) fn time(&self) -> WallTime {
         match self {
             Self::Event(told) => told.time,
@@ -234,7 +235,7 @@ impl<'de> Deserialize<'de> for Number {
 
             fn visit_u64<E: de::Error>(self, number: u64) -> Result<Number, E> {
                 match number {
-                    u64::MAX => Err(E::custom("expected a number that another can follow")),
+                    u64::MAX => Err(E::custom("expected a number below 2^64 - 1")),
                     _ => Ok(Number(number)),
                 }
             }

@@ -1,4 +1,4 @@
-//! Reads a whole topic, to be verified as files are.
+//! Reads a complete topic into temporary files for verification.
 
 use std::ops::ControlFlow;
 
@@ -12,7 +12,7 @@ use crate::cli::{
     output::{Output, note},
 };
 
-/// Verifies what a topic holds, where an event may be more than once.
+/// Verifies the events in a topic, which may contain duplicates.
 pub(in crate::cli) async fn run(
     args: &TopicArgs,
     client: &Client,
@@ -31,7 +31,7 @@ pub(in crate::cli) async fn run(
     match acknowledged {
         Ok(acknowledged) => acknowledged.judge(&mut report),
         Err(error) => note(&format!(
-            "events that are missing at the end are not found, because that needs a node of the cluster (--server): {error}"
+            "missing events at the end cannot be detected without a node of the cluster (--server): {error}"
         )),
     }
     if kept.foreign > 0 {
@@ -40,14 +40,14 @@ pub(in crate::cli) async fn run(
     show(&report, output)
 }
 
-/// What was read.
+/// The messages read from a topic.
 struct Kept {
     runs: Runs,
-    /// Messages that are none of ours.
+    /// The number of messages that are not Bellwether events.
     foreign: u64,
 }
 
-/// Reads all partitions to where they end now.
+/// Reads all partitions up to their current end.
 async fn keep(reader: &TopicReader) -> Result<Kept, CliError> {
     let mut kept = Kept { runs: Runs::new().map_err(failed)?, foreign: 0 };
     for partition in reader.partitions().await.map_err(failed)? {

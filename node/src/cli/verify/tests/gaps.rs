@@ -1,4 +1,4 @@
-//! Gaps, as a sink writes them.
+//! Tests of gap records, as a sink writes them.
 
 use kit::sink::Gap;
 
@@ -11,7 +11,7 @@ fn line(shard: u32, from: u64, to: u64) -> Value {
     Gap { from: Offset(from), to: Offset(to), time }.to_cloudevent(ShardId(shard), &cluster)
 }
 
-/// The sound history without some of its lines, and with a gap in the place of the first.
+/// Returns the valid history with the `lost` lines removed and a gap in place of the first.
 fn with_gap(gap: Value, lost: &[usize]) -> History {
     let mut history = History::sound();
     for at in lost.iter().rev() {
@@ -27,7 +27,7 @@ fn shown(history: &History) -> Vec<String> {
 
 #[test]
 fn semantics_9_a_gap_counts_as_present_and_the_summary_names_it() {
-    // The removal of `a` is lost, too, so that its next life just begins.
+    // The removal of `a` is lost, too, so its next incarnation starts without one.
     let (report, shown) = report_of(&[with_gap(line(0, 2, 3), &[2, 4]).lines()]);
     assert_eq!(shown, [""; 0]);
     assert_eq!((report.events, report.totals.gaps, report.totals.lost), (5, 1, 2));
@@ -48,7 +48,7 @@ fn a_sequence_may_jump_over_a_gap_of_its_own_shard_only() {
     history.events[4]["offset"] = "5".into();
     history.events[5]["offset"] = "6".into();
     history.events[6]["offset"] = "2".into();
-    assert_eq!(shown(&history), ["0:7: b: lacks sequence 2"]);
+    assert_eq!(shown(&history), ["0:7: b: is missing sequence 2"]);
 }
 
 #[test]
@@ -59,7 +59,7 @@ fn a_gap_before_the_resources_last_event_excuses_nothing() {
     history.events[7]["offset"] = "6".into();
     assert_eq!(shown(&history), [""; 0]);
     history.events[7]["sequence"] = "4".into();
-    assert_eq!(shown(&history), ["0:8: b: lacks sequence 3"]);
+    assert_eq!(shown(&history), ["0:8: b: is missing sequence 3"]);
 }
 
 #[test]
@@ -72,7 +72,7 @@ fn a_gap_excuses_neither_what_goes_back_nor_what_comes_after_the_end() {
     assert_eq!(over_gap(|e| e["sequence"] = "1".into()), ["0:7: b: has sequence 1 after 1"]);
     let twice = over_gap(|e| e["type"] = EventKind::Declared.type_name().into());
     assert_eq!(twice, ["0:7: b: was declared twice in one incarnation"]);
-    // Without a jump the health before is still compared.
+    // Without a jump in the sequence, the previous health is still compared.
     let previous = "/data/infrastructure_status/previous_status";
     let mut history = with_gap(line(1, 2, 2), &[3]);
     history.events[6]["sequence"] = "2".into();
@@ -133,7 +133,7 @@ fn gaps_that_contradict_themselves_are_found() {
 #[test]
 fn semantics_11_what_another_file_holds_is_not_lost() {
     let lines = History::sound().lines();
-    // A node that takes over after long notes as a gap what the former leader has written.
+    // A node that takes over much later records a gap for events that the previous leader wrote.
     let late = |from, to| line(0, from, to).to_string() + "\n";
     let own = vec![late(2, 3), lines[5].clone()];
     let others = |drop: &[usize]| -> Vec<String> {
@@ -158,7 +158,7 @@ fn a_gap_that_is_repeated_in_another_file_may_have_another_time() {
     assert_eq!((report.totals.gaps, report.totals.lost, report.totals.repeats), (1, 2, 1));
 }
 
-/// As in a topic whose sink began late, and was reset to the oldest event that was kept.
+/// This happens in a topic whose sink started late and was then reset to the oldest retained event.
 #[test]
 fn a_gap_is_passed_where_too_many_events_of_another_file_wait_for_it() {
     use HealthStatus::{Healthy, Warning};

@@ -1,10 +1,10 @@
-//! What topics hold, and files never do.
+//! Tests of duplicates and reordering, which occur in topics but never in files.
 
 use super::*;
 use crate::cli::verify::runs::Runs;
 
-/// The verdict on a topic whose only partition holds these of the sound history's events of shard 0, which has
-/// offsets 1 to 4. A 0 is a message of others.
+/// Verifies a topic with one partition that holds the given events of shard 0 (offsets 1 to 4) of the valid history. A
+/// 0 is a foreign message.
 fn verdict(offsets: &[usize]) -> (Report, Vec<String>) {
     let mut history = History::sound();
     history.events.retain(|event| event["shard"] == 0);
@@ -68,7 +68,7 @@ fn an_event_that_stays_before_an_earlier_one_is_found() {
         verdict(&[1, 3, 2, 4]).1,
         ["0:3: offset 3 of shard 0 came before offset 2, and not again after it"]
     );
-    // As after a hole that a broker has made: what follows it comes again.
+    // After a broker loses a message, the events that follow it are resent.
     assert_eq!(verdict(&[1, 3, 2, 3, 4]).1, [""; 0]);
 }
 
