@@ -1,5 +1,5 @@
-//! Runs a node: opens what is stored, brings the configuration in, starts the actors and the
-//! API, and takes everything down in the reverse order when it is told to stop.
+//! Runs a node: opens the store, loads the configuration, and starts the actors and the API. On a stop signal, shuts
+//! them down in reverse order.
 
 mod announce;
 mod banner;
@@ -45,17 +45,17 @@ pub(crate) use shown::Shown;
 use telemetry::NodeMetrics;
 pub(crate) use threads::runtime;
 
-/// How long the leads of a node that stops may take to go to others.
+/// The timeout for transferring leadership at shutdown.
 const YIELD: std::time::Duration = std::time::Duration::from_secs(5);
-/// The same for those that are left, or came, after what works for them has ended.
+/// The timeout for transferring any remaining leadership after the actors have stopped.
 const YIELD_REST: std::time::Duration = std::time::Duration::from_secs(1);
 
-/// Why a node does not run. Each message names the remedy.
+/// An error that prevents a node from running.
 #[derive(Debug, thiserror::Error)]
 enum RunError {
     #[error("{0}")]
     Configuration(String),
-    #[error("cannot listen on {address}: {source}; stop what listens there, or set listen.{key}")]
+    #[error("cannot listen on {address}: {source}; stop the process that uses it, or set listen.{key}")]
     Listen { key: &'static str, address: std::net::SocketAddr, source: std::io::Error },
     #[error(transparent)]
     Peers(#[from] net::ListenError),
@@ -73,17 +73,17 @@ enum RunError {
     Sink(#[from] kit::sink::SinkError),
     #[error(transparent)]
     Actors(#[from] actors::StartError),
-    #[error("the API ended: {0}")]
+    #[error("the API server failed: {0}")]
     Api(std::io::Error),
-    #[error("the history cannot start: {0}")]
+    #[error("the time series store cannot start: {0}")]
     History(std::io::Error),
     #[error("alerting cannot start: {0}")]
     Alerting(std::io::Error),
-    #[error("signals cannot be received: {0}")]
+    #[error("cannot install signal handlers: {0}")]
     Signals(std::io::Error),
 }
 
-/// Runs a node until it is told to stop.
+/// Runs a node until it receives a stop signal.
 pub(crate) async fn run(args: RunArgs) -> ExitCode {
     match try_run(args).await {
         Ok(()) => ExitCode::SUCCESS,
@@ -107,15 +107,15 @@ async fn try_run(args: RunArgs) -> Result<(), RunError> {
     let mut signals = signals::Signals::install().map_err(RunError::Signals)?;
     threads::make_ahead().await;
     let descriptors = limits::share_descriptors()?;
-    // Before anything is opened, so that a port that is taken costs nothing.
+    // Bind before opening the store, so that a port conflict fails fast.
     let listener = listen("http", config.listen.http).await?;
     let (metrics, stop) = (NodeMetrics::new(), CancellationToken::new());
     let shown = show(&config, &stop)?;
     let network = Network::open(&config, &metrics.peers, &stop).await?;
     if network.is_some() && args.accept_data_loss {
-        let refusal = "--accept-data-loss is for a node that is alone: take `tls` and `peers` out of its \
-            configuration for this start; of a cluster of several, replace the node (bellwether cluster replace NODE, asked of another node) and start it with an empty data_dir, so \
-            that it joins as a new one";
+        let refusal = "--accept-data-loss is only for a single node: remove `tls` and `peers` from its configuration for this \
+         start; in a multi-node cluster, replace the node instead (run `bellwether cluster replace NODE` against \
+         another node) and start it with an empty data_dir, so that it joins as a new node";
         return Err(RunError::Configuration(refusal.to_owned()));
     }
     try_grpc(&config.listen).await?;
@@ -131,12 +131,12 @@ async fn try_run(args: RunArgs) -> Result<(), RunError> {
         Waited::Joined(joined) => Some(joined),
         Waited::Stopped => return Ok(()),
     };
-    // After all others, whose ports somebody has chosen; and a node that waits does not answer there.
+    // Bind gRPC last, so that explicitly configured ports win. A node that waits to join does not serve gRPC.
     let grpc = listen_for_grpc(&config.listen).await?;
     signals.end_while_loading().map_err(RunError::Signals)?;
     let options = options(&config, args.accept_data_loss, (network.as_ref(), joined.as_ref()));
     let shards = Shards::open(options).await?;
-    // Until something works for them.
+    // Do not accept leadership until the actors are running.
     shards.accept_leads(false);
     let facts = match &network {
         Some(network) => network.facts(),
@@ -164,7 +164,7 @@ async fn try_run(args: RunArgs) -> Result<(), RunError> {
     served
 }
 
-/// What clients are shown; renewed until the node stops.
+/// Loads the server certificate, and reloads it on changes until the node stops.
 fn show(config: &Config, stop: &CancellationToken) -> Result<Option<Certificates>, RunError> {
     let Some(files) = &config.listen.tls else { return Ok(None) };
     let shown = Shown::load(files)
@@ -174,7 +174,7 @@ fn show(config: &Config, stop: &CancellationToken) -> Result<Option<Certificates
     Ok(Some(certificates))
 }
 
-/// The listener of the API: one that waits to join uses it first, and then the member.
+/// An API listener. The HTTP one is used first while waiting to join, and then by the cluster member.
 struct ApiListener(std::net::TcpListener);
 
 async fn listen(key: &'static str, address: std::net::SocketAddr) -> Result<ApiListener, RunError> {
@@ -182,8 +182,8 @@ async fn listen(key: &'static str, address: std::net::SocketAddr) -> Result<ApiL
     bound.map(ApiListener).map_err(|source| RunError::Listen { key, address, source })
 }
 
-/// Refuses an address that is taken before a cluster is founded or joined, and lets go of it again:
-/// a node that waits does not answer there.
+/// Checks that a configured gRPC address is free before bootstrapping or joining. The port is released again, because a
+/// waiting node does not serve gRPC.
 async fn try_grpc(places: &Listen) -> Result<(), RunError> {
     match places.grpc {
         Grpc::At(address) => listen("grpc", address).await.map(drop),
@@ -191,11 +191,11 @@ async fn try_grpc(places: &Listen) -> Result<(), RunError> {
     }
 }
 
-/// A node that was told nothing of gRPC runs without it where somebody else has its usual port.
+/// Binds the gRPC port. If no address is configured and the default port is in use, the node runs without gRPC.
 async fn listen_for_grpc(places: &Listen) -> Result<Option<ApiListener>, RunError> {
     match listen("grpc", places.grpc()).await {
         Err(fault) if places.grpc == Grpc::Usual => {
-            warn!("gRPC is not served: {fault}");
+            warn!("gRPC is disabled: {fault}");
             Ok(None)
         }
         listener => listener.map(Some),
@@ -203,7 +203,7 @@ async fn listen_for_grpc(places: &Listen) -> Result<Option<ApiListener>, RunErro
 }
 
 impl ApiListener {
-    /// The listener itself: once it is dropped, connections are refused.
+    /// Converts the listener without cloning it, so that connections are refused once it is dropped.
     fn into_tokio(self) -> Result<TcpListener, RunError> {
         TcpListener::from_std(self.0).map_err(RunError::Api)
     }
@@ -213,7 +213,7 @@ impl ApiListener {
     }
 }
 
-/// Brings the configuration in, runs until the signal, and stops what it has started.
+/// Loads the configuration, serves until a stop signal, and stops the components that it started.
 async fn serve(
     mut config: Config,
     origins: crate::config::Origins,
@@ -240,7 +240,7 @@ async fn serve(
     signals.loaded();
     let client = wiring::client(&config, config.auth.is_some())?;
     let probes = wiring::probes(&config, Arc::clone(&client));
-    // Beside those of its own shards.
+    // The concurrency limit for probes run on behalf of other nodes, in addition to those of this node's shards.
     let lent = (descriptors.probes / 4).max(16);
     let sources = cost::Sources::default();
     sources.register_calls(shards);
@@ -301,13 +301,13 @@ async fn serve(
     info!("the node is stopping: running probes finish, then everything is stored");
     tokio::spawn(signals.insist(early.is_none()));
     draining.cancel();
-    // While it still leads, and can tell the next leader what became of its messages.
+    // Stop notifications while still the leader, so that delivery results can be recorded for the next leader.
     pager.stop_sending().await;
-    // Each shard's actors end, and another node leads at once. No question is refused for as long as
-    // probes still report: actors first, then the API.
+    // Transfer leadership, which stops each shard's actors. The API stops after the actors, so that requests are served
+    // while probes still report.
     shards.yield_leads(YIELD).await;
     actors.stop().await;
-    // What came meanwhile, or could not go: nobody probes for it here any more.
+    // Transfer any leadership that was gained meanwhile or could not be transferred: no probes run here any more.
     shards.yield_leads(YIELD_REST).await;
     stop.cancel();
     let _ = announcing.await;
@@ -329,9 +329,8 @@ fn options(
 ) -> Options {
     let (cluster, data_dir) = (&config.cluster, &config.node.data_dir);
     let fatal = Arc::new(|why: &str| {
-        error!("{why}; exiting, because what is stored can no longer be trusted");
-        // Without what is registered to run at an exit: RocksDB's own would meet threads
-        // that still work on the store, and end the process by a signal.
+        error!("{why}; exiting, because the stored state can no longer be trusted");
+        // Skip the exit handlers: RocksDB's would race with threads that still use the store, and crash the process.
         signal_hook::low_level::exit(1);
     });
     let alone = Options::on_disk(&cluster.name, cluster.shards, data_dir.clone(), fatal);

@@ -1,7 +1,7 @@
-//! Logs of the running node: for people on a terminal, JSON lines otherwise, on standard error.
+//! Logging to standard error: readable text on a terminal, JSON lines otherwise.
 //!
-//! Invariant: a line of the log is one line, and what it quotes of targets and peers steers no terminal, also where
-//! somebody looks at it later.
+//! Invariant: each log entry is one line, and text from targets and peers cannot inject terminal control sequences,
+//! even when the log is viewed later.
 
 use std::io::{self, IsTerminal, Write};
 
@@ -11,11 +11,11 @@ use model::terminal::escape_json;
 
 use crate::cli::text::log_line;
 
-/// Consensus tells every step of its own at `info`, and the Kubernetes client each request that fails as an error; what
-/// matters of it, this node says itself.
+/// The default filter. openraft logs every step at `info`, and the Kubernetes client logs each failed request as an
+/// error; the node logs the relevant events itself.
 const DEFAULT: &str = "info,openraft=error,ractor=warn,kube_client=off";
 
-/// Begins to log. `RUST_LOG` selects what, such as `debug` or `bellwether_raft=debug,info`.
+/// Initialises logging. `RUST_LOG` sets the filter, such as `debug` or `bellwether_raft=debug,info`.
 pub(crate) fn init() {
     let (filter, fault) = match std::env::var("RUST_LOG") {
         Ok(text) if !text.is_empty() => match EnvFilter::try_new(&text) {
@@ -29,18 +29,18 @@ pub(crate) fn init() {
     let clean = if terminal { log_line } else { escape_json };
     let layer = fmt::layer().with_writer(move || Lines { clean }).with_ansi(terminal && !unwanted);
     let registry = tracing_subscriber::registry().with(filter);
-    // A second start within one process keeps the first one's logger.
+    // A second call in the same process retains the first logger.
     let _ = if terminal {
         registry.with(layer.with_target(false)).try_init()
     } else {
         registry.with(layer.json().flatten_event(true)).try_init()
     };
     if let Some(fault) = fault {
-        tracing::warn!(%fault, "RUST_LOG cannot be read; the level is info");
+        tracing::warn!(%fault, "RUST_LOG is invalid; using the level info");
     }
 }
 
-/// Standard error, line by line: each is written at once.
+/// Writes each sanitised line to standard error in a single call.
 struct Lines {
     clean: fn(&str) -> String,
 }

@@ -1,5 +1,4 @@
-//! The binary where something runs out, is taken or hangs: descriptors, room on the disk, a port, a
-//! file.
+//! Tests of the binary with too few file descriptors, a full disk, a port in use or a hanging file.
 
 use std::{
     io::{Read, Write},
@@ -16,7 +15,7 @@ use rustix::{
 
 const RESOURCES: &str = "/api/v1/infrastructure/resources";
 
-/// A node of its own, killed at the end.
+/// A node process that is killed on drop.
 struct Node {
     process: Child,
     address: SocketAddr,
@@ -24,7 +23,7 @@ struct Node {
 
 impl Drop for Node {
     fn drop(&mut self) {
-        // One that has ended already is no loss.
+        // The process may have exited already.
         let _ = self.process.kill();
         let _ = self.process.wait();
     }
@@ -70,12 +69,12 @@ impl Node {
         node
     }
 
-    /// Waits until the process has ended by itself.
+    /// Waits for the process to exit.
     fn end(&mut self) -> ExitStatus {
         eventually(|| self.process.try_wait().unwrap())
     }
 
-    /// The status and the body of an answer; none where the node does not answer.
+    /// Sends a request and returns the status and body, or `None` if the node does not respond.
     fn call(&self, method: &str, path: &str, body: &str) -> Option<(u16, String)> {
         let mut stream = TcpStream::connect_timeout(&self.address, Duration::from_secs(1)).ok()?;
         stream.set_read_timeout(Some(Duration::from_secs(5))).unwrap();
@@ -107,19 +106,19 @@ fn eventually<T>(mut look: impl FnMut() -> Option<T>) -> T {
         if let Some(found) = look() {
             return found;
         }
-        assert!(Instant::now() < until, "it does not come about");
+        assert!(Instant::now() < until, "timed out waiting for the condition");
         std::thread::sleep(Duration::from_millis(20));
     }
 }
 
 fn prlimit_of(pid: Pid) -> Rlimit {
-    // Setting what is set already tells it.
+    // `prlimit` returns the previous limit, so setting a limit also reads it.
     let own = rustix::process::getrlimit(Resource::Nofile);
     let present = prlimit(Some(pid), Resource::Nofile, Rlimit { current: own.maximum, ..own });
     present.unwrap()
 }
 
-/// The end of a run that does not come up.
+/// Runs a node that must fail to start, and returns its exit code and standard error.
 fn refused(directory: &Path, shell: &str, node: &str) -> (i32, String) {
     let file = write_config(directory, free_port(), node, "");
     let output = Command::new("sh")
@@ -164,18 +163,17 @@ fn without_descriptors_checks_are_missed_and_the_node_comes_back() {
         assert!(Instant::now() < until, "{coverage}");
         std::thread::sleep(Duration::from_millis(200));
     };
-    assert_eq!(coverage["failed"], 0, "our own shortage is not the target's: {coverage}");
+    assert_eq!(coverage["failed"], 0, "a local shortage must not count against the target: {coverage}");
     let (status, row) = node.call("GET", &format!("{RESOURCES}/endpoint:t"), "").unwrap();
     assert!(status == 200 && row.contains("HEALTHY"), "{row}");
 }
 
 #[test]
 fn below_the_reserve_a_node_only_reads() {
-    // Larger than any disk: a founded node is full at once, a fresh one is not founded.
+    // A reserve larger than any disk: an existing node is full at once, and a new one cannot bootstrap.
     let endless = "disk_reserve: 1000000000000000";
     for _ in 0..5 {
-        // More than once: threads that still work on the store crash the end of a process, but
-        // not each time.
+        // Repeat, because threads that still use the store crash an exiting process only some of the time.
         let directory = tempfile::tempdir().unwrap();
         let (code, told) = refused(directory.path(), "", endless);
         assert!(code == 1 && told.contains("the disk is full"), "{told}");
@@ -189,7 +187,7 @@ fn below_the_reserve_a_node_only_reads() {
     assert!(status == 507 && text.contains("free space there"), "{status} {text}");
     assert_eq!(node.call("GET", RESOURCES, "").unwrap().0, 200);
     let (status, text) = node.call("GET", "/readyz?verbose", "").unwrap();
-    assert!(status == 200 && text.contains("[!] disk: writes are refused"), "{status} {text}");
+    assert!(status == 200 && text.contains("[!] disk: writes are rejected"), "{status} {text}");
     let (_, figures) = node.call("GET", "/metrics", "").unwrap();
     assert!(figures.contains("bellwether_disk_full 1"), "{figures}");
 }
@@ -203,7 +201,7 @@ fn a_configuration_that_hangs_keeps_no_node_from_stopping() {
     mkfifoat(CWD, &file, Mode::RUSR | Mode::WUSR).unwrap();
     let pid = Pid::from_child(&node.process);
     kill_process(pid, Signal::HUP).unwrap();
-    // It opens once somebody reads it, who then waits for what nobody writes.
+    // Opening the FIFO succeeds once the node reads it. The node then blocks, because nothing is written.
     let writing = OFlags::WRONLY | OFlags::NONBLOCK;
     let _silent = eventually(|| open(&file, writing, Mode::empty()).ok());
     kill_process(pid, Signal::TERM).unwrap();

@@ -1,4 +1,4 @@
-//! Logs changes of health as they happen, so that a person who starts a node sees it work.
+//! Logs health changes as they happen, so that a new user can see the node working.
 
 use std::time::Duration;
 
@@ -9,13 +9,13 @@ use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 use tracing::info;
 
-/// The most lines of one shard a second; the rest is counted.
+/// The maximum number of log lines per shard and second. Further changes are only counted.
 const MOST: u32 = 20;
 const PAGE: usize = 256;
-/// What is older is no news: a node that catches up learns of it late.
+/// Older changes are not logged. A node sees them late while it catches up.
 const NEWS: Millis = Millis::from_secs(60);
 
-/// Runs until `stop`.
+/// Logs health transitions until `stop` is cancelled.
 pub(super) async fn transitions(shards: Shards, stop: CancellationToken) {
     let cursor = shards.cursor();
     let followed = shards.shard_ids().map(|shard| {
@@ -32,7 +32,7 @@ async fn follow(shards: &Shards, shard: ShardId, mut position: model::cursor::Po
         applied.borrow_and_update();
         let page = match shards.declarations(shard, position, PAGE) {
             Ok(page) => page,
-            // Forgotten changes are old news: nobody is told of them in a log.
+            // The changes have expired and are too old to log; skip to the current position.
             Err(ReadError::Gone) => {
                 position = shards.cursor().shards.get(&shard).copied().unwrap_or_default();
                 match applied.changed().await {
@@ -69,7 +69,7 @@ impl Pace {
             if self.held_back > 0 {
                 info!(
                     changes = self.held_back,
-                    "more resources changed their health than are logged"
+                    "further health changes were not logged because of the rate limit"
                 );
             }
             *self = Self { second: Instant::now(), lines: 0, held_back: 0 };

@@ -1,6 +1,6 @@
-//! What a person sees when a node starts: progress, where to look, what to try.
+//! Startup output: loading progress, URLs and example commands.
 //!
-//! On a terminal it is written for people; otherwise the log says the same in fields.
+//! On a terminal it is a readable banner; otherwise it is logged as structured fields.
 
 use std::{
     io::{self, IsTerminal, Write},
@@ -14,12 +14,12 @@ use tracing::info;
 use super::local;
 use crate::{cli::note, config::Config};
 
-/// Every problem of a configuration, a line each.
+/// Prints the errors of a configuration, one per line.
 pub(super) fn problems(problems: &str) {
     note(problems);
 }
 
-/// Tells how many groups are loaded, of how many.
+/// Returns a callback that reports how many Raft groups are loaded.
 pub(super) fn progress(data_dir: &Path) -> Arc<dyn Fn(u32, u32) + Send + Sync> {
     let (terminal, place) = (io::stderr().is_terminal(), data_dir.display().to_string());
     Arc::new(move |open, total| {
@@ -32,16 +32,16 @@ pub(super) fn progress(data_dir: &Path) -> Arc<dyn Fn(u32, u32) + Send + Sync> {
     })
 }
 
-/// Tells that the node is up.
+/// Reports that the node is ready.
 pub(super) fn ready(config: &Config, resources: usize, shards: &Shards) {
     let cluster = &shards.cluster().name;
     let url = format!("{}://{}", config.listen.scheme(), config.listen.http);
-    // A node that has joined others may not have their tokens yet.
+    // Only for a single node: one that has joined a cluster may not have replicated the tokens yet.
     if config.auth.is_some() && config.peers.addresses.is_empty() && shards.tokens_here() == 0 {
         let own = local::path(&config.node.data_dir);
         info!(
-            "nobody has a token yet; the first is made on this machine: \
-            bellwether --server unix:{} token create --role admin NAME",
+            "no token exists yet; create the first one on this machine: bellwether --server unix:{} token create \
+             --role admin NAME",
             own.display()
         );
     }
@@ -53,16 +53,7 @@ pub(super) fn ready(config: &Config, resources: usize, shards: &Shards) {
         if config.listen.http.port() == 7420 { String::new() } else { format!(" --server {url}") };
     let host = &config.node.name;
     let text = format!(
-        "\nBellwether watches {resources} resources of cluster {cluster} from node {host}.\n\
-         \n  Dashboard   {url}/ui/\n  \
-         API         {url}/api/v1/infrastructure/resources\n  \
-         Reference   {url}/docs\n  \
-         Metrics     {url}/metrics\n\
-         \nTry, in another terminal:\n  \
-         bellwether{server} get                what is watched, and its health\n  \
-         bellwether{server} get -w             follow every change\n  \
-         bellwether{server} describe host:{host}   one resource in full\n\
-         \nCtrl-C stops. Changes of health appear below.\n\n"
+        "\nBellwether is monitoring {resources} resources of cluster {cluster} from node {host}.\n\n  Dashboard   {url}/ui/\n  API         {url}/api/v1/infrastructure/resources\n  Reference   {url}/docs\n  Metrics     {url}/metrics\n\nTry, in another terminal:\n  bellwether{server} get                list resources and their health\n  bellwether{server} get -w             follow every change\n  bellwether{server} describe host:{host}   show one resource in detail\n\nPress Ctrl-C to stop. Health changes appear below.\n\n"
     );
     let _ = write!(io::stderr(), "{text}");
 }

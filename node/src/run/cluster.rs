@@ -1,5 +1,4 @@
-//! How this node takes part in a cluster of several: who it is to the others, how it becomes a
-//! member, and what follows once it is one.
+//! Membership in a multi-node cluster: this node's identity, joining, and the tasks of a member.
 
 mod host;
 mod join;
@@ -22,26 +21,27 @@ use crate::config::Config;
 pub(super) use member::Member;
 pub(super) use waiting::Waited;
 
-/// The node that has founded the cluster; nobody has let it in.
+/// The id of the node that bootstrapped the cluster, and therefore never joined it.
 pub(super) const FOUNDER: NodeId = NodeId(1);
 
-/// Whom this node can speak to, before it is a member of a cluster and after.
+/// The peer network, used both before and after joining a cluster.
 #[derive(Clone)]
 pub(super) struct Network {
     pub(super) links: Links,
     credentials: Credentials,
     seeds: Vec<String>,
     facts: NodeFacts,
-    /// Whether this node gives the places of lost ones away without anybody's word.
+    /// True if lost members are replaced automatically (`cluster.replace_lost`).
     replaces: bool,
 }
 
 impl Network {
-    /// Reads the certificate and listens for other nodes; nothing where the configuration has
-    /// none, because then there are no others.
+    /// Loads the certificate and listens for peers. Returns `None` without a `tls` section, because the node then runs
+    /// alone.
     ///
     /// # Errors
-    /// Names what cannot be used.
+    ///
+    /// The certificate or the listen address is unusable.
     pub(super) async fn open(
         config: &Config,
         metrics: &PeerMetrics,
@@ -62,22 +62,22 @@ impl Network {
         Ok(Some(Self { links, credentials, seeds, facts, replaces }))
     }
 
-    /// What a member tells those that look for it elsewhere.
+    /// Returns the join request that a member repeats to announce a changed address.
     pub(super) fn announcement(&self, config: &Config, node: NodeId) -> Option<net::Joining> {
         join::announcement(self, config, node)
     }
 
-    /// What this node says of itself.
+    /// Returns this node's metadata.
     pub(super) fn facts(&self) -> NodeFacts {
         self.facts.clone()
     }
 
-    /// What a fresh directory becomes: waits until a cluster is founded here or lets this node
-    /// in. Nothing to wait for where the directory belongs to a member, or where there are no
-    /// peers: then a cluster is founded at once.
+    /// Waits until this node bootstraps or joins a cluster. Returns immediately if the data directory already belongs
+    /// to a member, or if there are no peers, in which case the node bootstraps by itself.
     ///
     /// # Errors
-    /// The node cannot become a member as it is configured.
+    ///
+    /// The configuration does not allow the node to become a member.
     pub(super) async fn settle(
         &self,
         config: &Config,
@@ -109,12 +109,12 @@ fn facts(config: &Config, listening: SocketAddr) -> NodeFacts {
     }
 }
 
-/// What a node says of itself that is alone.
+/// Returns the metadata of a node without peers.
 pub(super) fn facts_alone(config: &Config) -> NodeFacts {
     NodeFacts { address: String::new(), ..facts(config, config.listen.peer) }
 }
 
-/// What a node that joins is opened with.
+/// Returns the options for opening the store of a node that has just joined.
 pub(super) fn joins(joined: &net::Joined) -> Joins {
     Joins { cluster: joined.cluster.clone(), node: joined.node }
 }

@@ -1,4 +1,5 @@
-//! Questions about money. A source keeps its bill in memory, so the node that leads its shard is asked.
+//! Routes cost queries. A source caches its billing data in memory, so each query goes to the leader of the source's
+//! shard.
 
 use std::{
     collections::HashMap,
@@ -19,17 +20,17 @@ use tokio::{runtime::Handle, sync::Semaphore};
 
 /// The only key of a request, by which version 0.2.0 recognises the call.
 const KEY: &str = "cost";
-/// Below the deadline of a request.
+/// Shorter than the deadline of an API request.
 const PATIENCE: Duration = Duration::from_secs(8);
-/// A large bill keeps a processor busy for a second.
+/// Limits concurrent queries, because a large bill takes about a second of CPU time.
 static TURNS: Semaphore = Semaphore::const_new(2);
 
-/// The probes of the sources that run here. A cheap clone.
+/// The probes of the sources that run on this node. Cloning is cheap.
 #[derive(Clone, Default)]
 pub(super) struct Sources(Arc<Mutex<HashMap<ResourceId, Weak<dyn Probe>>>>);
 
 impl Sources {
-    /// Takes note of a probe if it is a source, for as long as its actor holds it.
+    /// Registers a probe if it is a source. The entry lasts as long as its actor holds the probe.
     pub(super) fn noted(&self, id: &ResourceId, probe: Arc<dyn Probe>) -> Arc<dyn Probe> {
         if probe.source().is_some() {
             let mut all = self.0.lock();
@@ -39,9 +40,9 @@ impl Sources {
         probe
     }
 
-    /// How the API asks.
+    /// Returns the hook through which the API queries cost.
     pub(super) fn hook(&self, shards: &Shards) -> CostHook {
-        // Nothing may block on the runtime of clients.
+        // Use the node's runtime, because nothing may block on the API's runtime.
         let (sources, shards, runtime) = (self.clone(), shards.clone(), Handle::current());
         Arc::new(move |id, question| {
             let (sources, shards, runtime) = (sources.clone(), shards.clone(), runtime.clone());
@@ -52,7 +53,7 @@ impl Sources {
                     .into_iter()
                     .find(|status| status.shard == shard)
                     .and_then(|status| status.leader);
-                match leader.ok_or("no node leads its shard")? {
+                match leader.ok_or("the source's shard has no leader")? {
                     node if node == shards.node_id() => {
                         sources.answer(&runtime, &id, question).await
                     }
@@ -88,7 +89,7 @@ impl Sources {
         question: Question,
     ) -> Result<Answer, String> {
         let source = self.0.lock().get(id).and_then(Weak::upgrade).and_then(|probe| probe.source());
-        let source = source.ok_or("it does not run; see `bellwether sources`")?;
+        let source = source.ok_or("the source is not running; see `bellwether sources`")?;
         let turn = TURNS.acquire().await;
         let answer = runtime.spawn_blocking(move || (source.cost(&question), turn).0).await;
         answer.map(Option::unwrap_or_default).map_err(|crash| crash.to_string())

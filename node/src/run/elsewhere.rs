@@ -1,4 +1,5 @@
-//! Checks that another node makes for whoever leads the resource: of its own host, and those from its region.
+//! Checks that another node runs on behalf of a resource's leader: `host` checks of that node, and checks from its
+//! region.
 
 mod region;
 
@@ -23,7 +24,7 @@ use super::cost::Sources;
 use crate::config::{Config, Node};
 use region::{InRegion, Lent};
 
-/// Who makes checks here.
+/// The identity of this node, for deciding which checks it can run.
 #[derive(Debug, Clone)]
 pub(super) struct Own {
     /// The node's name.
@@ -41,8 +42,8 @@ impl Own {
     }
 }
 
-/// Makes the probes of this node, and has others make those that are theirs. Makes theirs for them, too, so many at
-/// once.
+/// Returns the probe factory, which delegates checks that belong on other nodes. Also registers the handlers that run
+/// checks for other nodes, with at most `places` concurrent region checks.
 pub(super) fn build_probe(
     probes: Probes,
     own: Own,
@@ -82,17 +83,17 @@ fn encode(finding: &Finding) -> Result<Vec<u8>, String> {
     serde_json::to_vec(finding).map_err(|error| error.to_string())
 }
 
-/// Only its host: a node that was taken over could have anything else done here.
+/// Accepts only a check of this node's own host, so that a compromised node cannot run anything else here.
 fn wanted(own: &str, document: &Value) -> Result<ResourceSpec, String> {
     let check = document.get(HostCheck::NAME).filter(|check| check["node"] == own);
-    let check = check.ok_or("this node examines its own host for others, and nothing else")?;
+    let check = check.ok_or("this node only runs checks of its own host for other nodes")?;
     let id = ResourceId::from_natural(own);
     let mut spec = ResourceSpec::fed(id, ResourceType::Host, own, "");
     spec.check = CheckSpec::new(HostCheck::NAME, check, Runs::On(own.to_owned()));
     Ok(spec)
 }
 
-/// The probe of another node's host.
+/// A probe that delegates a `host` check to the node that it names.
 struct Elsewhere {
     shards: Shards,
     node: String,
@@ -114,7 +115,7 @@ impl Probe for Elsewhere {
         async move {
             let asked = self.ask(deadline.saturating_duration_since(Instant::now()));
             asked.await.unwrap_or_else(|why| {
-                let why = format!("node {} cannot be asked about its host: {why}", self.node);
+                let why = format!("cannot request a host check from node {}: {why}", self.node);
                 Finding::Missed { reason: Miss::NoProber, detail: clean(&why) }
             })
         }

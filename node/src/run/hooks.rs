@@ -1,4 +1,4 @@
-//! What the API borrows from the node that hosts it.
+//! The callbacks through which the API uses the node.
 
 use std::sync::Arc;
 
@@ -58,12 +58,12 @@ fn not_stopping(stopping: &CancellationToken) -> ReadinessCheck {
     ReadinessCheck { name, ok, required: true, detail: detail.to_owned() }
 }
 
-/// A full disk is shown and makes nobody unready: this node still answers reads, and who is sent
-/// elsewhere for a write is led back to this leader.
+/// A full disk is reported but does not fail readiness: this node still serves reads, and a write sent to another node
+/// would be forwarded back to this leader.
 fn disk(room: &DiskRoom) -> ReadinessCheck {
     let (free, reserve) = (room.free >> 20, room.reserve >> 20);
     let (path, full) = (room.path.display(), room.full);
-    let what = if full { "writes are refused" } else { "writes are taken" };
-    let detail = format!("{what}: {free} MiB free at {path}, {reserve} MiB are kept free");
+    let what = if full { "writes are rejected" } else { "writes are accepted" };
+    let detail = format!("{what}: {free} MiB free at {path}, {reserve} MiB reserved");
     ReadinessCheck { name: "disk".to_owned(), ok: !full, required: false, detail }
 }

@@ -1,39 +1,40 @@
-//! Descriptors: raises what the system allows as far as it goes without privileges, and shares
-//! it out, so that neither clients nor probes take those that the store needs.
+//! Raises the file descriptor limit as far as possible without privileges, and divides it so that neither clients nor
+//! probes can starve the store.
 
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use tracing::{info, warn};
 
-/// What tables, logs and files of events need.
+/// The descriptors reserved for RocksDB tables, logs and event files.
 const STORE: u64 = 256;
-/// With fewer a node cannot keep its store open.
+/// The minimum that a node needs to keep its store open.
 const LEAST: u64 = 128;
-/// A probe may hold a connection and ask for a name, or try two addresses.
+/// A probe may hold a connection during a DNS lookup, or try two addresses.
 const OF_A_PROBE: u64 = 2;
 const MOST_PROBES: u64 = 2_048;
 const MOST_CONNECTIONS: u64 = 16_384;
 
-/// Who may use how many.
+/// The limits derived from the descriptor budget.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Descriptors {
-    /// Probes that run at the same time.
+    /// The maximum number of concurrent probes.
     pub(super) probes: usize,
-    /// Connections of clients.
+    /// The maximum number of client connections.
     pub(super) connections: usize,
 }
 
-/// The system allows too few files.
+/// The limit on open files is too low.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "only {0} files may be open at the same time, a node needs {LEAST} and watches much better \
-     with 65536; raise it with `ulimit -n 65536`, or LimitNOFILE= in the service"
+    "only {0} files may be open at the same time, but a node needs at least {LEAST}, and 65536 is recommended; \
+     raise the limit with `ulimit -n 65536`, or LimitNOFILE= in the service"
 )]
 pub(super) struct TooFew(u64);
 
-/// Raises the soft limit to the hard one and shares it out.
+/// Raises the soft limit to the hard limit and divides it.
 ///
 /// # Errors
-/// There are too few to run at all.
+///
+/// The limit is too low to run a node.
 pub(super) fn share_descriptors() -> Result<Descriptors, TooFew> {
     let limit = getrlimit(Resource::Nofile);
     let raised = Rlimit { current: limit.maximum, maximum: limit.maximum };
@@ -44,7 +45,7 @@ pub(super) fn share_descriptors() -> Result<Descriptors, TooFew> {
             limit.current
         }
     };
-    // Absent is unlimited.
+    // `None` means unlimited.
     let allowed = allowed.unwrap_or(u64::MAX);
     let shares = share(allowed)?;
     let Descriptors { probes, connections } = shares;
@@ -54,14 +55,13 @@ pub(super) fn share_descriptors() -> Result<Descriptors, TooFew> {
     if (probes as u64) < MOST_PROBES {
         warn!(
             allowed,
-            probes, connections, "few files may be open; raise LimitNOFILE= or ulimit -n"
+            probes, connections, "the limit of open files is low; raise LimitNOFILE= or ulimit -n"
         );
     }
     Ok(shares)
 }
 
-/// A quarter is left to the store where that is less than it likes; half of the rest goes to
-/// probes.
+/// Reserves descriptors for the store, at most half of the limit. Probes get up to half of the rest.
 fn share(allowed: u64) -> Result<Descriptors, TooFew> {
     if allowed < LEAST {
         return Err(TooFew(allowed));

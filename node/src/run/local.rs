@@ -1,5 +1,5 @@
-//! The node's own socket, by which whoever may read its store may do everything: the first administrator, and the one
-//! who is locked out.
+//! The Unix socket with admin rights for root and the node's user, who can read the store anyway. It is used to create
+//! the first token and to recover from a lockout.
 
 use std::{
     fs, io,
@@ -10,26 +10,25 @@ use std::{
 use tokio::net::UnixListener;
 use tracing::warn;
 
-/// Its name in the data directory.
+/// The socket's name in the data directory.
 const NAME: &str = "api.sock";
 
-/// Where it lies.
+/// Returns the absolute path of the socket.
 pub(super) fn path(data_dir: &Path) -> PathBuf {
     std::path::absolute(data_dir).unwrap_or_else(|_| data_dir.to_owned()).join(NAME)
 }
 
-/// Listens there; nothing if the system refuses, which leaves the rest of the node as it is.
+/// Binds the socket. On failure, logs a warning and returns `None`; the node runs without it.
 pub(super) fn listen(data_dir: &Path) -> Option<UnixListener> {
     let path = path(data_dir);
     let listening = raft::make_private(data_dir).and_then(|()| bind(&path));
     let told = |error: &io::Error| {
-        warn!(path = %path.display(), %error, "the node's own socket is not served; `bellwether token` needs it \
-            while there is no token");
+        warn!(path = %path.display(), %error, "cannot listen on the admin socket; `bellwether token` needs it to create the first token");
     };
     listening.inspect_err(told).ok()
 }
 
-/// One that a former process has left is in nobody's use: the store has one owner.
+/// Replaces a socket left by an earlier process. That is safe, because only one process can own the store.
 fn bind(path: &Path) -> io::Result<UnixListener> {
     if let Err(error) = fs::remove_file(path)
         && error.kind() != io::ErrorKind::NotFound

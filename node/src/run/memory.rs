@@ -1,7 +1,7 @@
-//! Watches how much memory this process uses, and how much it may.
+//! Monitors the memory use of this process against its limit.
 //!
-//! Invariant: reads are shed before the system ends the process. Writes and reports are not:
-//! what they take is bounded by their queues.
+//! Invariant: reads are shed before the OOM killer ends the process. Writes and reports are not shed, because their
+//! queues bound their memory.
 
 mod limit;
 
@@ -18,11 +18,11 @@ use tokio_util::sync::{CancellationToken, DropGuard};
 use tracing::{info, warn};
 
 const EVERY: Duration = Duration::from_millis(200);
-/// Reads are shed above this share of the limit, and taken again below that one, in percent.
+/// Shedding starts above this percentage of the limit, and stops below the next one.
 const SHED_ABOVE: u64 = 85;
 const TAKE_BELOW: u64 = 80;
 
-/// What the guard has found. Clones share it; the guard ends with the last of them.
+/// A handle to the memory monitor. Its thread stops when the last clone is dropped.
 #[derive(Debug, Clone)]
 pub(super) struct Memory {
     found: Arc<Found>,
@@ -31,27 +31,27 @@ pub(super) struct Memory {
 
 #[derive(Debug, Default)]
 struct Found {
-    /// Zero where none is known: then nothing is shed.
+    /// The limit in bytes. Zero means unknown, and disables shedding.
     limit: u64,
     resident: AtomicU64,
     shedding: AtomicBool,
 }
 
-/// What this process may use, in bytes, where that is configured or the control group says it.
+/// Returns the configured memory limit, or else the cgroup's, in bytes.
 pub(super) fn limit(configured: Option<u64>) -> Option<u64> {
     configured.or_else(limit::of_control_group)
 }
 
 impl Memory {
-    /// Begins to watch, where a limit is configured or the control group has one.
+    /// Starts monitoring, if a limit is configured or set by the cgroup.
     pub(super) fn watch(configured: Option<u64>) -> Self {
         let Some(limit) = limit(configured) else {
             info!(
-                "no memory limit is known; set node.memory_limit, so that reads are refused before memory runs out"
+                "no memory limit is known; set node.memory_limit, so that reads are rejected before memory runs out"
             );
             return Self { found: Arc::default(), _thread: Arc::default() };
         };
-        info!(limit, "lists and watches are refused above 85 % of the memory limit");
+        info!(limit, "lists and watches are rejected above 85 % of the memory limit");
         let (found, stop) =
             (Arc::new(Found { limit, ..Found::default() }), CancellationToken::new());
         let (watched, stopped) = (Arc::clone(&found), stop.clone());
@@ -64,13 +64,13 @@ impl Memory {
             }
         });
         if let Err(error) = spawned {
-            warn!(%error, "the memory limit cannot be watched");
+            warn!(%error, "cannot start the memory monitor");
         }
         Self { found, _thread: Arc::new(Some(stop.drop_guard())) }
     }
 
-    /// Why reads are shed now, if they are; those under way may yet take `expected` bytes.
-    /// Looks anew, because many reads can come between two looks of the guard.
+    /// Returns the reason if reads must be shed. `expected` is the memory that reads in flight may still use. Measures
+    /// again, because many reads can arrive between two polls.
     pub(super) fn shortage(&self, expected: u64) -> Option<String> {
         if self.found.limit == 0 {
             return None;
@@ -81,7 +81,7 @@ impl Memory {
         self.found.shortage(expected)
     }
 
-    /// The limit in bytes, where one is known, and whether reads are shed.
+    /// Returns the limit in bytes, if known, and true if reads are being shed.
     pub(super) fn limit(&self) -> Option<(u64, bool)> {
         let Found { limit, shedding, .. } = &*self.found;
         (*limit > 0).then(|| (*limit, shedding.load(Relaxed)))
@@ -92,13 +92,13 @@ impl Found {
     fn take_in(&self, resident: u64) {
         self.resident.store(resident, Relaxed);
         let now = is_short(resident, self.limit, self.shedding.load(Relaxed));
-        // Of several that look at once, one tells.
+        // The swap ensures that only one of several concurrent callers logs the change.
         let was = self.shedding.swap(now, Relaxed);
         let limit = self.limit;
         if now && !was {
-            warn!(resident, limit, "memory is short: lists and watches are refused");
+            warn!(resident, limit, "memory is low: lists and watches are rejected");
         } else if was && !now {
-            info!(resident, limit, "there is memory again: lists and watches are answered");
+            info!(resident, limit, "memory has recovered: lists and watches are served again");
         }
     }
 
@@ -108,11 +108,11 @@ impl Found {
         let full = self.limit > 0 && is_short(resident.saturating_add(expected), self.limit, false);
         (shedding || full).then(|| {
             let mib = |bytes: u64| bytes >> 20;
-            let used = format!("{} MiB of the {} MiB it may", mib(resident), mib(self.limit));
+            let used = format!("{} MiB of its {} MiB memory limit", mib(resident), mib(self.limit));
             if shedding {
                 format!("the node uses {used}")
             } else {
-                format!("the node uses {used}, and reads under way need {} MiB", mib(expected))
+                format!("the node uses {used}, and reads in progress need {} MiB", mib(expected))
             }
         })
     }
@@ -123,7 +123,7 @@ fn is_short(resident: u64, limit: u64, shedding: bool) -> bool {
     u128::from(resident) * 100 > u128::from(limit) * u128::from(share)
 }
 
-/// Bytes of physical memory in use; none where the system has no `/proc`, or no descriptor.
+/// Returns the resident set size in bytes, or `None` if `/proc` cannot be read.
 fn resident() -> Option<u64> {
     let pages = std::fs::read_to_string("/proc/self/statm").ok()?;
     let pages: u64 = pages.split(' ').nth(1)?.parse().ok()?;
@@ -138,17 +138,17 @@ mod tests {
     fn reads_are_shed_above_85_percent_and_taken_again_below_80() {
         assert!(!is_short(850, 1_000, false));
         assert!(is_short(851, 1_000, false));
-        assert!(is_short(801, 1_000, true), "not at every step back and forth");
+        assert!(is_short(801, 1_000, true), "hysteresis prevents flapping");
         assert!(!is_short(800, 1_000, true));
         let found = Found { limit: 1_000 << 20, ..Found::default() };
         assert_eq!(found.shortage(0), None);
         found.take_in(900 << 20);
         let shortage = found.shortage(0).unwrap();
-        assert_eq!(shortage, "the node uses 900 MiB of the 1000 MiB it may");
+        assert_eq!(shortage, "the node uses 900 MiB of its 1000 MiB memory limit");
         found.take_in(700 << 20);
         assert_eq!(found.shortage(100 << 20), None);
         let shortage = found.shortage(200 << 20).unwrap();
-        assert!(shortage.ends_with("and reads under way need 200 MiB"), "{shortage}");
+        assert!(shortage.ends_with("and reads in progress need 200 MiB"), "{shortage}");
     }
 
     #[test]

@@ -1,4 +1,4 @@
-//! By which names this node may be asked: those that it was told of, and those of its machine.
+//! The host names that the API accepts: the configured names and those of this machine.
 
 use std::fs;
 
@@ -7,8 +7,8 @@ use resolv_conf::Config as Resolver;
 
 use crate::config::Config;
 
-/// Those of the configuration, and those that the machine has now. Nobody is asked for them: a node starts without a
-/// network, too.
+/// Collects the names from the configuration and from local files. It makes no DNS queries, so that a node can start
+/// without a network.
 pub(super) fn hosts(config: &Config) -> Hosts {
     let read = |path| fs::read(path).unwrap_or_default();
     let host = rustix::system::uname().nodename().to_string_lossy().into_owned();
@@ -22,8 +22,8 @@ pub(super) fn hosts(config: &Config) -> Hosts {
     hosts
 }
 
-/// The names of a machine: its own, what `/etc/hosts` calls it beside that, and what it is called in the domains that
-/// `/etc/resolv.conf` searches and in mDNS.
+/// Returns the names of this machine: its host name, its aliases in `/etc/hosts`, and its name in mDNS and in each
+/// search domain of `/etc/resolv.conf`.
 fn own(host: &str, hosts: &[u8], resolv_conf: &[u8]) -> Vec<String> {
     let short = host.split('.').next().unwrap_or_default();
     if short.is_empty() {

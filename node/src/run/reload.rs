@@ -1,4 +1,4 @@
-//! Loads the configuration anew. One that is not valid changes nothing; each shard takes a valid one over as a whole.
+//! Reloads the configuration. An invalid one changes nothing; each shard applies a valid one atomically.
 
 mod changes;
 
@@ -24,31 +24,31 @@ use crate::{
     kinds::KINDS,
 };
 
-/// So many concerns of a configuration are logged one by one.
+/// The maximum number of configuration warnings that are logged individually.
 const CONCERNS: usize = 20;
-/// Reloads that run or wait at once. Those that wait read the files as they are by then, so that
-/// one more would change nothing.
+/// The maximum number of running and queued reloads. Queued reloads read the latest files, so a further one would add
+/// nothing.
 const MOST: usize = 16;
-/// Delay before a start retries to store its configuration.
+/// The delay before retrying to store the configuration at startup.
 const RETRY_DELAY: Duration = Duration::from_secs(1);
-/// Retries of a node that has peers. It then starts with the former configuration.
+/// The number of retries for a node with peers. It then starts with the previous configuration.
 const CLUSTER_RETRIES: u32 = 3;
-/// Of a file whose resources count for nothing.
-const NOT_LOADED: &str = "the resources in this node's configuration file are not loaded, because the configuration \
-    is that of the whole cluster; apply them there (`bellwether config apply FILE`), and remove them from the file";
+/// The warning for a file whose resources are ignored.
+const NOT_LOADED: &str = "the resources in this node's configuration file are not loaded, because the cluster configuration is managed by \
+ `config apply`; apply them with `bellwether config apply FILE`, and remove them from the file";
 
-/// Has alerting go by other settings.
+/// Applies new alerting settings.
 type ConfigureAlerts = Box<dyn Fn(pager::Settings) + Send + Sync>;
 
-/// A configuration that was brought in.
+/// The result of storing a configuration.
 struct Loaded {
     outcome: ConfigOutcome,
     changes: Option<ConfigChanges>,
 }
 
-/// Brings a configuration into the replicated state. The file of a node that was alone stays the
-/// configuration when others join; no other node's file is (SEMANTICS 19).
-/// `retry` is asked after each failure, with the number of retries so far.
+/// Stores a configuration in the replicated state. The bootstrap node's file remains the configuration when others
+/// join; the files of other nodes never are (SEMANTICS 19). `retry` is called after each failure, with the number of
+/// retries so far.
 async fn store(
     shards: &Shards,
     config: &Config,
@@ -81,7 +81,7 @@ async fn store(
     Ok(Some(Loaded { outcome, changes }))
 }
 
-/// Tells what never works, resource by resource: a node takes it all the same.
+/// Logs the warnings of a configuration. They do not prevent loading it.
 fn warn_of_concerns(config: &Config) {
     for problems in [&config.concerns, &config.warnings] {
         for problem in problems.iter().take(CONCERNS) {
@@ -94,11 +94,11 @@ fn warn_of_concerns(config: &Config) {
     }
 }
 
-/// Resources that are to be checked from a region without nodes.
+/// Returns an error for each resource whose `probe_region` has no nodes.
 fn unserved(shards: &Shards, config: &Config) -> impl Iterator<Item = String> {
     let wanted =
         config.resources.iter().filter_map(|spec| Some((spec, spec.probe_region.as_ref()?)));
-    // This node may not have told the cluster yet where it is.
+    // This node may not have registered its own region yet.
     let wanted = wanted.filter(|(_, region)| config.node.region.as_ref() != Some(*region));
     wanted.filter_map(|(spec, region)| {
         let why = shards.region(region).err()?;
@@ -111,18 +111,19 @@ fn has_others(shards: &Shards) -> bool {
     nodes.iter().filter(|(_, record)| record.standing != NodeStanding::Removed).count() > 1
 }
 
-/// The same for a node that starts; says whether it succeeded, and what has changed. On a full disk, and where a cluster
-/// of several does not answer, the former configuration stays in force: a node that reads is more
-/// use than none.
+/// Stores the configuration at startup. Returns true if that succeeded, and the changes. If the disk is full or a
+/// multi-node cluster is unavailable, the previous configuration remains active, because a read-only node is better
+/// than none.
 ///
 /// # Errors
-/// The disk is full and there is no former configuration, or the node is stopping.
+///
+/// The disk is full and there is no previous configuration, or the node is stopping.
 pub(super) async fn store_at_start(
     shards: &Shards,
     config: &Config,
 ) -> Result<(bool, Option<ConfigChanges>), ProposeError> {
     warn_of_concerns(config);
-    // Its nodes may yet join, or be away for good: that is no reason to watch nothing.
+    // Only warn: the region's nodes may join later or be gone, and the other resources must still be monitored.
     for unserved in unserved(shards, config).take(CONCERNS) {
         warn!("{unserved}");
     }
@@ -140,7 +141,7 @@ pub(super) async fn store_at_start(
         }
         Ok(Some(Loaded { outcome, changes })) => {
             if !outcome.skipped.is_empty() {
-                warn!(resources = ?outcome.skipped, "these resources are also declared over the API, and stay as they are there");
+                warn!(resources = ?outcome.skipped, "these resources are also declared over the API, which takes precedence");
             }
             if let Some(changes) = &changes {
                 let version = changes.version;
@@ -148,19 +149,19 @@ pub(super) async fn store_at_start(
             }
             Ok((true, changes))
         }
-        // The others may have yet to start, and want this node's vote.
+        // Start anyway: the other nodes may not be up yet, and need this node's vote.
         Err(error) if has_others(shards) => {
-            error!("{error}; the former configuration stays in force until a reload");
+            error!("{error}; the previous configuration remains active until a reload");
             Ok((false, None))
         }
         Err(full @ ProposeError::DiskFull { .. }) => match shards.config().await {
             Ok(former) if former.value.version > 0 => {
-                error!("{full}; the former configuration stays in force until a reload");
+                error!("{full}; the previous configuration remains active until a reload");
                 Ok((false, None))
             }
-            // Only a stall makes the read of a single node time out.
+            // On a single node, only a stall makes this read time out.
             Err(ReadError::Unavailable(_)) => {
-                error!("{full}; the stored configuration stays in force until a reload");
+                error!("{full}; the stored configuration remains active until a reload");
                 Ok((false, None))
             }
             _ => Err(full),
@@ -169,23 +170,23 @@ pub(super) async fn store_at_start(
     }
 }
 
-/// See the module. One reload runs at a time.
+/// Reloads the configuration, one reload at a time.
 pub(super) struct Reloader {
     origins: Origins,
     shards: Shards,
     configure_alerts: ConfigureAlerts,
     metrics: NodeMetrics,
-    /// What only a restart can change.
+    /// The sections that only a restart can change.
     fixed: Fixed,
     declarations: Mutex<Arc<DeclarationContext>>,
     facts: Mutex<ConfigFacts>,
     places: Semaphore,
     one_at_a_time: tokio::sync::Mutex<()>,
-    /// The node's own: on that of the clients nothing may block.
+    /// The node's main runtime, because nothing may block on the API's runtime.
     runtime: Handle,
 }
 
-/// The sections that a running node cannot change, as documents.
+/// The sections that a running node cannot change, as JSON.
 #[derive(PartialEq)]
 struct Fixed(Vec<(&'static str, serde_json::Value)>);
 
@@ -209,7 +210,7 @@ impl Fixed {
 }
 
 impl Reloader {
-    /// To be made on the node's own runtime. `changes` are those of the start.
+    /// Must be called on the node's main runtime. `changes` are those of the initial load.
     pub(super) fn new(
         origins: Origins,
         (config, changes): (&Config, Option<ConfigChanges>),
@@ -231,19 +232,18 @@ impl Reloader {
         }
     }
 
-    /// What declarations over the API start from.
+    /// Returns the defaults and context for declarations over the API.
     pub(super) fn declarations(&self) -> Arc<DeclarationContext> {
         Arc::clone(&self.declarations.lock().unwrap_or_else(PoisonError::into_inner))
     }
 
-    /// What only this node knows of the configuration.
+    /// Returns the node-local state of the configuration.
     pub(super) fn facts(&self) -> ConfigFacts {
         self.facts.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
-    /// Loads the configuration anew, in a task that nobody has to wait for: a client may leave in
-    /// the middle, and a file may hang. It ends with every problem, a line each, where it was not
-    /// done.
+    /// Reloads the configuration in a detached task, because the client may disconnect and reading a file may hang. On
+    /// failure, the task returns one line per problem.
     pub(super) fn reload(self: &Arc<Self>) -> JoinHandle<Result<(), Vec<String>>> {
         let reloader = Arc::clone(self);
         self.runtime.spawn(async move { reloader.take_turn().await })
@@ -251,7 +251,7 @@ impl Reloader {
 
     async fn take_turn(&self) -> Result<(), Vec<String>> {
         let Ok(_place) = self.places.try_acquire() else {
-            return Err(vec![format!("{MOST} reloads are under way; does a file hang?")]);
+            return Err(vec![format!("{MOST} reloads are already pending; check whether reading a configuration file hangs")]);
         };
         let _one = self.one_at_a_time.lock().await;
         let outcome = self.try_reload().await;
@@ -358,7 +358,7 @@ mod tests {
         assert_eq!(told(), "1 added (service:a), none changed, none removed");
 
         write(&file, &["a", "b"]);
-        // Whoever has asked is gone.
+        // The client disconnects without waiting.
         drop(reloader.reload());
         let loaded = async {
             while shards.status()[0].resources < 2 {
@@ -366,7 +366,7 @@ mod tests {
             }
         };
         timeout(Duration::from_secs(20), loaded).await.unwrap();
-        // The same again is no change, and what the last one was stays known.
+        // An identical reload changes nothing, and the last change is still reported.
         reloader.reload().await.unwrap().unwrap();
         assert_eq!(told(), "1 added (service:b), none changed, none removed");
         fs::write(
@@ -383,11 +383,11 @@ mod tests {
 
         fs::write(&file, "resorces: []\n").unwrap();
         let problems = reloader.reload().await.unwrap().unwrap_err();
-        let refusal = reloader.facts().refusal.expect("the last load was refused");
+        let refusal = reloader.facts().refusal.expect("the last load was rejected");
         assert_eq!(refusal, ConfigRefusal::new(refusal.at, &problems));
         write(&file, &["b"]);
         reloader.reload().await.unwrap().unwrap();
-        assert_eq!(reloader.facts().refusal, None, "the last load was taken");
+        assert_eq!(reloader.facts().refusal, None, "the last load was accepted");
         shards.close().await;
     }
 }

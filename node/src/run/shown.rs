@@ -1,4 +1,4 @@
-//! The certificate that clients are shown, and the one that takes its place when its files change.
+//! The TLS server certificate of the API, which is reloaded when its files change.
 
 use std::{
     fs,
@@ -20,45 +20,48 @@ use tracing::{error, info};
 
 use crate::config::ListenTls;
 
-/// How often the files are looked at.
+/// The interval for polling the files.
 const LOOK: Duration = Duration::from_secs(10);
-/// What clients may speak over TLS (RFC 7301).
+/// The ALPN protocols (RFC 7301).
 const PROTOCOLS: [&[u8]; 2] = [b"h2", b"http/1.1"];
 
-/// See the module.
+/// The current server certificate and its files.
 pub(crate) struct Shown {
     files: ListenTls,
     current: RwLock<(Contents, Arc<ServerConfig>)>,
 }
 
-/// The bytes of both files: only what differs from them is loaded anew.
+/// The contents of both files, for detecting changes.
 type Contents = [Vec<u8>; 2];
 
 impl Shown {
+    /// Loads the certificate and its key.
+    ///
     /// # Errors
-    /// Names the file that cannot be used.
+    ///
+    /// A file is unusable. The message names it.
     pub(crate) fn load(files: &ListenTls) -> Result<Arc<Self>, String> {
         let contents = read(files)?;
         let config = Arc::new(config(files, &contents)?);
         Ok(Arc::new(Self { files: files.clone(), current: RwLock::new((contents, config)) }))
     }
 
-    /// What each handshake asks for.
+    /// Returns the callback that supplies the current TLS configuration for each handshake.
     pub(super) fn certificates(self: &Arc<Self>) -> Certificates {
         let shown = Arc::clone(self);
         Arc::new(move || Arc::clone(&shown.current.read().1))
     }
 
-    /// Follows the files for as long as it is polled. One that cannot be used leaves the former in force.
+    /// Polls the files until dropped. If they are invalid, the previous certificate remains active.
     pub(super) async fn keep_fresh(self: Arc<Self>) {
         let mut told = String::new();
         loop {
             sleep(LOOK).await;
             match self.renew() {
-                Ok(true) => info!("clients are shown a renewed certificate"),
+                Ok(true) => info!("the server certificate was renewed"),
                 Ok(false) => told.clear(),
                 Err(why) if why != told => {
-                    error!("the certificate for clients was not renewed: {why}");
+                    error!("the server certificate was not renewed: {why}");
                     told = why;
                 }
                 Err(_) => {}
@@ -66,7 +69,7 @@ impl Shown {
         }
     }
 
-    /// Says whether there is another one now.
+    /// Reloads the files, and returns true if they changed.
     fn renew(&self) -> Result<bool, String> {
         let contents = read(&self.files)?;
         if contents == self.current.read().0 {
@@ -86,10 +89,10 @@ fn read(files: &ListenTls) -> Result<Contents, String> {
 }
 
 fn config(files: &ListenTls, [cert, key]: &Contents) -> Result<ServerConfig, String> {
-    let unusable = |path: &Path, what: &str| format!("{} holds no {what} in PEM", path.display());
+    let unusable = |path: &Path, what: &str| format!("{} contains no {what} in PEM", path.display());
     let chain = strict_certificates(cert).map_err(|_| unusable(&files.cert, "certificate"))?;
     let key = PrivateKeyDer::from_pem_slice(key);
-    let key = key.map_err(|_| unusable(&files.key, "private key that is not encrypted"))?;
+    let key = key.map_err(|_| unusable(&files.key, "unencrypted private key"))?;
     let provider = Arc::new(aws_lc_rs::default_provider());
     let mut config = ServerConfig::builder_with_provider(provider)
         .with_safe_default_protocol_versions()
@@ -128,7 +131,7 @@ mod tests {
         let present = shown.certificates()();
         assert!(!Arc::ptr_eq(&former, &present));
         fs::write(&files.cert, "nonsense").unwrap();
-        assert!(shown.renew().unwrap_err().contains("a.pem holds no certificate"));
+        assert!(shown.renew().unwrap_err().contains("a.pem contains no certificate"));
         assert!(Arc::ptr_eq(&present, &shown.certificates()()));
     }
 

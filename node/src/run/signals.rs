@@ -1,4 +1,4 @@
-//! SIGTERM and SIGINT stop the node, SIGHUP reloads its configuration.
+//! SIGTERM and SIGINT stop the node; SIGHUP reloads its configuration.
 
 use std::{
     io,
@@ -14,15 +14,15 @@ use tracing::{error, info};
 
 use super::reload::Reloader;
 
-/// How long signals count as the first one.
+/// Stop signals within this time of the first one count as duplicates.
 const ONE_SIGNAL: Duration = Duration::from_secs(2);
 
-/// Received from the moment of installation, so that a signal during the start is not lost.
+/// Signal handlers. They buffer signals from installation on, so that none is lost during startup.
 pub(super) struct Signals {
     terminate: Signal,
     interrupt: Signal,
     hang_up: Signal,
-    /// Ends the process, for as long as it loads.
+    /// The task that exits the process on a stop signal while the node is loading.
     loading: Option<JoinHandle<()>>,
 }
 
@@ -36,26 +36,26 @@ impl Signals {
         })
     }
 
-    /// Until the node waits for signals it has nothing that could be stopped in order, and a disk may hold it for
-    /// long: who stops it ends it at once.
+    /// Exits immediately on a stop signal during loading. There is nothing to shut down gracefully yet, and a slow disk
+    /// can block loading for a long time.
     pub(super) fn end_while_loading(&mut self) -> io::Result<()> {
         let mut early = Self::install()?;
         self.loading = Some(tokio::spawn(async move {
             early.stop().await;
-            info!("the node was told to stop while it was starting, and ends at once");
+            info!("received a stop signal while starting; exiting immediately");
             signal_hook::low_level::exit(0);
         }));
         Ok(())
     }
 
-    /// From here on there is something to stop in order.
+    /// Ends the loading phase: from here on, shutdown is graceful.
     pub(super) fn loaded(&mut self) {
         if let Some(loading) = self.loading.take() {
             loading.abort();
         }
     }
 
-    /// Returns when a node shall stop that has nothing to reload yet.
+    /// Waits for a stop signal, without handling reloads.
     pub(super) async fn stop(&mut self) {
         tokio::select! {
             _ = self.terminate.recv() => {}
@@ -63,23 +63,24 @@ impl Signals {
         }
     }
 
-    /// Returns when the node shall stop.
+    /// Waits for a stop signal, and reloads the configuration on SIGHUP.
     pub(super) async fn wait(&mut self, reloader: &Arc<Reloader>) {
         loop {
             tokio::select! {
                 _ = self.terminate.recv() => return,
                 _ = self.interrupt.recv() => return,
                 _ = self.hang_up.recv() => {
-                    // Not waited for, so that the node still stops when it is told to. The
-                    // outcome is logged and counted.
+                    // Do not await the reload, so that stop signals are still handled. Its outcome is logged and
+                    // counted.
                     reloader.reload();
                 }
             }
         }
     }
 
-    /// Ends the process where it is told to stop a second time: a disk that hangs can hold it for ever. Signals that
-    /// come with the first one, as from a terminal and a script, are one. A node that ends by itself was not `told` yet.
+    /// Exits the process on a second stop signal, because a hung disk can block shutdown forever. Signals that arrive
+    /// together, as from a terminal and a script, count as one. `told` is false if the shutdown was not started by a
+    /// signal.
     pub(super) async fn insist(mut self, told: bool) {
         if !told {
             self.stop().await;
@@ -89,7 +90,7 @@ impl Signals {
             self.stop().await;
             if began.elapsed() > ONE_SIGNAL {
                 error!(
-                    "the node was told to stop again, and ends at once; everything acknowledged is stored"
+                    "received a second stop signal; exiting immediately; all acknowledged writes are stored"
                 );
                 signal_hook::low_level::exit(1);
             }

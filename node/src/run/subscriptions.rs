@@ -1,4 +1,4 @@
-//! What the API asks of a sink's subscriptions, done by the sink.
+//! Forwards the API's subscription requests to the sink.
 
 use std::sync::Arc;
 
@@ -15,7 +15,7 @@ pub(super) fn hook(actors: &Arc<Actors>) -> SubscriptionHook {
         Box::pin(async move {
             let Some(sink) = sink else {
                 let detail = format!(
-                    "this node runs no sink {name:?}; ask one that does: `bellwether sinks -o json` names them"
+                    "this node runs no sink {name:?}; use a node that does: `bellwether sinks -o json` lists them"
                 );
                 return Err(SubscriptionFault::NotFound(detail));
             };

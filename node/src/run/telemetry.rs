@@ -1,4 +1,4 @@
-//! The node's own figures, in one registry.
+//! The node's own metrics, in one registry.
 
 use std::sync::Arc;
 
@@ -15,7 +15,7 @@ use raft::Shards;
 use super::memory::Memory;
 use crate::kinds::KINDS;
 
-/// Everything that a node counts and that is not counted by the API itself.
+/// The node's metrics, except those of the API.
 #[derive(Clone, Default)]
 pub(super) struct NodeMetrics {
     pub(super) actors: Metrics,
@@ -35,7 +35,7 @@ impl NodeMetrics {
         self.reload_succeeded.set(i64::from(succeeded));
     }
 
-    /// A registry of all of them.
+    /// Builds a registry with all of these metrics.
     pub(super) fn registry(
         &self,
         shards: &Shards,
@@ -47,10 +47,10 @@ impl NodeMetrics {
         let own = registry.sub_registry_with_prefix("bellwether");
         self.actors.register(own);
         self.peers.register(own);
-        let help = "Whether the last load of the configuration succeeded";
+        let help = "1 if the last configuration reload succeeded";
         own.register("config_last_reload_successful", help, self.reload_succeeded.clone());
         let version = vec![("version", env!("CARGO_PKG_VERSION"))];
-        own.register("build", "The version that runs", Info::new(version));
+        own.register("build", "Version of the running binary", Info::new(version));
         registry.register_collector(Box::new(Syncs(shards.clone())));
         registry.register_collector(Box::new(Guards(shards.clone(), memory.clone())));
         registry.register_collector(Box::new(history.clone()));
@@ -60,7 +60,7 @@ impl NodeMetrics {
     }
 }
 
-/// How long fsyncs took, as the count and the sum of a summary.
+/// The count and total duration of fsyncs.
 struct Syncs(Shards);
 
 impl std::fmt::Debug for Syncs {
@@ -73,19 +73,19 @@ impl Collector for Syncs {
     fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> Result<(), std::fmt::Error> {
         let (count, took) = self.0.sync_stats();
         let syncs = ConstCounter::new(count);
-        let help = "Times that the log was made durable";
+        let help = "Number of syncs of the Raft log to disk";
         let metric =
             encoder.encode_descriptor("bellwether_raft_syncs", help, None, syncs.metric_type())?;
         syncs.encode(metric)?;
         let seconds = ConstCounter::new(took.as_secs_f64());
-        let help = "Time that making the log durable took, in all";
+        let help = "Total time spent syncing the Raft log to disk";
         let unit = Some(&Unit::Seconds);
         let name = "bellwether_raft_sync_duration";
         seconds.encode(encoder.encode_descriptor(name, help, unit, seconds.metric_type())?)
     }
 }
 
-/// What is left of the disk and of memory, and whether that is too little.
+/// Disk space and memory limits, and the states that they trigger.
 struct Guards(Shards, Memory);
 
 impl std::fmt::Debug for Guards {
@@ -99,27 +99,27 @@ impl Collector for Guards {
         let number = |bytes: u64| i64::try_from(bytes).unwrap_or(i64::MAX);
         let mut show = |name, help, value| gauge(&mut encoder, name, help, value);
         let help =
-            "Whether the disk has not answered for so long that leadership is left to other nodes";
+            "1 if the disk is stalled and this node has given up leadership";
         show("bellwether_disk_hangs", help, i64::from(self.0.disk_hangs()))?;
         if let Some(room) = self.0.disk_room() {
-            let help = "What is free on the data directory's file system";
+            let help = "Free bytes on the file system of the data directory";
             show("bellwether_disk_free_bytes", help, number(room.free))?;
-            let help = "What is kept free there";
+            let help = "Bytes reserved on the data disk";
             show("bellwether_disk_reserve_bytes", help, number(room.reserve))?;
-            let help = "Whether writes are refused because the disk is full";
+            let help = "1 if writes are rejected because the disk is full";
             show("bellwether_disk_full", help, i64::from(room.full))?;
         }
         if let Some((limit, shedding)) = self.1.limit() {
-            let help = "How much memory this process may use";
+            let help = "Memory limit of this process in bytes";
             show("bellwether_memory_limit_bytes", help, number(limit))?;
-            let help = "Whether lists and watches are refused because memory is short";
+            let help = "1 if list and watch requests are rejected because memory is low";
             show("bellwether_memory_shedding", help, i64::from(shedding))?;
         }
         Ok(())
     }
 }
 
-/// What every Prometheus client exposes of its process.
+/// The standard Prometheus process metrics.
 #[derive(Debug)]
 struct Process;
 
@@ -127,7 +127,7 @@ impl Collector for Process {
     fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> Result<(), std::fmt::Error> {
         let Some(usage) = Usage::read() else { return Ok(()) };
         let cpu = ConstCounter::new(usage.cpu_seconds);
-        let help = "Processor time that this process used";
+        let help = "Total user and system CPU time of this process";
         let metric = encoder.encode_descriptor(
             "process_cpu",
             help,
@@ -135,7 +135,7 @@ impl Collector for Process {
             cpu.metric_type(),
         )?;
         cpu.encode(metric)?;
-        gauge(&mut encoder, "process_resident_memory_bytes", "Memory in use", usage.resident)?;
+        gauge(&mut encoder, "process_resident_memory_bytes", "Resident memory size in bytes", usage.resident)?;
         gauge(&mut encoder, "process_open_fds", "Open file descriptors", usage.open_files)
     }
 }
@@ -151,7 +151,7 @@ fn gauge(
     gauge.encode(encoder.encode_descriptor(name, help, None, gauge.metric_type())?)
 }
 
-/// What the system says of this process; nothing where it has no `/proc`.
+/// The resource usage of this process, from `/proc`.
 struct Usage {
     cpu_seconds: f64,
     resident: i64,
@@ -161,7 +161,7 @@ struct Usage {
 impl Usage {
     fn read() -> Option<Self> {
         let stat = std::fs::read_to_string("/proc/self/stat").ok()?;
-        // The second field is the name in parentheses, which may hold spaces.
+        // The second field is the process name in parentheses, which may contain spaces.
         let fields: Vec<&str> = stat.rsplit_once(") ")?.1.split(' ').collect();
         let ticks = processor_ticks(&fields)?;
         let pages: i64 = fields.get(21)?.parse().ok()?;
@@ -176,8 +176,8 @@ impl Usage {
     }
 }
 
-/// The time spent in this process and, for it, in the system: after a year of many processors more
-/// than 32 bits hold. `fields` are those of `/proc/self/stat` from the third on.
+/// Returns user plus system CPU time in ticks, which can exceed 32 bits after a year on many cores. `fields` are those
+/// of `/proc/self/stat` from the third on.
 fn processor_ticks(fields: &[&str]) -> Option<u64> {
     let field = |at: usize| fields.get(at)?.parse::<u64>().ok();
     Some(field(11)?.saturating_add(field(12)?))

@@ -1,8 +1,8 @@
-//! The threads of a node: as many as it has, made before they are needed.
+//! Creates the node's runtimes and starts threads ahead of need.
 //!
-//! Invariant: work that blocks finds a thread even where the system has none to spare, because
-//! those that once ran are kept. Where there are too few to start with, nothing is started:
-//! libraries would end the process, or hang, in the middle of it.
+//! Invariant: blocking work finds a thread even when the system has none to spare, because idle threads are retained.
+//! If too few threads are available at startup, the node fails early; libraries would otherwise abort or hang partway
+//! through.
 
 use std::{
     fs, io,
@@ -16,21 +16,22 @@ use tokio::{
     task::spawn_blocking,
 };
 
-/// Threads for work that blocks, such as reading files.
+/// The maximum number of threads for blocking work, such as reading files.
 const BLOCKING: usize = 64;
-/// Longer than a shortage of threads is likely to last.
+/// The idle time before a thread exits. It is longer than a thread shortage is likely to last.
 const KEPT: Duration = Duration::from_secs(86_400);
-/// What the store, its guards and the sinks have; the store has more of them while it opens.
+/// The threads of the store, its monitors and the sinks, including the extra ones that the store uses while opening.
 const STORE: usize = 32;
-/// How many of them are made at the start.
+/// The number of blocking threads started in advance.
 const AHEAD: usize = 4;
-/// How long the system may take to count a thread no more that has ended.
+/// The maximum time to wait until the kernel stops counting exited threads.
 const GONE: Duration = Duration::from_secs(1);
 
-/// The runtime of a node, but for what its clients ask.
+/// Builds the main runtime, for everything except API requests.
 ///
 /// # Errors
-/// The system has no threads or descriptors for it.
+///
+/// The system has too few threads or file descriptors.
 pub(crate) fn runtime() -> io::Result<Runtime> {
     prove(STORE + BLOCKING + 2 * workers())?;
     Builder::new_multi_thread()
@@ -44,13 +45,16 @@ fn workers() -> usize {
     thread::available_parallelism().map_or(1, usize::from)
 }
 
-/// A runtime of its own for what clients ask: the system shares the processors between its threads
-/// and the others, so that a thousand watches do not make heartbeats late. Nothing on it blocks.
+/// A separate runtime for API requests. The OS shares CPU time between the two runtimes' threads, so a thousand watches
+/// cannot delay Raft heartbeats. Nothing on it may block.
 pub(super) struct ForClients(Option<Runtime>);
 
 impl ForClients {
+    /// Builds the runtime.
+    ///
     /// # Errors
-    /// The system has no threads or descriptors for it.
+    ///
+    /// The system has too few threads or file descriptors.
     pub(super) fn new() -> io::Result<Self> {
         let mut builder = Builder::new_multi_thread();
         let runtime =
@@ -59,7 +63,7 @@ impl ForClients {
     }
 
     pub(super) fn handle(&self) -> &Handle {
-        self.0.as_ref().expect("it is there until it is dropped").handle()
+        self.0.as_ref().expect("the runtime is only taken on drop").handle()
     }
 }
 
@@ -71,7 +75,7 @@ impl Drop for ForClients {
     }
 }
 
-/// Makes so many threads at the same time, and lets them go.
+/// Checks that `wanted` threads can exist at once, by starting and joining them.
 fn prove(wanted: usize) -> io::Result<()> {
     let before = running();
     let gate = Arc::new(Mutex::new(()));
@@ -85,14 +89,13 @@ fn prove(wanted: usize) -> io::Result<()> {
     drop(closed);
     let count = made.len();
     for thread in made {
-        thread.join().expect("it waits for the gate, and that is all");
+        thread.join().expect("the thread only waits for the gate");
     }
     until_gone(before);
     outcome.map_err(|error| too_few(count, wanted, &error))
 }
 
-/// A thread that was joined still counts against the limit for a moment, and would be missing at
-/// the start.
+/// A joined thread briefly still counts against the limit, and would be unavailable during startup.
 fn until_gone(before: Option<usize>) {
     let began = Instant::now();
     while running() > before && began.elapsed() < GONE {
@@ -100,25 +103,25 @@ fn until_gone(before: Option<usize>) {
     }
 }
 
-/// The threads of this process; none where the system does not tell.
+/// Returns the number of threads in this process, or `None` without `/proc`.
 fn running() -> Option<usize> {
     fs::read_dir("/proc/self/task").ok().map(Iterator::count)
 }
 
 fn too_few(made: usize, wanted: usize, error: &io::Error) -> io::Error {
     let text = format!(
-        "the system allows {made} more threads, a node needs {wanted} to start ({error}); raise \
-         `ulimit -u`, TasksMax= in the service, or pids.max of the control group"
+        "the system allows {made} more threads, but a node needs {wanted} to start ({error}); raise `ulimit -u`, \
+         TasksMax= in the service, or pids.max of the cgroup"
     );
     io::Error::new(error.kind(), text)
 }
 
-/// Makes threads that then wait for work.
+/// Starts blocking threads, which then stay idle until they are needed.
 pub(super) async fn make_ahead() {
-    // Each is busy for long enough that the next needs a thread of its own.
+    // Each task runs long enough that the next one needs a new thread.
     let busy = || thread::sleep(Duration::from_millis(5));
     for made in (0..AHEAD).map(|_| spawn_blocking(busy)).collect::<Vec<_>>() {
-        // It does not panic.
+        // The task cannot panic.
         let _ = made.await;
     }
 }

@@ -1,5 +1,4 @@
-//! Finishes what somebody has applied to the cluster when the node that was at it has stopped: every shard is to have
-//! the configuration that is in force.
+//! Completes a `config apply` whose node stopped partway, so that every shard gets the active configuration.
 
 use std::{sync::Arc, time::Duration};
 
@@ -11,10 +10,10 @@ use tracing::{info, warn};
 use super::reload::Reloader;
 use crate::config::cluster_wide;
 
-/// Whoever applies it is done by then, or has stopped.
+/// The polling interval. A normal apply finishes within this time.
 const LOOK: Duration = Duration::from_secs(10);
 
-/// Runs until `stop`.
+/// Polls for an interrupted apply until `stop` is cancelled.
 pub(super) async fn finish(shards: Shards, reloader: Arc<Reloader>, stop: CancellationToken) {
     let mut lacked = false;
     while stop.run_until_cancelled(sleep(LOOK)).await.is_some() {
@@ -22,7 +21,7 @@ pub(super) async fn finish(shards: Shards, reloader: Arc<Reloader>, stop: Cancel
         if lacks && lacked {
             match bring(&shards, &reloader).await {
                 Ok(version) => info!(version, "every shard has the configuration now"),
-                Err(error) => warn!("some shard lacks the configuration, trying again: {error}"),
+                Err(error) => warn!("some shards do not have the configuration yet; retrying: {error}"),
             }
         }
         lacked = lacks;
@@ -38,7 +37,7 @@ async fn bring(shards: &Shards, reloader: &Reloader) -> Result<u64, String> {
         Some(first) => format!("{}: {}", first.pointer, first.detail),
         None => "it cannot be read".to_owned(),
     })?;
-    // The digest in force, also if this version of the program would make another one of the document.
+    // Use the stored digest, even if this version would compute a different one for the document.
     let new = NewConfig {
         digest: &present.digest,
         document: &present.document,

@@ -1,4 +1,4 @@
-//! Makes the probes, the sinks and the history that the configuration asks for.
+//! Builds the probes, the sinks and the time series store from the configuration.
 
 use std::sync::Arc;
 
@@ -15,7 +15,8 @@ use crate::{
     kinds::{CHECKS, KINDS},
 };
 
-/// `guarded` says whether the node's surroundings are closed to checks of the API.
+/// Builds the network client for checks. If `guarded` is true, the address policy restricts checks that are declared
+/// over the API.
 pub(crate) fn client(config: &Config, guarded: bool) -> Result<Arc<Client>, SetupError> {
     let secrets = config.secrets.iter().map(|(name, secret)| {
         let (file, origins) = (secret.file.clone(), secret.origins.clone());
@@ -36,7 +37,7 @@ fn address_policy(config: &Config) -> AddressPolicy {
     AddressPolicy::new(config.targets.allow.clone(), own.to_vec())
 }
 
-/// What a node is taken to have that is told of no limit.
+/// The memory assumed if no limit is known.
 const USUAL_MEMORY: u64 = 8 << 30;
 
 pub(super) fn history(config: &Config, shards: &Shards) -> std::io::Result<History> {
@@ -49,7 +50,7 @@ pub(super) fn history(config: &Config, shards: &Shards) -> std::io::Result<Histo
     )
 }
 
-/// Opens all sinks, one after the other.
+/// Opens all sinks sequentially.
 pub(super) async fn sinks(
     config: &Config,
     shards: &Shards,

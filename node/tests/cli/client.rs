@@ -1,4 +1,4 @@
-//! The client commands against a server that answers what it is told to.
+//! Tests of the client commands against a mock server.
 
 use crate::support::{Canned, Server, bellwether};
 use serde_json::json;
@@ -17,20 +17,20 @@ fn nobody_there_is_exit_3_and_says_how_to_start_a_node() {
     let run = bellwether(&["get", "--server", "http://127.0.0.1:1"]);
     assert_eq!(run.code, 3, "{run:?}");
     assert!(run.stdout.is_empty());
-    assert!(run.stderr.starts_with("error: no node answers at http://127.0.0.1:1/"), "{run:?}");
+    assert!(run.stderr.starts_with("error: cannot connect to http://127.0.0.1:1/"), "{run:?}");
     assert!(run.stderr.contains("`bellwether run`"), "{run:?}");
 }
 
 #[test]
 fn the_password_of_a_node_is_not_printed() {
     let run = bellwether(&["get", "--server", "http://me:secret@127.0.0.1:1"]);
-    assert!(run.stderr.starts_with("error: no node answers at http://127.0.0.1:1/:"), "{run:?}");
+    assert!(run.stderr.starts_with("error: cannot connect to http://127.0.0.1:1/:"), "{run:?}");
     let object = Canned::json(&json!({}));
     let server = Server::start(vec![(format!("{RESOURCES}?limit=5000"), object)]);
     let url = server.url().replace("//", "//me:secret@");
     let run = bellwether(&["get", "--server", &url]);
     assert!(
-        run.stderr.contains("did not answer with a list") && !run.stderr.contains("secret"),
+        run.stderr.contains("did not return a list") && !run.stderr.contains("secret"),
         "{run:?}"
     );
 }
@@ -178,14 +178,14 @@ fn describe_shows_what_is_pending_and_the_causes_down_to_the_root() {
     let run = server.run(&["describe", pod]);
     assert_eq!(run.code, 0, "{run:?}");
     for part in [
-        "Pending       WARNING soon if it lasts: cannot pull shop:v2\n",
+        "Pending       WARNING soon if it persists: cannot pull shop:v2\n",
         "Caused by     node:prod:n7 CRITICAL for ",
-        "\n  and that by cluster:prod CRITICAL for ",
-        "\nCause of another\n  service:prod:web:shop WARNING for ",
+        "\n  caused by   cluster:prod CRITICAL for ",
+        "\nCause of 1 other resource\n  service:prod:web:shop WARNING for ",
     ] {
         assert!(run.stdout.contains(part), "{part:?} is not in\n{}", run.stdout);
     }
-    assert!(!run.stdout.contains("Interval"), "a source sees it, and no check:\n{}", run.stdout);
+    assert!(!run.stdout.contains("Interval"), "a resource from a source has no check:\n{}", run.stdout);
 }
 
 #[test]
@@ -212,7 +212,7 @@ fn maintenance_is_announced_and_ended() {
     let run =
         server.run(&["maintenance", "add", "upgrade", "-l", "team=shop", "--for", "2h", "--yes"]);
     assert_eq!(run.code, 0, "{run:?}");
-    assert!(run.stdout.starts_with("upgrade is announced until "), "{run:?}");
+    assert!(run.stdout.starts_with("upgrade is scheduled until "), "{run:?}");
     assert_eq!(server.run(&["maintenance", "end", "upgrade"]).code, 0);
     let requests = server.requests();
     assert!(requests[0].starts_with("PUT "), "{requests:?}");
@@ -243,7 +243,7 @@ fn maintenance_for_nobody_is_asked_about_first() {
     let run = add(&["-l", "team=itt"]);
     assert_eq!((run.code, run.stdout.as_str()), (1, ""), "{run:?}");
     assert!(run.stderr.contains("no resource has the labels `team=itt`"), "{run:?}");
-    assert!(run.stderr.contains("use --yes to do it"), "{run:?}");
+    assert!(run.stderr.contains("use --yes to confirm"), "{run:?}");
     let run = add(&["service:registri"]);
     assert!(run.code == 1 && run.stderr.contains("did you mean `service:registry`"), "{run:?}");
     assert!(!server.requests().iter().any(|request| request.starts_with("PUT ")));
@@ -327,7 +327,7 @@ fn config_status_tells_that_a_newer_file_was_refused() {
     let server = Server::start(vec![("/api/v1/config".to_owned(), Canned::json(&config))]);
     let run = server.run(&["config", "status"]);
     assert_eq!(run.code, 1, "{run:?}");
-    assert!(run.stdout.contains("Refused   a newer file, "), "{run:?}");
+    assert!(run.stdout.contains("Rejected  a newer file, "), "{run:?}");
     assert!(
         run.stdout
             .ends_with("\n  b.yaml:7: there is no key `resorces`; did you mean `resources`?\n"),
@@ -357,7 +357,7 @@ fn config_diff_and_verify_use_the_nodes_document() {
     let run = server.run(&["config", "diff"]);
     assert_eq!((run.code, run.stdout.as_str()), (0, ""), "{run:?}");
     let status = server.run(&["config", "status"]).stdout;
-    assert!(status.contains("1 of 1 have it"), "{status}");
+    assert!(status.contains("1 of 1 up to date"), "{status}");
     assert!(
         status.ends_with("Added     host:a, host:b and 3 more\nRemoved   host:c\n"),
         "{status}"
@@ -405,7 +405,7 @@ fn a_tail_resumes_after_the_last_event_that_it_showed() {
     assert!(requests[1].to_lowercase().contains("last-event-id: c0\r\n"), "{requests:?}");
     assert!(requests[2].to_lowercase().contains("last-event-id: c2\r\n"), "{requests:?}");
     let told = tail.stop();
-    assert!(told.contains("trying again in 250 ms") && told.contains("connected again"), "{told}");
+    assert!(told.contains("retrying in 250 ms") && told.contains("reconnected"), "{told}");
 }
 
 #[test]

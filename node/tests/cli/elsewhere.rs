@@ -1,4 +1,4 @@
-//! A node that sends the client on, and one whose texts would steer a terminal.
+//! Tests against a server that redirects the client or returns terminal control sequences.
 
 use serde_json::json;
 
@@ -49,8 +49,8 @@ fn a_node_may_send_on_to_another_place_of_its_own() {
     assert!(requests[1].starts_with("DELETE /moved "), "{requests:?}");
     assert!(requests[1].contains("authorization: Basic "), "{requests:?}");
     let run = node.run(&["cluster", "status"]);
-    assert!(run.stderr.contains("redirects in a circle"), "{run:?}");
-    // What is shown there instead does not say that it was done.
+    assert!(run.stderr.contains("too many redirects"), "{run:?}");
+    // A 303 response does not prove that the request was carried out.
     assert_eq!(node.run(&["cluster", "init"]).code, 1);
 }
 

@@ -1,4 +1,4 @@
-//! The binary as people and scripts meet it: what it prints where, and its exit codes.
+//! End-to-end tests of the binary: standard output, standard error and exit codes.
 
 mod client;
 mod elsewhere;

@@ -60,7 +60,7 @@ fn check_config_refuses_what_never_works_and_remarks_what_may_be_meant() {
     assert_eq!(
         run.stderr,
         format!(
-            "note: {path}:3: resources[1]: watches the same target as `service:a` ({path}:2)\n"
+            "note: {path}:3: resources[1]: checks the same target as `service:a` ({path}:2)\n"
         )
     );
 }
@@ -108,7 +108,7 @@ fn a_node_refuses_to_listen_to_strangers_in_the_clear() {
 fn the_quick_start_wants_to_know_its_port() {
     let run = bellwether(&["run", "--listen-http", "127.0.0.1:0"]);
     assert_eq!(run.code, 1, "{run:?}");
-    assert!(run.stderr.contains("--listen-http: listen.http: has no port"), "{run:?}");
+    assert!(run.stderr.contains("--listen-http: listen.http: needs a fixed port"), "{run:?}");
 }
 
 #[cfg(not(feature = "chaos"))]

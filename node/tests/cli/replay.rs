@@ -1,4 +1,4 @@
-//! `events replay` against a server that answers what it is told to.
+//! Tests of `events replay` against a mock server.
 
 use serde_json::{Value, json};
 
@@ -7,7 +7,7 @@ use crate::support::{Canned, Server, bellwether};
 const RESOURCES: &str = "/api/v1/infrastructure/resources";
 const SINKS: &str = "/api/v1/sinks";
 
-/// A transition to WARNING at 91.2, decided by the declaration of this generation.
+/// Builds a transition to WARNING at 91.2, evaluated with the declaration of this generation.
 fn warned(generation: u64) -> Value {
     let streak = json!({"verdict": "passing", "passed": 1, "failed": 0, "critical": 0, "calm": 1,
         "reason": ""});
@@ -24,7 +24,7 @@ fn warned(generation: u64) -> Value {
                 "previous_status": "HEALTHY", "reason": "cpu_usage_percent 91.2 above 85"}}})
 }
 
-/// One resource with these events, judged by this limit since generation 7.
+/// Starts a mock node with one resource that has these events, and this threshold since generation 7.
 fn node(events: &[Value], warning: f64) -> Server {
     let row = json!({"resource_id": "host:a", "sequence": events.len() + 1});
     let policy = json!({"generation": 7, "failures": 2, "successes": 1, "stale_after": "30s",
@@ -54,8 +54,7 @@ fn by_the_policy_in_force_every_transition_is_decided_as_it_was() {
     assert_eq!((run.code, run.stdout.as_str()), (0, ""), "{run:?}");
     assert_eq!(
         run.stderr,
-        "none of 2 transitions of 1 resource would differ; 1 cannot be decided again: \
-         1 was decided by an earlier declaration, whose policy is not stored\n"
+        "none of 2 transitions of 1 resource would differ; 1 cannot be re-evaluated: 1 was evaluated with an earlier declaration, whose policy is not stored\n"
     );
     let run = server.run(&["events", "replay", "host:a", "--limit", "1", "-o", "json"]);
     assert_eq!((run.code, run.stdout.as_str()), (0, "[]\n"), "{run:?}");
@@ -73,7 +72,7 @@ fn a_decision_that_comes_out_otherwise_is_exit_1_and_is_named() {
     assert_eq!(run.code, 1, "{run:?}");
     assert!(run.stdout.starts_with("TIME "), "{run:?}");
     assert!(
-        run.stderr.contains("error: event 2 of host:a at 2026-01-01T00:00:00.000Z was decided as"),
+        run.stderr.contains("error: event 2 of host:a at 2026-01-01T00:00:00.000Z was evaluated as"),
         "{run:?}"
     );
 }
@@ -86,7 +85,7 @@ fn candidate_thresholds_show_what_they_would_have_decided() {
     std::fs::write(&file, "thresholds: { cpu_usage_percent: { warning: 95 } }\n").unwrap();
     let server = node(&[warned(6)], 85.0);
     let run = server.run(&["events", "replay", "--thresholds", path]);
-    assert_eq!(run.code, 0, "what differs is the answer: {run:?}");
+    assert_eq!(run.code, 0, "differences are the expected output: {run:?}");
     let lines: Vec<&str> = run.stdout.lines().collect();
     assert_eq!(
         lines[0],

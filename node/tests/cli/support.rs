@@ -1,4 +1,4 @@
-//! Runs the binary, and serves canned answers to it.
+//! Runs the binary, and serves canned responses to it.
 
 use std::{
     io::{BufRead, BufReader, Read, Write},
@@ -10,7 +10,7 @@ use std::{
 
 use serde_json::Value;
 
-/// What a run of the binary came to.
+/// The result of running the binary.
 #[derive(Debug)]
 pub(crate) struct Run {
     /// The exit code.
@@ -21,7 +21,7 @@ pub(crate) struct Run {
     pub(crate) stderr: String,
 }
 
-/// Runs the binary to its end, without anything of this environment that it heeds.
+/// Runs the binary to completion, isolated from the `BELLWETHER_*` variables of this environment.
 pub(crate) fn bellwether(arguments: &[&str]) -> Run {
     let output = command(arguments).output().unwrap();
     Run {
@@ -38,15 +38,15 @@ fn command(arguments: &[&str]) -> Command {
             command.env_remove(name);
         }
     }
-    // Whoever runs containers on this machine is not asked.
+    // Never query this machine's container runtimes.
     command.env("DOCKER_HOST", "unix:///nonexistent/docker.sock");
-    // Nodes are asked over HTTP, for which no certificate has to be trusted.
+    // The tests use plain HTTP, which must work without trusted CA certificates.
     command.envs([("SSL_CERT_FILE", "/nonexistent"), ("SSL_CERT_DIR", "/nonexistent")]);
     command.args(arguments);
     command
 }
 
-/// One answer.
+/// A canned response.
 #[derive(Debug, Clone)]
 pub(crate) struct Canned {
     status: u16,
@@ -55,37 +55,37 @@ pub(crate) struct Canned {
 }
 
 impl Canned {
-    /// 200 and JSON.
+    /// A 200 response with a JSON body.
     pub(crate) fn json(body: &Value) -> Self {
         let headers = "content-type: application/json\r\n".to_owned();
         Self { status: 200, headers, body: body.to_string() }
     }
 
-    /// No body.
+    /// A response without a body.
     pub(crate) fn empty(status: u16) -> Self {
         Self { status, headers: String::new(), body: String::new() }
     }
 
-    /// A stream that ends after these events.
+    /// An event stream that ends after these events.
     pub(crate) fn events(body: &str) -> Self {
         let headers = "content-type: text/event-stream\r\n".to_owned();
         Self { status: 200, headers, body: body.to_owned() }
     }
 
-    /// Another status.
+    /// Sets the status.
     pub(crate) fn status(self, status: u16) -> Self {
         Self { status, ..self }
     }
 
-    /// One more header.
+    /// Adds a header.
     pub(crate) fn header(mut self, name: &str, value: &str) -> Self {
         self.headers.push_str(&format!("{name}: {value}\r\n"));
         self
     }
 }
 
-/// Serves answers by path and query. Of several for the same path, each is served once, the
-/// last one for ever.
+/// A mock server that selects responses by path and query. Several responses for one path are served in order, and the
+/// last one repeats.
 pub(crate) struct Server {
     url: String,
     requests: Arc<Mutex<Vec<String>>>,
@@ -106,7 +106,7 @@ impl Server {
         Self { url, requests }
     }
 
-    /// Where it is.
+    /// Returns the server's URL.
     pub(crate) fn url(&self) -> &str {
         &self.url
     }
@@ -116,7 +116,7 @@ impl Server {
         bellwether(&[arguments, &["--server", &self.url]].concat())
     }
 
-    /// Starts a command that goes on until it is stopped.
+    /// Starts a command that runs until it is stopped.
     pub(crate) fn spawn(&self, arguments: &[&str]) -> Running {
         let mut child = command(arguments)
             .args(["--server", &self.url])
@@ -136,26 +136,26 @@ impl Server {
         Running { child, lines }
     }
 
-    /// The requests so far, head and body.
+    /// Returns the requests received so far, each with head and body.
     pub(crate) fn requests(&self) -> Vec<String> {
         self.requests.lock().unwrap().clone()
     }
 }
 
-/// A command that goes on.
+/// A running command.
 pub(crate) struct Running {
     child: Child,
     lines: mpsc::Receiver<String>,
 }
 
 impl Running {
-    /// The next lines of standard output.
+    /// Reads the next lines of standard output.
     pub(crate) fn lines(&mut self, count: usize) -> Vec<String> {
         let limit = Duration::from_secs(20);
         (0..count).map(|_| self.lines.recv_timeout(limit).expect("a line in time")).collect()
     }
 
-    /// Stops it; returns what it said on standard error.
+    /// Kills the command and returns its standard error.
     pub(crate) fn stop(mut self) -> String {
         self.child.kill().unwrap();
         let mut told = String::new();
@@ -188,7 +188,7 @@ fn serve(stream: &TcpStream, answers: &mut Vec<(String, Canned)>, seen: &Mutex<V
     let answer = next_answer(&path, answers);
     let Canned { status, headers, body } = answer;
     let length = body.len();
-    // The client may be gone already; what it makes of that is asserted elsewhere.
+    // The client may have disconnected already; the tests assert on its behaviour.
     let _ = (&*stream).write_all(
         format!("HTTP/1.1 {status} X\r\nconnection: close\r\ncontent-length: {length}\r\n{headers}\r\n{body}")
             .as_bytes(),
@@ -198,7 +198,7 @@ fn serve(stream: &TcpStream, answers: &mut Vec<(String, Canned)>, seen: &Mutex<V
 fn next_answer(path: &str, answers: &mut Vec<(String, Canned)>) -> Canned {
     let matching: Vec<usize> = (0..answers.len()).filter(|n| answers[*n].0 == path).collect();
     match matching[..] {
-        [] => Canned::json(&serde_json::json!({"detail": format!("no answer for {path}")}))
+        [] => Canned::json(&serde_json::json!({"detail": format!("no canned response for {path}")}))
             .status(500),
         [only] => answers[only].1.clone(),
         [first, ..] => answers.remove(first).1,

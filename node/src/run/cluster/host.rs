@@ -1,4 +1,4 @@
-//! What a member does for other nodes.
+//! The handlers for requests from other nodes.
 
 use std::sync::Arc;
 
@@ -9,7 +9,7 @@ use raft::{NodeStanding, Refusal, Shards, Shown};
 
 use super::lost::Lost;
 
-/// Everything that others may ask of this node.
+/// Builds the peer request handlers of a cluster member.
 pub(super) fn host(shards: &Shards, name: &str, replaces: bool) -> Host {
     let (answering, admitting, barring) = (shards.clone(), shards.clone(), shards.clone());
     let (joining, standing, reaching) = (shards.clone(), shards.clone(), shards.clone());
@@ -37,8 +37,7 @@ async fn join(shards: &Shards, lost: &Lost, request: Joining, shown: Shown) -> O
     let cluster = &shards.cluster().name;
     if request.cluster_name != *cluster {
         return Outcome::Refused(format!(
-            "this is cluster {cluster:?}, {} was configured for {:?}; correct cluster.name or \
-             peers",
+            "this is cluster {cluster:?}, but {} is configured for {:?}; correct cluster.name or peers",
             request.facts.name, request.cluster_name
         ));
     }
@@ -49,27 +48,27 @@ async fn join(shards: &Shards, lost: &Lost, request: Joining, shown: Shown) -> O
         && lost.replaced
     {
         if let Err(why) = lost.replace(shards, *former, &shown).await {
-            return Outcome::Later(format!("node {former} is named {name} already: {why}"));
+            return Outcome::Later(format!("node {former} is already named {name}: {why}"));
         }
         admitted = shards.admit_node(key, facts, shown).await;
     }
     match admitted {
         Ok(Ok(node)) if !member && votes(shards, node) => Outcome::Refused(format!(
-            "{name} votes in this cluster as node {node}, but has lost its log and with it the votes that it \
-             has cast; stop it, replace it (bellwether cluster replace {name}), and start it with an empty data_dir, \
-             so that it joins as a new node"
+            "{name} is a voter in this cluster as node {node}, but has lost its log and its voting record; stop \
+             it, replace it (bellwether cluster replace {name}), and start it with an empty data_dir, so that it \
+             joins as a new node"
         )),
         Ok(Ok(node)) => Outcome::Joined(membership(shards, node)),
         Ok(Err(refusal @ Refusal::NodeName(..))) => Outcome::Refused(format!(
-            "{refusal}; if that node is lost, let this one take its place: bellwether cluster replace {name}"
+            "{refusal}; if that node is lost, replace it with this one: bellwether cluster replace {name}"
         )),
         Ok(Err(refusal)) => Outcome::Refused(refusal.to_string()),
         Err(error) => Outcome::Later(error.to_string()),
     }
 }
 
-/// Whether a node votes in any group, as far as this one knows. One that was let in a moment ago
-/// does not: it gets a vote once it has all entries.
+/// Returns true if a node is a voter in any group known here. A newly joined node is not: it is promoted once it has
+/// caught up.
 fn votes(shards: &Shards, node: NodeId) -> bool {
     shards.node_report().groups.values().any(|group| group.voters.contains(&node))
 }
@@ -79,7 +78,7 @@ fn membership(shards: &Shards, node: NodeId) -> Joined {
     Joined { cluster, shards: shards.shard_count(), node, members: members(shards) }
 }
 
-/// The nodes that take part, and where they are.
+/// Returns the current members and their addresses.
 pub(super) fn members(shards: &Shards) -> Vec<net::Member> {
     let nodes = shards.nodes().into_iter();
     let here = nodes.filter(|(_, record)| {
@@ -104,7 +103,7 @@ mod tests {
         let shards = Shards::open(Options::in_memory("home", 1)).await.unwrap();
         let facts = NodeFacts { name: "n1".to_owned(), ..NodeFacts::default() };
         shards.describe_self(facts.clone()).await.unwrap().unwrap();
-        // The only node that votes here is the founder, which has no key.
+        // The only voter here is the bootstrap node, which has no join key.
         let (key, cluster_name) = (String::new(), "home".to_owned());
         let known = Joining { key, cluster_name, member: true, facts };
         assert_eq!(let_in(&shards, known.clone()).await, Some(NodeId(1)));
@@ -112,7 +111,7 @@ mod tests {
         let answer = join(&shards, &Lost::default(), again, Shown::default()).await;
         let Outcome::Refused(why) = answer else { panic!("{answer:?}") };
         assert!(why.contains("bellwether cluster replace n1"), "{why}");
-        // One that has not had its answer asks again, and votes nowhere yet.
+        // A node that missed the response retries, and is not a voter yet.
         let facts = NodeFacts { name: "n2".to_owned(), ..NodeFacts::default() };
         let fresh = Joining { key: "k2".to_owned(), member: false, facts, ..known };
         assert_eq!(let_in(&shards, fresh.clone()).await, Some(NodeId(2)));

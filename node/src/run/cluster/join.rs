@@ -1,4 +1,4 @@
-//! What a node that wants to join says, and the key by which a repeat is known as one.
+//! The join request, and the key that makes it idempotent.
 
 use std::{fs, io, path::Path};
 
@@ -9,21 +9,22 @@ use uuid::Uuid;
 use super::{FOUNDER, Network, RunError};
 use crate::config::Config;
 
-/// The file that keeps the key until the node is a member, and after.
+/// The file that stores the join key. It remains after the node has joined.
 const KEY: &str = "JOIN";
 
-/// What a member says of itself to those that cannot find it; nothing where it has founded.
+/// Returns the request by which a member announces its address, or `None` for the bootstrap node.
 pub(super) fn announcement(network: &Network, config: &Config, node: NodeId) -> Option<Joining> {
     let asked = was_let_in(&config.node.data_dir, node).then(|| request(network, config).ok());
     asked.flatten().map(|asked| Joining { member: true, ..asked })
 }
 
-/// Whether the cluster knows the key of a member. A founder may have one, too, from when it waited.
+/// Returns true if the cluster knows this member's join key. The bootstrap node may have an unused key from when it was
+/// waiting.
 fn was_let_in(directory: &Path, node: NodeId) -> bool {
     node != FOUNDER && directory.join(KEY).exists()
 }
 
-/// What a node says that waits to be let in.
+/// Builds the join request of a new node.
 pub(super) fn request(network: &Network, config: &Config) -> Result<Joining, RunError> {
     let directory = &config.node.data_dir;
     let key =
@@ -32,14 +33,14 @@ pub(super) fn request(network: &Network, config: &Config) -> Result<Joining, Run
     Ok(Joining { key, cluster_name, member: false, facts })
 }
 
-/// The key of a data directory; made durable before it is used, because the cluster gives an id
-/// for it.
+/// Reads or creates the join key of a data directory. It is synced before use, because the cluster assigns a node id to
+/// it.
 fn key(directory: &Path) -> io::Result<String> {
     let path = directory.join(KEY);
     match fs::read_to_string(&path) {
         Ok(text) if Uuid::parse_str(text.trim()).is_ok() => return Ok(text.trim().to_owned()),
         Ok(text) if !may_be_torn(&text) => {
-            return Err(io::Error::other("it is no key of a node: move it away"));
+            return Err(io::Error::other("the file does not contain a join key; move it away"));
         }
         Ok(_) => {}
         Err(error) if error.kind() == io::ErrorKind::NotFound => {}
@@ -51,7 +52,7 @@ fn key(directory: &Path) -> io::Result<String> {
     Ok(key)
 }
 
-/// Whether a crash can have left this of a key, before it was used. Anything else is somebody else's.
+/// Returns true if the text could be a key that was partly written before a crash. Anything else is a foreign file.
 fn may_be_torn(text: &str) -> bool {
     text.len() <= 37
         && text.bytes().all(|byte| byte.is_ascii_hexdigit() || b"-\n\0".contains(&byte))

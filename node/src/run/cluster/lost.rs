@@ -1,6 +1,7 @@
-//! Lets a node take the place of a member that has lost its disk, where the configuration says so.
+//! Automatically replaces a member that has lost its disk, if `cluster.replace_lost` is set.
 //!
-//! Invariant: whoever takes a place has shown the key of its former holder, which was silent all the while.
+//! Invariant: the replacement has presented the old member's key, and the old member was unreachable for the whole
+//! waiting period.
 
 use std::{
     collections::BTreeMap,
@@ -13,17 +14,17 @@ use raft::{Shards, Shown};
 use tokio::time::Instant;
 use tracing::warn;
 
-/// A member may be silent for so long without being lost.
+/// The time that a member must be unreachable before it is replaced.
 const SILENT: Duration = Duration::from_secs(10);
-/// Whoever asks for a place does so each few seconds. One that has paused for longer begins anew.
+/// A replacement retries every few seconds. After a pause longer than this, the waiting period restarts.
 const PAUSED: Duration = Duration::from_secs(20);
 
-/// Members whose places were asked for.
+/// Tracks the members that another node has requested to replace.
 #[derive(Debug, Default)]
 pub(super) struct Lost {
-    /// Whether their places are given away without anybody's word.
+    /// True if lost members are replaced without an operator's action.
     pub(super) replaced: bool,
-    /// Since when each is silent, and when that was seen last.
+    /// The first and the latest time at which each member was found unreachable.
     silent: Mutex<BTreeMap<NodeId, (Instant, Instant)>>,
 }
 
@@ -32,10 +33,11 @@ impl Lost {
         Self { replaced, ..Self::default() }
     }
 
-    /// Has a member replaced by who shows this certificate.
+    /// Replaces a member with the node that presents this certificate.
     ///
     /// # Errors
-    /// Says why not, or why not yet.
+    ///
+    /// The replacement is not allowed, or not yet.
     pub(super) async fn replace(
         &self,
         shards: &Shards,
@@ -45,18 +47,18 @@ impl Lost {
         let nodes = shards.nodes();
         let record = nodes.iter().find(|(id, _)| *id == node).map(|(_, record)| record);
         if !record.is_some_and(|record| record.keys.contains(&shown.key)) {
-            return Err("its certificate has another key than that node's".to_owned());
+            return Err("the certificate has a different key than that node's".to_owned());
         }
         if shards.is_heard(node).await {
             self.silences().remove(&node);
-            return Err("that node answers".to_owned());
+            return Err("that node is still reachable".to_owned());
         }
         if self.since(node).elapsed() < SILENT {
-            return Err(format!("it is replaced once that node was silent for {SILENT:?}"));
+            return Err(format!("it will be replaced once it has been unreachable for {SILENT:?}"));
         }
         let replaced = shards.replace_lost(node).await.map_err(|error| error.to_string())?;
         replaced.map_err(|refusal| refusal.to_string())?;
-        warn!(%node, "a node was silent, and is replaced by one with an empty data_dir and its certificate");
+        warn!(%node, "replaced an unreachable node with one that has its certificate and an empty data_dir");
         Ok(())
     }
 
@@ -103,9 +105,9 @@ mod tests {
         let lost = Lost::default();
         let shown = |key| Shown { names: vec!["n1".to_owned()], key: KeyDigest([key; 32]) };
         let refused = lost.replace(&shards, NodeId(1), &shown(2)).await.unwrap_err();
-        assert!(refused.contains("another key"), "{refused}");
+        assert!(refused.contains("different key"), "{refused}");
         let refused = lost.replace(&shards, NodeId(1), &shown(1)).await.unwrap_err();
-        assert!(refused.contains("answers"), "{refused}");
+        assert!(refused.contains("still reachable"), "{refused}");
         shards.close().await;
     }
 }

@@ -1,5 +1,5 @@
-//! A node of a cluster: introduces itself, keeps the address book, and where it leads `meta`
-//! keeps the replicas where they should be.
+//! The background tasks of a cluster member: it registers its metadata, maintains the address book and, while it leads
+//! `meta`, reconciles replica placement.
 
 use std::time::Duration;
 
@@ -13,19 +13,19 @@ use tracing::{debug, error, warn};
 
 use super::{Network, host};
 
-/// How long a node waits to be found, before it makes itself known.
+/// The time to wait for incoming connections before announcing this node's address.
 const UNFOUND: Duration = Duration::from_secs(3);
-/// Between two attempts to tell the cluster where this node is.
+/// The delay between attempts to register this node's metadata.
 const AGAIN: Duration = Duration::from_millis(500);
 
-/// What runs beside the groups of a member. Ends with its stop.
+/// The running background tasks of a member.
 pub(in crate::run) struct Member {
     reconciling: Option<JoinHandle<()>>,
     stop: CancellationToken,
 }
 
 impl Member {
-    /// Starts it.
+    /// Starts the tasks.
     pub(in crate::run) fn start(
         (network, shards): (Option<&Network>, &Shards),
         (facts, joined, announcement): (NodeFacts, Option<&Joined>, Option<Joining>),
@@ -48,13 +48,13 @@ impl Member {
                 let announcing = announce(network.clone(), shards.clone(), joining);
                 tokio::spawn(stop.clone().run_until_cancelled_owned(announcing));
             }
-            // A node answers from its own replicas: it needs one of every shard.
+            // A node serves reads from its own replicas, so it needs one of every shard.
             shards.reconcile(Policy { everywhere: true, ..Policy::default() })
         });
         Self { reconciling, stop }
     }
 
-    /// Ends it, before the groups close.
+    /// Stops the tasks. Call this before closing the Raft groups.
     pub(in crate::run) fn stop(&self) {
         self.stop.cancel();
         if let Some(reconciling) = &self.reconciling {
@@ -85,8 +85,8 @@ fn meet(
     tokio::spawn(stop.clone().run_until_cancelled_owned(keeping));
 }
 
-/// Copies what `meta` says into the address book. A replica that knows no nodes is one that was
-/// just made.
+/// Copies the members from `meta` into the address book. An empty list comes from a newly created replica and is
+/// ignored.
 async fn keep(book: AddressBook, shards: Shards) {
     let mut applied = shards.meta_applied();
     loop {
@@ -102,8 +102,9 @@ async fn keep(book: AddressBook, shards: Shards) {
     }
 }
 
-/// Tells configured peers where this node is, where nobody finds it: others dial the address that
-/// they know. The request to join, repeated, says it, and finds out that the node was removed.
+/// Announces this node's address to the configured peers while none is connected or its stored metadata is outdated,
+/// because peers dial the address that they know. The repeated join request carries the address, and also reveals
+/// whether the node was removed.
 async fn announce(network: Network, shards: Shards, joining: Joining) {
     let mut told = String::new();
     loop {
@@ -128,28 +129,28 @@ async fn announce(network: Network, shards: Shards, joining: Joining) {
     }
 }
 
-/// Tells the cluster which key this node's certificate has, whenever it has another: should the node be removed, that
-/// key opens nothing any more.
+/// Registers the key of this node's certificate whenever it changes, so that the key is rejected if the node is
+/// removed.
 async fn show_key(shards: Shards, credentials: Credentials) {
     loop {
         if let Err(why) = shards.show_key(credentials.key()).await {
-            debug!(%why, "the cluster does not know this node's certificate yet");
+            debug!(%why, "cannot register this node's certificate with the cluster yet");
         }
         sleep(UNFOUND).await;
     }
 }
 
-/// Tells the cluster what this node is and where, until it knows.
+/// Registers this node's metadata with the cluster, retrying until it is stored or rejected.
 async fn describe(shards: Shards, facts: NodeFacts) {
     loop {
         match shards.describe_self(facts.clone()).await {
             Ok(Ok(())) => return,
             Ok(Err(refusal)) => {
-                error!("the cluster refuses this node as it is configured: {refusal}");
+                error!("the cluster rejected this node's configuration: {refusal}");
                 return;
             }
             Err(why @ raft::ProposeError::DiskFull { .. }) => warn!("{why}"),
-            Err(why) => debug!(%why, "the cluster does not know yet where this node is"),
+            Err(why) => debug!(%why, "cannot register this node's address with the cluster yet"),
         }
         sleep(AGAIN).await;
     }

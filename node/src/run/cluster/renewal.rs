@@ -1,5 +1,4 @@
-//! Puts a renewed certificate in force, also for connections that stand, and says in time that the present one is to be
-//! renewed.
+//! Reloads a renewed peer certificate, also for established connections, and warns before it expires.
 
 use std::time::{Duration, SystemTime};
 
@@ -7,14 +6,14 @@ use net::{Credentials, Links};
 use tokio::time::{Instant, sleep};
 use tracing::{error, info, warn};
 
-/// How often the files of the certificate are looked at.
+/// The interval for polling the certificate files.
 const LOOK: Duration = Duration::from_secs(10);
 const DAY: Duration = Duration::from_secs(86_400);
-/// People are reminded of a certificate that has fewer days left than these, once a day.
+/// A daily warning is logged when fewer days than this remain.
 const DUE: u64 = 14;
 
-/// Keeps the credentials of the node of this name up to date, and ends connections whose other side's do not count any
-/// more, for as long as it is polled.
+/// Reloads this node's credentials when they change, and closes connections to peers whose certificates are no longer
+/// valid. Runs until dropped.
 pub(super) async fn keep_fresh(links: Links, credentials: Credentials, name: String) {
     let (mut told, mut reminded) = (String::new(), None);
     loop {
@@ -38,15 +37,15 @@ pub(super) async fn keep_fresh(links: Links, credentials: Credentials, name: Str
         {
             warn!(
                 days,
-                "this node's certificate expires soon, and other nodes will refuse it then; renew it \
-                 where ca.key is: bellwether certs --out DIR --renew {name}"
+                "this node's certificate expires soon, and other nodes will then reject it; renew it on the \
+                 machine that has ca.key: bellwether certs --out DIR --renew {name}"
             );
             reminded = Some(Instant::now());
         }
     }
 }
 
-/// The days that a certificate has left, where they are few.
+/// Returns the days until expiry if a warning is due.
 fn due(expires: SystemTime, now: SystemTime) -> Option<u64> {
     let left = expires.duration_since(now).unwrap_or_default();
     let days = left.as_secs() / DAY.as_secs();

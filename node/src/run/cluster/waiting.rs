@@ -1,5 +1,5 @@
-//! A node with peers and an empty data directory: it asks them to be let in, until one of them
-//! does, or until somebody has it found the cluster.
+//! The state of a node with peers and an empty data directory. It sends join requests until a peer admits it, or until
+//! it is instructed to bootstrap the cluster.
 
 use std::{
     convert::Infallible,
@@ -23,33 +23,33 @@ use crate::{
     run::{local, names},
 };
 
-/// Between two rounds of asking.
+/// The delay between rounds of requests.
 const AGAIN: Duration = Duration::from_secs(1);
 
-/// How the waiting has ended.
+/// The outcome of waiting.
 pub(in crate::run) enum Waited {
-    /// There was nothing to wait for: the directory is a member's, or this node founds.
+    /// No join is needed: the directory belongs to a member, or this node bootstraps the cluster.
     Nothing,
-    /// The cluster has let this node in.
+    /// The cluster admitted this node.
     Joined(Joined),
-    /// The node was told to stop.
+    /// The node received a stop signal.
     Stopped,
 }
 
-/// What is known while waiting.
+/// The shared state while waiting.
 struct Waiting {
     name: String,
     cluster: String,
     shards: u32,
     seeds: Vec<String>,
     founding: AtomicBool,
-    /// What the peers said last.
+    /// The latest responses of the peers, for the status message.
     said: Mutex<String>,
     founded: Mutex<Option<oneshot::Sender<()>>>,
 }
 
-/// Says that this node founds no more, unless it has: whoever asked for it may leave before the
-/// peers have answered.
+/// Clears the bootstrap flag on drop unless the bootstrap succeeded, because the client may disconnect before the peers
+/// respond.
 struct Attempt<'a> {
     founding: &'a AtomicBool,
     done: bool,
@@ -76,7 +76,7 @@ pub(super) async fn wait(
         shards: config.cluster.shards,
         seeds: network.seeds.clone(),
         founding: AtomicBool::new(false),
-        said: Mutex::new("none of them has answered yet".to_owned()),
+        said: Mutex::new("no peer has responded yet".to_owned()),
         founded: Mutex::new(Some(founded)),
     });
     network.links.lend(waiting.host());
@@ -88,7 +88,7 @@ pub(super) async fn wait(
     let api = tokio::spawn(serve_waiting(http, hooks, ended.clone()));
     waiting.greet(config);
     let waited = tokio::select! {
-        // Who was let in does not found.
+        // A successful join takes precedence over bootstrapping.
         biased;
         joined = waiting.join(network, config) => joined.map(Waited::Joined),
         _ = told => Ok(Waited::Nothing),
@@ -96,7 +96,7 @@ pub(super) async fn wait(
         never = waiting.found_unasked(&network.credentials, config) => match never {},
     };
     ended.cancel();
-    // What was asked is answered; the listener's own trouble ends with it.
+    // Wait for requests in flight. A listener error no longer matters.
     let _ = api.await;
     if let Some(own) = own {
         let _ = own.await;
@@ -114,13 +114,13 @@ impl Waiting {
         };
         info!(
             peers = self.seeds.join(", "),
-            "waiting to join cluster {:?}; to found it with this node as its first: \
-             bellwether --server {server} cluster init{admin}",
+            "waiting to join cluster {:?}; to create the cluster with this node as its first member: bellwether \
+             --server {server} cluster init{admin}",
             self.cluster,
         );
     }
 
-    /// To others this node is one that waits, too.
+    /// Returns the peer handlers of a waiting node, which only report that it is waiting.
     fn host(self: &Arc<Self>) -> Host {
         let waiting = Arc::clone(self);
         let refusal = || "it is not a member of a cluster yet".to_owned();
@@ -154,8 +154,8 @@ impl Waiting {
 
     fn reason(&self) -> String {
         format!(
-            "node {} waits to join cluster {:?} through {}: {}; if the cluster is not founded \
-             yet, found it at one of its nodes: bellwether cluster init",
+            "node {} is waiting to join cluster {:?} through {}: {}; if the cluster does not exist yet, create \
+             it on one of its nodes: bellwether cluster init",
             self.name,
             self.cluster,
             self.seeds.join(", "),
@@ -163,27 +163,27 @@ impl Waiting {
         )
     }
 
-    /// Founds, unless a peer knows of a cluster or founds one itself. This node says that it
-    /// founds before it asks: of two that do so at once, both see it and neither goes on.
+    /// Bootstraps the cluster, unless a peer belongs to one or is bootstrapping. The flag is set before the peers are
+    /// queried, so two concurrent attempts see each other and both fail.
     async fn found(
         &self,
         asking: impl Future<Output = Result<Vec<String>, String>>,
     ) -> Result<Founded, String> {
         if self.founding.swap(true, Ordering::SeqCst) {
-            return Err("this node is founding the cluster already".to_owned());
+            return Err("this node is already creating the cluster".to_owned());
         }
         let mut attempt = Attempt { founding: &self.founding, done: false };
         let silent_peers = asking.await?;
         let founded = self.founded.lock().unwrap_or_else(PoisonError::into_inner).take();
         let told = founded.and_then(|founded| founded.send(()).ok());
-        told.ok_or_else(|| "this node is joining already".to_owned())?;
+        told.ok_or_else(|| "this node is already joining a cluster".to_owned())?;
         attempt.done = true;
         let (name, node) = (self.cluster.clone(), self.name.clone());
         Ok(Founded { name, node, shards: self.shards, silent_peers })
     }
 
-    /// Founds if this is the node that is to. It waits until all peers have answered: one that is silent may know of a
-    /// cluster, which this node has forgotten with its disk. It never ends by itself.
+    /// Bootstraps the cluster if this node is `cluster.founder`. All peers must respond first: an unreachable one may
+    /// belong to a cluster that this node lost with its disk. Never returns.
     async fn found_unasked(&self, credentials: &net::Credentials, config: &Config) -> Infallible {
         let founder = config.cluster.founder.as_ref();
         let is_founder = founder.is_some_and(|founder| founder.eq_ignore_ascii_case(&self.name));
@@ -195,7 +195,7 @@ impl Waiting {
             match self.found(self.nobody_else(credentials, false)).await {
                 Ok(_) => return pending().await,
                 Err(why) if why != told => {
-                    info!("this node is to found the cluster, and does not yet: {why}");
+                    info!("this node is cluster.founder, but cannot create the cluster yet: {why}");
                     told = why;
                 }
                 Err(_) => {}
@@ -204,7 +204,8 @@ impl Waiting {
         }
     }
 
-    /// The peers that do not answer, once those that do know of no cluster.
+    /// Checks that no peer belongs to a cluster, and returns the errors of unreachable peers. Unreachable peers are an
+    /// error unless `alone` is set.
     async fn nobody_else(
         &self,
         credentials: &net::Credentials,
@@ -218,17 +219,16 @@ impl Waiting {
         for (seed, answer) in join_all(asked).await {
             match answer {
                 Ok((_, Standing::Waiting { founding: false })) => {}
-                // That is this node itself.
+                // The peer list includes this node itself.
                 Ok((name, Standing::Waiting { .. })) if name.eq_ignore_ascii_case(&self.name) => {}
                 Ok((name, Standing::Waiting { founding: true })) => {
                     return Err(format!(
-                        "{name} at {seed} is founding a cluster at this moment; if that fails, try again"
+                        "{name} at {seed} is currently creating a cluster; if that fails, retry"
                     ));
                 }
                 Ok((name, Standing::Member(there))) => {
                     return Err(format!(
-                        "{name} at {seed} is a node of cluster {:?} ({}) already; this node joins \
-                         it by itself",
+                        "{name} at {seed} is already a member of cluster {:?} ({}); this node will join it automatically",
                         there.cluster.name, there.cluster.id
                     ));
                 }
@@ -239,7 +239,7 @@ impl Waiting {
             return Ok(silent);
         }
         Err(format!(
-            "{} of {} peers do not answer, and may know of a cluster: {}; start them, or found \
+            "{} of {} peers are unreachable and may belong to a cluster: {}; start them, or create the cluster \
              without them: bellwether cluster init --alone",
             silent.len(),
             self.seeds.len(),
@@ -247,7 +247,7 @@ impl Waiting {
         ))
     }
 
-    /// Asks one peer after another until one lets this node in.
+    /// Sends the join request to each peer in turn, until one admits this node.
     async fn join(&self, network: &Network, config: &Config) -> Result<Joined, RunError> {
         let request = request(network, config)?;
         let mut told = String::new();
@@ -270,27 +270,25 @@ impl Waiting {
     }
 }
 
-/// What a peer said, for people.
+/// Formats a peer's response for the status message.
 fn words(seed: &str, answered: Result<Outcome, DialError>) -> Option<String> {
     match answered {
         Ok(Outcome::Joined(_)) => None,
         Ok(Outcome::Waiting) => Some(format!("{seed} is waiting, too")),
         Ok(Outcome::Later(why)) => Some(format!("{seed}: {why}")),
-        Ok(Outcome::Refused(why)) => Some(format!("{seed} refuses: {why}")),
+        Ok(Outcome::Refused(why)) => Some(format!("{seed} rejected the request: {why}")),
         Err(error) => Some(error.to_string()),
     }
 }
 
-/// A cluster's number of shards is fixed: a node that says another was configured for another
-/// cluster.
+/// The number of shards is fixed, so a mismatch means that this node is configured for another cluster.
 fn fitting(joined: Joined, config: &Config) -> Result<Joined, RunError> {
     let (there, here) = (joined.shards, config.cluster.shards);
     if there == here {
         return Ok(joined);
     }
     Err(RunError::Configuration(format!(
-        "cluster {:?} has {there} shards, the configuration says {here}; set cluster.shards to \
-         {there}",
+        "cluster {:?} has {there} shards, but the configuration has {here}; set cluster.shards to {there}",
         joined.cluster.name
     )))
 }

@@ -1,6 +1,6 @@
-//! Checks from a region (SEMANTICS 21): the leader of a shard has a node of that region make them.
+//! Checks from a region (SEMANTICS 21): the shard's leader delegates them to a node in that region.
 //!
-//! Invariant: a node does nothing for another that it would not do for a client of its API, and runs no programs.
+//! Invariant: a node runs nothing for a peer that it would not run for an API client, and never executes commands.
 
 use std::{
     sync::{
@@ -28,15 +28,16 @@ use crate::kinds::KINDS;
 
 /// The only key of a request, by which version 0.2.0 recognises the call.
 const DECLARED: &str = "declared";
-/// So long an answer may be on its way; less than the pool gives to a probe beyond its deadline.
+/// The time allowed for a response in transit. It is less than the pool's grace period after a probe's deadline.
 const WAY: Duration = Duration::from_millis(500);
 
-/// A probe that nodes of a region make, one at a time.
+/// A probe that delegates each check to one node of a region.
 pub(super) struct InRegion {
     shards: Shards,
     region: String,
     what: Vec<u8>,
-    /// Which of them is asked first. Resources are spread over them, and one that does not answer loses its.
+    /// The index of the node to try first. Resources are spread over the nodes, and move on when their node fails to
+    /// respond.
     first: AtomicUsize,
 }
 
@@ -54,7 +55,8 @@ impl InRegion {
 
     async fn ask(&self, deadline: Instant) -> Result<Finding, String> {
         let nodes = self.shards.region(&self.region)?;
-        // A second node gets what is left of the timeout: with much less, it would blame a target that is well.
+        // A second node only gets the rest of the timeout. With much less than the full timeout, a healthy target could
+        // fail.
         let latest = Instant::now() + deadline.saturating_duration_since(Instant::now()) / 10;
         for _ in &nodes {
             let place = self.first.load(Relaxed);
@@ -67,8 +69,8 @@ impl InRegion {
                 break;
             }
         }
-        // Without what each of them says: that changes with every slot, and people would be told each time.
-        Err(format!("no node of region {} answers", self.region))
+        // Omit the individual errors: they change with every check, and each change would notify users.
+        Err(format!("no node of region {} is reachable", self.region))
     }
 
     async fn ask_one(&self, node: NodeId, within: Duration) -> Option<Finding> {
@@ -90,7 +92,7 @@ impl Probe for InRegion {
     }
 }
 
-/// What a node lends to those of other regions.
+/// Runs checks on behalf of nodes in other regions.
 pub(super) struct Lent {
     probes: Arc<Probes>,
     own: Own,
@@ -102,18 +104,18 @@ impl Lent {
         Self { probes, own, pool }
     }
 
-    /// Makes a check for another node, if it is one from this region.
+    /// Runs a check for another node, if its `probe_region` is this node's region.
     pub(super) async fn examine(&self, document: &Value, deadline: Instant) -> Finding {
         let spec = match self.wanted(document) {
             Ok(spec) => spec,
             Err(why) => return Finding::Missed { reason: Miss::NoProber, detail: clean(&why) },
         };
-        // The pool tells a stall of this node from a slow target.
+        // The pool distinguishes a stall of this node from a slow target.
         let (probe, now) = (self.probes.build(&spec, Origin::Api), Instant::now());
         self.pool.run(probe, deadline.saturating_duration_since(now), now + WAY / 5).await
     }
 
-    /// Reads the declaration as one of the API, whoever has declared it there.
+    /// Decodes the declaration with the restrictions of the API, regardless of its original owner.
     fn wanted(&self, document: &Value) -> Result<ResourceSpec, String> {
         let defaults = Defaults::default();
         let decoder = SpecDecoder {
@@ -168,7 +170,7 @@ mod tests {
         };
         let plain = wanted("us-1", &http(&json!({}))).unwrap();
         assert_eq!(plain.check.kind(), "http");
-        // What is asked for is what is stored, all defaults filled in.
+        // The request contains the stored declaration, with all defaults filled in.
         assert_eq!(lent().wanted(&json!({ DECLARED: plain.to_json() })), Ok(plain));
         assert!(wanted("us-1", &http(&json!({"bearer_token_secret": "key"}))).is_ok());
         for (region, check, why) in [

@@ -1,4 +1,4 @@
-//! The memory limit of this process's control group, of either version of the interface.
+//! Reads the memory limit of this process's cgroup (v1 or v2).
 //!
 //! See `cgroups(7)` and the kernel's `admin-guide/cgroup-v2.rst`.
 
@@ -7,19 +7,19 @@ use std::{
     path::{Path, PathBuf},
 };
 
-/// Larger limits are none: version 1 says so by a number near 2⁶³.
+/// Larger limits mean unlimited: cgroup v1 reports a number near 2⁶³.
 const UNLIMITED: u64 = 1 << 60;
 const ROOT: &str = "/sys/fs/cgroup";
 
-/// The least limit of the group and those it is in, in bytes.
+/// Returns the lowest limit of the cgroup and its ancestors, in bytes.
 pub(super) fn of_control_group() -> Option<u64> {
     let membership = fs::read_to_string("/proc/self/cgroup").ok()?;
     let files = files(&membership, Path::new(ROOT));
     files.iter().filter_map(|file| parse(&fs::read_to_string(file).ok()?)).min()
 }
 
-/// Every file that can hold a limit. Within a container the path may be one that only the host
-/// knows; the root is then the container's own group.
+/// Lists every file that can hold a limit. In a container, the path may only exist on the host; the root is then the
+/// container's own cgroup.
 fn files(membership: &str, root: &Path) -> Vec<PathBuf> {
     let mut files = Vec::new();
     for line in membership.lines() {

@@ -1,11 +1,11 @@
-//! What a configuration has changed, for the log.
+//! Summarises configuration changes for the log.
 
 use api::{ConfigChanges, ResourceIds};
 
-/// So many ids of each kind of change are logged.
+/// The maximum number of ids logged for each kind of change.
 const LOGGED: usize = 20;
 
-/// The changes in words, such as `2 added (host:a, host:b), none changed, 1 removed (host:c)`.
+/// Formats the changes, such as `2 added (host:a, host:b), none changed, 1 removed (host:c)`.
 pub(super) fn told(changes: &ConfigChanges) -> String {
     let part = |ids: &ResourceIds, what: &str| match ids.count() {
         0 => format!("none {what}"),
