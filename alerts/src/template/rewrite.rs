@@ -1,7 +1,8 @@
-//! Changes the tree of a template before it is run.
+//! Rewrites a template's syntax tree before execution.
 //!
-//! The engine has no methods, prints numbers and missing labels otherwise than Go, and lets a text double in a loop. So
-//! each field becomes a call of [`GET`], what is printed passes [`PRINT`], and what is handed on passes [`BOUND`].
+//! The engine has no methods, prints numbers and missing labels differently from Go, and lets a string double in a
+//! loop. So each field access becomes a call to [`GET`], printed values pass through [`PRINT`], and intermediate values
+//! through [`BOUND`].
 
 use std::collections::BTreeSet;
 
@@ -17,7 +18,7 @@ const BUILT_IN: [&str; 19] = [
     "js", "urlquery", "eq", "ne", "lt", "le", "gt", "ge",
 ];
 
-/// A template, and the names of those that it calls.
+/// A template's syntax tree, and the names of the templates that it calls.
 #[derive(Debug, Clone)]
 pub(super) struct Tree {
     pub(super) body: ListNode,
@@ -86,9 +87,9 @@ impl Walk {
         }
     }
 
-    /// What is printed and not kept is bounded by the writer.
+    /// A value that is printed instead of stored is bounded by the writer.
     fn pipe(&mut self, pipe: &mut PipeNode, is_kept: bool) -> Done {
-        // Go wants these last.
+        // Go requires these escapers to be last in a pipeline.
         let escapes = |command: &CommandNode| matches!(command.args.first(), Some(Expr::Identifier(_, name)) if name == "html" || name == "urlquery");
         let last = (!pipe.commands.last().is_some_and(escapes)).then(|| call(pipe.pos, PRINT, []));
         for mut command in std::mem::take(&mut pipe.commands) {
@@ -106,7 +107,7 @@ impl Walk {
     fn command(&mut self, command: &mut CommandNode) -> Done {
         for (place, argument) in std::mem::take(&mut command.args).into_iter().enumerate() {
             match self.argument(argument)? {
-                // What follows a field is for its method.
+                // Arguments after a field belong to its method.
                 (get, true) if place == 0 => command.args = get,
                 (args, true) => command
                     .args
@@ -117,7 +118,7 @@ impl Walk {
         Ok(())
     }
 
-    /// What stands in its place, and whether that is a call of [`GET`].
+    /// Returns the replacement for an argument, and true if that is a call to [`GET`].
     fn argument(&mut self, mut argument: Expr) -> Result<(Vec<Expr>, bool), String> {
         let pos = argument.pos();
         match &mut argument {

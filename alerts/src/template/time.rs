@@ -1,4 +1,4 @@
-//! Times and durations. As data they are the texts that Go prints for them.
+//! Times and durations. In template data they are the strings that Go prints for them.
 
 use gotmpl::Value;
 use jiff::{
@@ -9,7 +9,7 @@ use jiff::{
 use model::WallTime;
 
 const ZERO: &str = "0001-01-01 00:00:00 +0000 UTC";
-/// The parts of Go's layouts, each before those that it begins with.
+/// Elements of Go's time layouts. Each is listed before any element that is its prefix.
 const LAYOUT: [(&str, &str); 21] = [
     ("January", "%B"),
     ("Monday", "%A"),
@@ -34,7 +34,7 @@ const LAYOUT: [(&str, &str); 21] = [
     ("3", "%-I"),
 ];
 
-/// A time as data; Go's zero time if there is none.
+/// Converts a time to template data. `None` becomes Go's zero time.
 #[must_use]
 pub fn moment(at: Option<WallTime>) -> Value {
     let at = at.and_then(|at| Timestamp::from_millisecond(at.0).ok());
@@ -45,7 +45,7 @@ fn write(local: &ZonedDateTime) -> Value {
     local.strftime("%F %T%.f %z %Z").to_string().into()
 }
 
-/// The time, and the name of its zone.
+/// Parses a time, and returns it with the name of its zone.
 fn read(text: &str) -> Option<(ZonedDateTime, &str)> {
     let (rest, name) = text.rsplit_once(' ')?;
     let (local, offset) = rest.rsplit_once(' ')?;
@@ -56,7 +56,7 @@ fn read(text: &str) -> Option<(ZonedDateTime, &str)> {
     Some((local.parse::<DateTime>().ok()?.to_zoned_datetime(TimeZone::fixed(offset)).ok()?, name))
 }
 
-/// As Go prints so many seconds.
+/// Formats a duration as Go does.
 pub(super) fn duration(seconds: f64) -> Value {
     let (sign, millis) =
         (if seconds < 0.0 { "-" } else { "" }, (seconds.abs() * 1e3).round() as u64);
@@ -70,12 +70,12 @@ pub(super) fn duration(seconds: f64) -> Value {
     })
 }
 
-/// The seconds of such a text.
+/// Parses a duration into seconds.
 pub(super) fn seconds(text: &str) -> Option<f64> {
     text.parse::<SignedDuration>().ok().map(|span| span.as_secs_f64())
 }
 
-/// A method of a time or a duration; none if there is no such.
+/// Calls a method of a time or a duration. Returns `None` if there is no such method.
 pub(super) fn method(text: &str, name: &str, arguments: &[Value]) -> Option<Value> {
     let texts: Vec<&str> = arguments.iter().filter_map(Value::as_str).collect();
     // Go counts durations in nanoseconds.
