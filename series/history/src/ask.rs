@@ -1,4 +1,4 @@
-//! Questions to the store: a few at a time, each with its share of the memory.
+//! Runs queries on the store, with limited concurrency and a memory budget for each.
 
 use std::{
     sync::{
@@ -14,26 +14,26 @@ use tokio::time::timeout;
 
 use crate::{History, Shared, Unavailable};
 
-/// The longest that a query may take, waiting included.
+/// Maximum duration of a query, including time in the queue.
 pub const QUERY_TIME: Duration = Duration::from_secs(120);
-/// How long a question waits for the leader to say what is committed. Dashboards must work without one.
+/// Timeout of the read barrier. Dashboards must keep working when there is no leader.
 const LEADER: Duration = Duration::from_millis(500);
-/// How long it waits for the store to have that.
+/// Time to wait for the store to ingest the committed samples.
 const FEEDING: Duration = Duration::from_secs(3);
 const LOOKBACK: i64 = 300_000;
 
-/// What a question works with.
+/// Context passed to a query.
 #[derive(Debug)]
 pub struct Asking<'a> {
-    /// The samples.
+    /// The time series store.
     pub store: &'a Store,
-    /// What it may take.
+    /// Resource limits of the query.
     pub bounds: Bounds,
-    /// Why samples that were acknowledged may be missing.
+    /// Reasons why acknowledged samples may be missing.
     pub warnings: Vec<String>,
 }
 
-/// Ends a query when its caller goes away.
+/// Cancels a query when its caller is dropped.
 struct Cancel(Arc<AtomicBool>);
 
 impl Drop for Cancel {
@@ -43,10 +43,11 @@ impl Drop for Cancel {
 }
 
 impl History {
-    /// Runs a question on a thread that may block. It sees all that was acknowledged before, or is told that it may not.
+    /// Runs a query on a blocking thread. The query sees all previously acknowledged samples, or else gets a warning.
     ///
     /// # Errors
-    /// The store is not open, or other questions kept it from its turn.
+    ///
+    /// Fails if the store is not open, or the query timed out in the queue.
     pub async fn ask<T: Send + 'static>(
         &self,
         patience: Duration,
@@ -83,14 +84,14 @@ impl Shared {
     async fn level(&self) -> Vec<String> {
         let is_led = matches!(timeout(LEADER, self.shards.meta_barrier()).await, Ok(Ok(())));
         let doubts = [
-            (is_led, "this node has no word of a leader: the newest samples may be missing"),
+            (is_led, "this node cannot reach a leader: the newest samples may be missing"),
             (
                 self.catch_up(FEEDING).await,
                 "this node is behind: the newest samples may be missing",
             ),
             (
                 self.lacks_since().is_none(),
-                "this node was away and is copying samples from another: some are missing",
+                "this node was offline and is copying samples from a peer: some are missing",
             ),
         ];
         doubts

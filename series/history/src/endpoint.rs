@@ -1,4 +1,4 @@
-//! Another server, and how this node makes itself known to it.
+//! HTTP endpoints of other servers, and the credentials for them.
 
 use std::{
     path::{Path, PathBuf},
@@ -10,7 +10,7 @@ use model::hidden::HIDDEN;
 use reqwest::{Certificate, Client, Method, RequestBuilder, Response, header::HeaderMap};
 use url::Url;
 
-/// Credentials and trust. Files with secrets are read for each request, so that they may be renewed.
+/// Credentials and TLS settings. Secret files are read for each request, so that they can be rotated.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Access {
     pub(crate) bearer_token_file: Option<PathBuf>,
@@ -21,27 +21,29 @@ pub(crate) struct Access {
     pub(crate) client: Arc<OnceLock<Client>>,
 }
 
-/// A server with its address.
+/// A server's URL and credentials.
 #[derive(Debug, Clone)]
 pub struct Endpoint {
-    /// Where it is.
+    /// Base URL.
     pub url: Url,
     pub(crate) access: Access,
 }
 
 impl Endpoint {
-    /// A request with its credentials.
+    /// Builds a request with the credentials.
     ///
     /// # Errors
-    /// Names the file that cannot be used.
+    ///
+    /// Fails if a file is unusable. The error names the file.
     pub async fn request(&self, method: Method, url: Url) -> Result<RequestBuilder, String> {
         self.access.request(method, url).await
     }
 
-    /// Passes on a question of Prometheus's API, whose path follows its own, with the parameters as a form.
+    /// Proxies a Prometheus API request. `path` is appended to the base URL, and `form` holds the parameters.
     ///
     /// # Errors
-    /// Why there is no answer.
+    ///
+    /// Fails if no response was received.
     pub async fn relay(
         &self,
         path: &str,
@@ -87,7 +89,7 @@ impl Access {
             return Ok(client);
         }
         let mut builder = Builder {
-            // Scrapes, queries and remote write each apply their own.
+            // Scrapes, queries and remote write each set their own timeout.
             timeout: None,
             user_agent: Some(concat!("Bellwether/", env!("CARGO_PKG_VERSION"))),
             max_redirects: 5,
@@ -104,7 +106,7 @@ impl Access {
     }
 }
 
-/// The status of an answer, and how its body begins.
+/// Describes an error response by its status and the start of its body.
 pub(crate) async fn refusal(mut answer: Response) -> String {
     let words = answer.chunk().await.ok().flatten().unwrap_or_default();
     let words = without_query(&String::from_utf8_lossy(&words), answer.url());
@@ -120,13 +122,13 @@ fn without_query(text: &str, url: &Url) -> String {
     })
 }
 
-/// The body of an answer that says 2xx, if it has at most so many bytes.
+/// Reads the body of a 2xx response, failing if it exceeds `most` bytes.
 pub(crate) async fn body(mut answer: Response, most: usize) -> Result<Vec<u8>, String> {
     if !answer.status().is_success() {
         return Err(refusal(answer).await);
     }
     let body = read_body(&mut answer, most).await.map_err(describe_chain)?;
-    body.ok_or_else(|| format!("the answer is longer than {} MiB", most >> 20))
+    body.ok_or_else(|| format!("the response is longer than {} MiB", most >> 20))
 }
 
 #[cfg(test)]

@@ -1,4 +1,4 @@
-//! Reads the journal into the store.
+//! Ingests the journal into the store.
 
 use std::{io, sync::Arc, sync::atomic::Ordering::Relaxed, time::Duration};
 
@@ -9,26 +9,26 @@ use tracing::error;
 
 use crate::{Shared, resources};
 
-/// How often the journal is read while nobody waits for it.
+/// Interval at which the journal is read when no caller is waiting for it.
 const LOOK: Duration = Duration::from_millis(250);
-/// The store is locked for about so many bytes of the journal at a time.
+/// Approximate number of journal bytes ingested per acquisition of the store's lock.
 const PAGE: usize = 256 << 10;
 
 pub(crate) async fn run(shared: Arc<Shared>) {
     loop {
         let is_behind = *shared.fed.borrow() != shared.shards.applied_indexes();
         if is_behind && let Ok(Err(error)) = shared.blocking(read).await {
-            error!(%error, "the journal of the history cannot be read; trying again");
+            error!(%error, "cannot read the history journal; retrying");
             sleep(20 * LOOK).await;
         }
         let _ = timeout(LOOK, shared.hurry.notified()).await;
     }
 }
 
-/// One page of each group.
+/// Ingests one page of each Raft group's journal.
 fn read(shared: &Shared) -> io::Result<()> {
     let mut fed = shared.fed.borrow().clone();
-    // The journal is the queue: it waits until the head is sealed.
+    // Backpressure: samples wait in the journal until the head is flushed.
     if shared.store().is_ok_and(|store| store.usage().head_bytes > 2 * shared.head_bytes()) {
         return Ok(());
     }
@@ -38,7 +38,8 @@ fn read(shared: &Shared) -> io::Result<()> {
         for (_, entry) in &page.entries {
             is_whole &= unpack(shared, entry, |batch| {
                 if let Ok(store) = shared.store() {
-                    // Senders are refused earlier. The series of resources pass no gate, and must not take the memory of health.
+                    // Clients are rejected before this limit. Resource series bypass admission, and must not use the
+                    // memory that health checks need.
                     shared
                         .counts
                         .left_out
@@ -61,7 +62,7 @@ fn read(shared: &Shared) -> io::Result<()> {
     Ok(())
 }
 
-/// Hands over the samples of an entry, and says whether all could be read.
+/// Passes the samples of an entry to `take`. Returns false if some could not be decoded.
 pub(crate) fn unpack(shared: &Shared, entry: &JournalEntry, mut take: impl FnMut(&Batch)) -> bool {
     if !entry.readings.is_empty() {
         take(&resources::samples(entry, shared.settings.late));
@@ -75,12 +76,12 @@ pub(crate) fn unpack(shared: &Shared, entry: &JournalEntry, mut take: impl FnMut
 }
 
 impl Shared {
-    /// Waits until the store has all that this node has applied, and says whether it has.
+    /// Waits until the store has ingested everything that this node has applied. Returns false on timeout.
     pub(crate) async fn catch_up(&self, patience: Duration) -> bool {
         self.reach(&self.shards.applied_indexes(), patience).await
     }
 
-    /// The same for these indexes.
+    /// Waits until the store has ingested the journal up to these indexes. Returns false on timeout.
     pub(crate) async fn reach(&self, wanted: &[u64], patience: Duration) -> bool {
         let mut fed = self.fed.subscribe();
         let has = |fed: &Vec<u64>| fed.iter().zip(wanted).all(|(fed, wanted)| fed >= wanted);

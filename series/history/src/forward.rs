@@ -1,8 +1,8 @@
-//! Remote write out. The leader of `meta` sends; the queue is the journal, which every node has, and how far the
-//! receiver is stands in the log.
+//! Outgoing remote write. The `meta` leader sends. The queue is the journal, which every node has, and each receiver's
+//! position is stored in the Raft log.
 //!
-//! Invariant: each sample is sent at least once, and those of a series in the order in which they came. After a
-//! failover one message may be sent again.
+//! Invariant: each sample is sent at least once, in arrival order within its series. After a failover, one message may
+//! be sent again.
 
 mod deliver;
 
@@ -21,9 +21,9 @@ use crate::{
 use deliver::Courier;
 
 const LOOK: Duration = Duration::from_millis(500);
-/// A message is sent once it has so many samples, or so many bytes.
+/// A message is sent once it reaches this many samples or bytes.
 const FULL: (usize, usize) = (5_000, 4 << 20);
-/// How long a node that may have what this one lacks is waited for.
+/// Time to wait for an unreachable node that may have entries missing from this one.
 const AWAY: Duration = Duration::from_secs(600);
 
 pub(crate) async fn run(shared: Arc<Shared>, number: usize) {
@@ -43,7 +43,7 @@ pub(crate) async fn run(shared: Arc<Shared>, number: usize) {
     }
 }
 
-/// What was read of the journal of one group and is not sent yet.
+/// Entries read from one group's journal that have not been sent yet.
 struct Lane {
     entries: VecDeque<(u64, JournalEntry)>,
     read: u64,
@@ -55,7 +55,7 @@ impl Lane {
     }
 }
 
-/// Sends for as long as this node leads.
+/// Sends while this node is the leader.
 async fn lead(shared: &Arc<Shared>, number: usize) -> Result<(), Unavailable> {
     let receiver = &shared.settings.remote_write[number];
     let failed = |error: &dyn std::error::Error| Unavailable(error.to_string());
@@ -105,7 +105,7 @@ async fn refill(shared: &Arc<Shared>, lanes: &mut [Lane]) -> Result<(), Unavaila
     Ok(())
 }
 
-/// A page of another node, because this one has a gap there. If none has it, the gap is passed over.
+/// Fetches a page from a peer to fill a gap in the local journal. If no peer has it, the gap is skipped.
 async fn borrow(shared: &Shared, group: usize, (after, mut upto): (u64, u64)) -> JournalPage {
     let (began, mut is_anybody_away) = (Instant::now(), true);
     while std::mem::take(&mut is_anybody_away) && began.elapsed() < AWAY {
@@ -122,12 +122,12 @@ async fn borrow(shared: &Shared, group: usize, (after, mut upto): (u64, u64)) ->
         group,
         after,
         upto,
-        "no node has these entries any more: remote write goes on without their samples"
+        "no node still has these journal entries: remote write continues without their samples"
     );
     JournalPage { upto, ..JournalPage::default() }
 }
 
-/// Takes entries of all groups in the order of their time, since receivers refuse what is much older than their newest.
+/// Merges the entries of all groups in time order, because receivers reject samples much older than their newest.
 fn pack(shared: &Shared, number: usize, lanes: &mut [Lane]) -> Vec<Message> {
     let (receiver, applied) =
         (&shared.settings.remote_write[number], shared.shards.applied_indexes());
@@ -140,7 +140,7 @@ fn pack(shared: &Shared, number: usize, lanes: &mut [Lane]) -> Vec<Message> {
     {
         let Some((_, entry)) = lane.entries.pop_front() else { break };
         feed::unpack(shared, &entry, |batch| add(receiver, batch, &mut messages));
-        // Its next page may be older than what the others have.
+        // This group's next page may be older than the other groups' entries.
         let must_refill = lane.entries.is_empty()
             && lane.read < applied[group]
             && entry.at.0 < shared.now() - 60_000;

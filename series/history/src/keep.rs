@@ -1,4 +1,4 @@
-//! Keeps the history within its memory and its disk.
+//! Retention: keeps the history within its memory and disk limits.
 
 use std::{
     io,
@@ -13,27 +13,28 @@ use tracing::warn;
 use crate::Shared;
 
 const LOOK: Duration = Duration::from_secs(1);
-/// After so long the head is sealed at the latest.
+/// Maximum time between flushes of the head.
 const SEAL: Duration = Duration::from_secs(300);
-/// The same after so many bytes of the journal, which a start reads again.
+/// The head is also flushed after this many journal bytes, which a restart has to replay.
 const JOURNAL: u64 = 256 << 20;
-/// The log of `meta` keeps between so many bytes of samples and twice as many, for a node that is away for a
-/// moment. A node with little memory keeps less.
+/// The `meta` log retains between one and two times this many bytes of samples, for nodes that are briefly offline. A
+/// node with little memory retains less.
 const LOG: u64 = 64 << 20;
-/// Between two looks for parts to merge, and two warnings about the same.
+/// Interval between compaction passes, and between repeated warnings.
 const REST: Duration = Duration::from_secs(30);
-/// How long it may take until the room is measured that a deletion has made.
+/// Time until the space freed by a deletion shows in the disk measurements.
 const SETTLING: Duration = Duration::from_secs(10);
-/// A shard whose log has not moved for so long is given an entry.
+/// A shard whose log has been idle for this long gets a tick entry.
 const QUIET: Duration = Duration::from_secs(45);
 
 impl Shared {
-    /// The head is sealed once it takes so much. Another fills meanwhile.
+    /// Returns the size at which the head is flushed. A new head fills up meanwhile.
     pub(crate) fn head_bytes(&self) -> usize {
         self.memory / 16
     }
 
-    /// What the history may yet write; negative if it is to give room back. It leaves the node five times its reserve.
+    /// Returns the bytes that the history may still write, or a negative number if it must free space. Leaves five
+    /// times the disk reserve free.
     pub(crate) fn room(&self) -> i64 {
         let held = self.store().map_or(0, Store::deleted_but_open);
         let signed = |bytes: u64| i64::try_from(bytes).unwrap_or(i64::MAX);
@@ -42,7 +43,7 @@ impl Shared {
         })
     }
 
-    /// Whether giving room back has not helped.
+    /// True if the disk is nearly full despite deleting old data.
     pub(crate) fn is_short_of_room(&self) -> bool {
         self.shards
             .disk_room()
@@ -63,25 +64,25 @@ impl Shared {
 
 struct Keeper {
     sealed_at: Instant,
-    /// When parts were last deleted for lack of room.
+    /// Last time at which blocks were deleted to free disk space.
     crowded_at: Option<Instant>,
-    /// How far the journal of each group is deleted.
+    /// Index up to which each group's journal has been deleted.
     trimmed: Vec<u64>,
-    /// How many samples had found no memory at the last look.
+    /// Count of samples dropped at the memory limit, as of the last pass.
     left_out: u64,
     warned_at: Option<Instant>,
 }
 
-/// Seals the head, and notes how much of the journal that was.
+/// Flushes the head, and records the journal position that it covered.
 pub(crate) fn seal_now(shared: &Shared, store: &Store) -> io::Result<()> {
-    // Before the head is taken, so that it has all of this.
+    // Read before the head is swapped out, so that the head contains everything up to this position.
     let fed = shared.fed.borrow().clone();
     store.seal()?;
     shared.counts.journal_bytes.store(0, Relaxed);
     shared.progress.change(|progress| progress.sealed = fed)
 }
 
-/// Seals the head, and shortens the journal and the log.
+/// Periodically flushes the head, and purges the journal and the Raft log.
 pub(crate) async fn seal(shared: Arc<Shared>) {
     let trimmed = vec![0; shared.fed.borrow().len()];
     let mut keeper = Keeper {
@@ -129,7 +130,7 @@ impl Keeper {
         }
         let left_out = shared.counts.left_out.load(Relaxed);
         if std::mem::replace(&mut self.left_out, left_out) < left_out {
-            self.warn("new series are not kept: raise history.memory, or lower history.retention");
+            self.warn("new series are being dropped: raise history.memory, or lower history.retention");
         }
         let head_bytes = store.map_or(0, |store| store.usage().head_bytes);
         let is_full = head_bytes >= shared.head_bytes()
@@ -141,11 +142,11 @@ impl Keeper {
         if let Some(store) = store.filter(|_| !shared.is_short_of_room()) {
             return seal_now(shared, store);
         }
-        // Peers have the samples, and the journal must not fill the disk.
+        // Discard the head: peers have the samples, and the journal must not fill the disk.
         let fed = shared.fed.borrow().clone();
         let given_up = store.map_or(0, Store::discard_unsealed);
         self.warn(&format!(
-            "{given_up} samples are given up on this node, because they cannot be written"
+            "{given_up} samples were discarded on this node because they cannot be written"
         ));
         shared
             .counts
@@ -162,13 +163,13 @@ impl Keeper {
         if crowded > 0 {
             self.crowded_at = Some(Instant::now());
             shared.counts.dropped_bytes.fetch_add(crowded, Relaxed);
-            self.warn("the oldest samples are deleted before their time: raise history.disk, or free space");
+            self.warn("the oldest samples were deleted before their retention ended: raise history.disk, or free disk space");
         }
         shared.counts.has_expired.fetch_or(store.usage().parts < parts, Relaxed);
         Ok(())
     }
 
-    /// Deletes what is sealed and sent on. If more waits than may, the oldest tenth goes.
+    /// Deletes journal entries that are flushed and forwarded. If the queue exceeds its limit, drops the oldest tenth.
     fn trim(&mut self, shared: &Shared) -> io::Result<()> {
         let sealed = shared.progress.get().sealed.clone();
         let mut upto = sealed.clone();
@@ -192,10 +193,10 @@ impl Keeper {
                 .collect();
             noted = shared.progress.change(|progress| progress.dropped.clone_from(&upto));
             shared.counts.dropped_bytes.fetch_add(queued / 10, Relaxed);
-            self.warn("samples that wait for remote write are deleted: mend the receiver, or raise history.queue");
+            self.warn("samples queued for remote write were deleted: fix the receiver, or raise history.queue");
         }
         let spans: Vec<_> = self.trimmed.iter().copied().zip(upto).collect();
-        // Each deletion is a record that reads must pass over, so they are few.
+        // Each deletion leaves a tombstone that reads must skip, so delete rarely.
         if spans.iter().zip(&sealed).all(|((_, upto), sealed)| upto >= sealed)
             || shared.shards.journal_bytes(&spans) > 1 << 20
         {
@@ -206,7 +207,7 @@ impl Keeper {
     }
 }
 
-/// Merges parts.
+/// Periodically compacts blocks.
 pub(crate) async fn tidy(shared: Arc<Shared>) {
     loop {
         sleep(REST).await;
@@ -220,12 +221,13 @@ pub(crate) async fn tidy(shared: Arc<Shared>) {
         if shared.store().is_ok()
             && let Err(why) = shared.with_store(tidy).await
         {
-            warn!(%why, "files of the history cannot be merged; trying again");
+            warn!(%why, "history compaction failed; retrying");
         }
     }
 }
 
-/// Apply notes quiet resources again as time passes, which it does only with entries.
+/// Appends entries to idle shards. The state machine resamples unchanged resources as time passes, but only when it
+/// applies an entry.
 pub(crate) async fn tick(shared: Arc<Shared>) {
     loop {
         let before = shared.shards.applied_indexes();

@@ -1,12 +1,12 @@
-//! The history of a node: what feeds its store, mends it, asks it, and sends its samples on.
+//! The history service of a node: ingestion, repair, queries and remote write.
 //!
-//! Samples come through the Raft logs: those of resources with their observations, all others as batches in `meta`.
-//! Apply writes them into a journal, and each node reads its journal into its own [`series::Store`].
+//! Samples arrive through the Raft logs: those of resources with their observations, all others as batches in `meta`.
+//! The state machine writes them to a journal, and each node ingests its journal into its own [`series::Store`].
 //!
 //! Invariants:
 //! - a sample is acknowledged once a majority has it in its log;
-//! - the journal keeps a sample until the store has sealed it and every receiver has taken it;
-//! - all work runs on threads of its own, below the priority of those that decide health.
+//! - the journal retains a sample until the store has flushed it and every receiver has accepted it;
+//! - all work runs on dedicated threads, at a lower priority than those that evaluate health.
 
 mod ask;
 mod endpoint;
@@ -41,38 +41,38 @@ pub use scrape::TargetState;
 pub use settings::{KEYS, Reading, Settings};
 use threads::Threads;
 
-/// Why the history cannot do something now. It may a moment later.
+/// Temporary failure of the history service; a retry may succeed.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{0}")]
 pub struct Unavailable(pub String);
 
-/// Why nothing of a write is known to be stored.
+/// Error of a write. None of its samples is known to be stored.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum WriteError {
-    /// Sending it again is of no use.
+    /// The request is invalid, so a retry would fail too.
     #[error(transparent)]
     Unreadable(#[from] wire::Fault),
-    /// Sending it again does no harm.
+    /// The request is safe to retry.
     #[error(transparent)]
     Unavailable(#[from] Unavailable),
 }
 
-/// The history of this node. A cheap clone.
+/// Handle to this node's history service. Cheap to clone.
 #[derive(Clone)]
 pub struct History(Arc<Shared>);
 
-/// What the parts of the history share.
+/// State shared by the service's tasks.
 struct Shared {
     shards: Shards,
     settings: Settings,
-    /// The most bytes of series, head and queries together.
+    /// Memory limit in bytes for series, the head and queries together.
     memory: usize,
     store: OnceLock<Result<Store, String>>,
     gate: Gate,
     threads: Threads,
-    /// Up to which index the store has the journal of each group.
+    /// Index up to which the store has ingested each group's journal.
     fed: watch::Sender<Vec<u64>>,
-    /// Somebody waits for `fed`.
+    /// Wakes the ingest task when a caller is waiting for `fed`.
     hurry: Notify,
     counts: metrics::Counts,
     progress: progress::ProgressFile,
@@ -81,11 +81,12 @@ struct Shared {
 }
 
 impl History {
-    /// Starts it. The store in `directory` is opened in the background, and questions wait for that.
-    /// `node_memory` is what the whole node may take.
+    /// Starts the service. The store in `directory` is opened in the background, and queries wait for that.
+    /// `node_memory` is the memory limit of the whole node.
     ///
     /// # Errors
-    /// The system has no thread for it.
+    ///
+    /// Fails if its threads cannot be spawned.
     pub fn start(
         shards: Shards,
         settings: Settings,
@@ -98,7 +99,7 @@ impl History {
         let was_member =
             shards.takes_samples() && shards.nodes().iter().any(|(node, _)| *node != me);
         let progress = progress::ProgressFile::read(&directory, &applied, was_member);
-        // If this fails, opening the store says why, or the next seal makes up for it.
+        // If this fails, opening the store reports the error, or the next flush writes the file.
         let _ = raft::make_private(&directory).and_then(|()| progress.change(|_| ()));
         let sealed = progress.get().sealed.clone();
         let shared = Arc::new(Shared {
@@ -119,7 +120,8 @@ impl History {
         Ok(Self(shared))
     }
 
-    /// Ends its work, before the groups close. What is not sealed is read from the journal at the next start.
+    /// Stops the service. Call it before the Raft groups close. Unflushed samples are replayed from the journal at the
+    /// next start.
     pub async fn stop(&self) {
         if let Ok(store) = self.0.store() {
             store.close();
@@ -127,16 +129,17 @@ impl History {
         self.0.threads.stop().await;
     }
 
-    /// What it was started with.
+    /// Returns the settings that the service was started with.
     #[must_use]
     pub fn settings(&self) -> &Settings {
         &self.0.settings
     }
 
-    /// Makes one file of each day, which is as small as the history gets.
+    /// Compacts each day into a single block, which minimizes disk usage.
     ///
     /// # Errors
-    /// What the device says.
+    ///
+    /// Fails on an I/O error, or if the store is not open.
     pub async fn compact(&self) -> Result<(), Unavailable> {
         self.0.catch_up(QUERY_TIME).await;
         self.0
@@ -154,7 +157,7 @@ impl Shared {
         let open = move |_: &Self| {
             let opened = raft::make_private(&directory).and_then(|()| Store::open(&directory));
 
-            opened.map_err(|error| format!("the history in {} cannot be opened: {error}; mend or delete it, and restart the node", directory.display()))
+            opened.map_err(|error| format!("the history in {} cannot be opened: {error}; repair or delete it, and restart the node", directory.display()))
         };
         let opened = self.blocking(open).await.unwrap_or_else(|why| Err(why.0));
         if let Err(why) = self.store.get_or_init(|| opened) {
@@ -183,7 +186,7 @@ impl Shared {
         }
     }
 
-    /// Does what blocks, on a thread for that.
+    /// Runs `work` on a blocking thread.
     async fn blocking<T: Send + 'static>(
         self: &Arc<Self>,
         work: impl FnOnce(&Self) -> T + Send + 'static,

@@ -1,6 +1,6 @@
-//! Copies parts from other nodes: after this one was sent a snapshot in place of entries, and if a file is damaged.
+//! Copies blocks from peers after this node received a snapshot instead of log entries, or when a file is corrupt.
 //!
-//! Invariant: samples count as missing until they were copied from a node that lacks none, or from all nodes.
+//! Invariant: samples count as missing until they have been copied from a node with complete data, or from all nodes.
 
 use std::{
     collections::HashSet,
@@ -34,7 +34,7 @@ impl Shared {
             .collect()
     }
 
-    /// The time of the oldest sample that may be missing.
+    /// Returns the time of the oldest sample that may be missing.
     pub(crate) fn lacks_since(&self) -> Option<i64> {
         let lost = self.progress.get().lost;
         let since = self
@@ -54,7 +54,7 @@ pub(crate) async fn run(shared: Arc<Shared>) {
         match mender.look().await {
             Ok(()) => told.clear(),
             Err(Unavailable(why)) if why != told => {
-                warn!(why, "the history of this node lacks samples that it cannot copy yet");
+                warn!(why, "this node's history is missing samples, and cannot copy them yet");
                 told = why;
             }
             Err(_) => {}
@@ -65,7 +65,7 @@ pub(crate) async fn run(shared: Arc<Shared>) {
 
 struct Mender {
     shared: Arc<Shared>,
-    /// What need not be copied again, after a try that has failed or for the gap of another group.
+    /// Blocks already copied, which are skipped on a retry or for another group's gap.
     copied: HashSet<(NodeId, String, u64)>,
 }
 
@@ -88,7 +88,7 @@ impl Mender {
                     })
                 })
                 .await?;
-            info!("the history has the samples that this node had missed");
+            info!("copied the samples that this node had missed");
         }
         for day in shared.with_store(|_, store| Ok(store.damaged())).await? {
             if shared.others().is_empty() {
@@ -106,7 +106,7 @@ impl Mender {
 
     async fn copy(&mut self, span: (i64, i64)) -> Result<(), Unavailable> {
         let (mut indexes, mut failure) = (self.shared.shards.applied_indexes(), None);
-        // A gap is noted before its snapshot counts as applied.
+        // A gap is recorded before its snapshot counts as applied.
         for (group, gap) in self.shared.gaps() {
             indexes[group] = gap.holes.iter().map(|hole| hole.1).fold(indexes[group], u64::max);
         }
@@ -124,7 +124,7 @@ impl Mender {
             let Err(why) = copied else { return Ok(()) };
             failure = Some(Unavailable(format!("node {node}: {why}")));
         }
-        // While one that may have all is away, copies of the others would only be made again and again.
+        // While a node that may have everything is unreachable, copying from the others would only be repeated.
         failure.map_or(Ok(()), Err)?;
         for (node, offer) in partial {
             self.take(node, &offer).await?;
@@ -136,10 +136,10 @@ impl Mender {
         for (part, (name, size)) in offer.parts.iter().enumerate() {
             if self.shared.room() < size.cast_signed() {
                 if part == 0 {
-                    return Err(Unavailable("the disk has no room for a copy".to_owned()));
+                    return Err(Unavailable("there is not enough disk space for a copy".to_owned()));
                 }
                 warn!(
-                    "older samples are not copied from node {node}, because the disk has no room for them"
+                    "older samples are not copied from node {node}, because there is not enough disk space"
                 );
                 break;
             }
@@ -148,7 +148,7 @@ impl Mender {
             }
             let draft = self.shared.store()?.draft();
             let taken = self.take_part((node, part, *size), &draft).await;
-            // It has another name by now, unless it has failed.
+            // The file has been renamed by now, unless the copy failed.
             let _ = fs::remove_file(&draft);
             taken?;
             self.copied.insert((node, name.clone(), *size));
@@ -172,14 +172,14 @@ impl Mender {
         let draft = draft.to_owned();
         let adopted = shared.with_store(move |_, store| store.adopt(&draft)).await;
         if adopted.is_err() {
-            // It then mends its own.
+            // Have the peer verify its block, so that it repairs its own copy.
             let _ = shared.ask_peer::<bool>(node, &Request::Doubt { to, part }).await;
         }
         adopted
     }
 }
 
-/// Syncs every few mebibytes, so that the Raft logs never wait behind a whole file.
+/// Syncs every few MiB, so that the Raft logs never wait behind a whole file.
 fn append(draft: &Path, piece: &[u8], size: u64) -> io::Result<()> {
     let mut file = File::options().create(true).append(true).mode(0o600).open(draft)?;
     file.write_all(piece)?;

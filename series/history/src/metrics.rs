@@ -1,4 +1,4 @@
-//! What the history counts.
+//! Metrics of the history service.
 
 use std::{
     fmt,
@@ -23,11 +23,11 @@ pub(crate) struct Counts {
     pub(crate) failed_sends: AtomicU64,
     pub(crate) dropped_bytes: AtomicU64,
     pub(crate) queue_bytes: AtomicU64,
-    /// What was read of the journal since the last seal.
+    /// Journal bytes ingested since the last flush.
     pub(crate) journal_bytes: AtomicU64,
-    /// The same of `meta`, since its log was shortened.
+    /// Journal bytes of `meta` ingested since its log was last purged.
     pub(crate) log_bytes: AtomicU64,
-    /// Whether parts were deleted since series were last forgotten.
+    /// True if blocks were deleted since empty series were last removed.
     pub(crate) has_expired: AtomicBool,
 }
 
@@ -44,27 +44,27 @@ impl Collector for History {
         let is_whole =
             store.is_ok_and(|store| store.damaged().is_empty()) && self.0.lacks_since().is_none();
         for (name, help, count) in [
-            ("samples_taken", "Samples that came in at this node and were stored", &counts.taken),
-            ("samples_refused", "Samples that this node has refused", &counts.refused),
+            ("samples_taken", "Samples received by this node and stored", &counts.taken),
+            ("samples_refused", "Samples rejected by this node", &counts.refused),
             (
                 "samples_left_out",
-                "Samples of new series that history.memory had no room for",
+                "Samples of new series dropped because history.memory was exhausted",
                 &counts.left_out,
             ),
-            ("samples_sent", "Samples that receivers of remote write have taken", &counts.sent),
+            ("samples_sent", "Samples accepted by remote write receivers", &counts.sent),
             (
                 "samples_unwanted",
-                "Samples that receivers of remote write have refused for good",
+                "Samples permanently rejected by remote write receivers",
                 &counts.unwanted,
             ),
             (
                 "failed_sends",
-                "Requests of remote write that had to be repeated",
+                "Remote write requests that failed and were retried",
                 &counts.failed_sends,
             ),
             (
                 "dropped_bytes",
-                "History and queue that were deleted for lack of room",
+                "Bytes of stored or queued samples deleted to free disk space",
                 &counts.dropped_bytes,
             ),
         ] {
@@ -78,21 +78,21 @@ impl Collector for History {
             )?)?;
         }
         for (name, help, value) in [
-            ("series", "Series that have any sample", usage.series as u64),
-            ("disk_bytes", "The files of the history", usage.disk_bytes),
+            ("series", "Series with at least one sample", usage.series as u64),
+            ("disk_bytes", "Size of the history's files", usage.disk_bytes),
             (
                 "memory_bytes",
-                "Series and unsealed samples in memory",
+                "Memory used by series and unflushed samples",
                 (usage.series_bytes + usage.head_bytes) as u64,
             ),
             (
                 "queue_bytes",
-                "About what is kept on disk for remote write alone",
+                "Estimated size of the remote write queue on disk",
                 counts.queue_bytes.load(Relaxed),
             ),
             (
                 "whole",
-                "Whether the history is open, and no sample is known to be missing or damaged",
+                "1 if the history is open and no sample is known to be missing or damaged",
                 is_whole.into(),
             ),
         ] {

@@ -1,4 +1,4 @@
-//! What the histories of two nodes ask each other: copies of parts, and stretches of the journal.
+//! Peer protocol of the history service: copying blocks and reading ranges of the journal.
 
 use std::{collections::HashMap, sync::Arc, time::Duration};
 
@@ -13,42 +13,42 @@ use crate::{History, Shared, Unavailable};
 
 /// Prefix of every request, by which version 0.2.0 recognises the call.
 const MARK: &[u8] = b"\0history";
-/// The bytes of one answer, which heartbeats on the same connection wait for.
+/// Maximum size of one response. Heartbeats on the same connection wait behind it.
 pub(crate) const PIECE: usize = 256 << 10;
-/// Sealing the head may take this long.
+/// Long, because the peer may have to flush its head.
 const PATIENCE: Duration = Duration::from_secs(60);
-/// Parts are held for a node for so long after it last asked.
+/// Blocks stay pinned for a node for this long after its last request.
 const LEASE: Duration = Duration::from_secs(120);
 
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) enum Request {
-    /// The parts with samples from one time to another, once it has these indexes: an [`Offer`].
+    /// Lists the blocks with samples in `span`, once the peer has ingested `indexes`. Returns an [`Offer`].
     Offer { to: NodeId, span: (i64, i64), indexes: Vec<u64> },
-    /// Bytes of a part of the last offer.
+    /// Reads bytes from a block of the last listing.
     Piece { to: NodeId, part: usize, offset: u64 },
-    /// The copy of that part was damaged: nothing.
+    /// Reports that the copy of a block was corrupt, so that the peer verifies its own.
     Doubt { to: NodeId, part: usize },
-    /// The journal of a group after an index: a [`Stretch`].
+    /// Reads a group's journal after an index. Returns a [`Stretch`].
     Journal { group: usize, after: u64 },
 }
 
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct Offer {
-    /// Whether that node lacks nothing itself.
+    /// True if the peer is not missing any samples itself.
     pub(crate) is_whole: bool,
-    /// Names and sizes, the newest first.
+    /// Names and sizes of the blocks, newest first.
     pub(crate) parts: Vec<(String, u64)>,
 }
 
-/// What a node has of a journal after an index.
+/// Result of reading a journal after an index.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) enum Stretch {
     Page(JournalPage),
-    /// Nothing that can be relied on, up to this index.
+    /// No reliable entries up to this index.
     Hole(u64),
 }
 
-/// The parts that nodes are copying. A merge may delete their files meanwhile.
+/// Pins the blocks that peers are copying, because compaction may delete their files meanwhile.
 #[derive(Debug, Default)]
 pub(crate) struct Leases(Mutex<HashMap<NodeId, Lease>>);
 
@@ -69,16 +69,16 @@ impl Leases {
             lease.used = Instant::now();
             lease.parts.get(number).cloned()
         });
-        part.ok_or_else(|| Unavailable("the offer is over".to_owned()))
+        part.ok_or_else(|| Unavailable("the lease on the listed blocks has expired".to_owned()))
     }
 }
 
 fn encode(message: &impl Serialize) -> Vec<u8> {
-    postcard::to_stdvec(message).expect("messages are plain data")
+    postcard::to_stdvec(message).expect("messages are always serializable")
 }
 
 impl History {
-    /// Serves the requests of other nodes' histories from now on.
+    /// Registers the handler for requests from other nodes.
     pub fn register_calls(&self) {
         self.0.shards.register_call(HISTORY, self.clone(), |history, body, _| async move {
             history.answer_peer(&body).await.map_err(|error| error.0)
@@ -109,7 +109,7 @@ impl History {
 }
 
 impl Shared {
-    /// The other members of the cluster.
+    /// Returns the other members of the cluster.
     pub(crate) fn others(&self) -> Vec<NodeId> {
         let members = self
             .shards
@@ -127,7 +127,7 @@ impl Shared {
         let body = [MARK, &encode(request)].concat();
         let answer = self.shards.call_node(node, HISTORY, body, (PATIENCE, PATIENCE)).await;
         postcard::from_bytes(&answer.map_err(Unavailable)?)
-            .map_err(|_| Unavailable("its answer cannot be read".to_owned()))
+            .map_err(|_| Unavailable("cannot decode the peer's response".to_owned()))
     }
 
     pub(crate) async fn journal(
@@ -137,7 +137,7 @@ impl Shared {
     ) -> Result<Stretch, Unavailable> {
         let read = move |shared: &Self| {
             let mut page = shared.shards.journal(group, after, PIECE)?;
-            // After the page: a snapshot may come at any moment.
+            // Read after the page, because a snapshot may arrive at any time.
             let holes = shared.shards.gap(group)?.unwrap_or_default().holes;
             let dropped = (0, shared.progress.get().dropped[group]);
             match holes.into_iter().chain([dropped]).filter(|hole| hole.1 > after).min() {
@@ -158,7 +158,7 @@ impl Shared {
         indexes: &[u64],
     ) -> Result<Offer, Unavailable> {
         if !self.others().contains(&to) || !self.reach(indexes, PATIENCE / 6).await {
-            return Err(Unavailable("it is behind itself".to_owned()));
+            return Err(Unavailable("the peer has not caught up either".to_owned()));
         }
         self.with_store(move |shared, store| {
             let is_damaged =

@@ -1,4 +1,4 @@
-//! What the history remembers of itself from one start to the next, in a file beside its parts.
+//! Progress that the history persists across restarts, in a file next to its blocks.
 
 use std::{fs, io, path::PathBuf};
 
@@ -9,11 +9,11 @@ const NAME: &str = "PROGRESS";
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Progress {
-    /// Up to which index of each group the journal is in parts.
+    /// Index up to which each group's journal has been flushed to blocks.
     pub(crate) sealed: Vec<u64>,
-    /// Up to which index of each group it was deleted before the receivers had it.
+    /// Index up to which each group's journal was deleted before the receivers had it.
     pub(crate) dropped: Vec<u64>,
-    /// Since when samples may be missing that this node has had.
+    /// Time from which this node may have lost samples.
     pub(crate) lost: Option<i64>,
 }
 
@@ -24,7 +24,7 @@ pub(crate) struct ProgressFile {
 }
 
 impl ProgressFile {
-    /// Reads it. Without one, a node that `may_have_had` samples takes all of them for lost.
+    /// Reads the file. If it is missing or corrupt, a node that `may_have_had` samples treats all of them as lost.
     pub(crate) fn read(directory: &std::path::Path, applied: &[u64], may_have_had: bool) -> Self {
         let path = directory.join(NAME);
         let stored = fs::read(&path).ok().and_then(|bytes| {
@@ -36,7 +36,7 @@ impl ProgressFile {
         let mut now =
             stored.unwrap_or(Progress { lost: may_have_had.then_some(0), ..Progress::default() });
         for indexes in [&mut now.sealed, &mut now.dropped] {
-            // A log that has lost its end uses those indexes again.
+            // A log that has lost its tail reuses those indexes.
             *indexes = (0..)
                 .zip(applied)
                 .map(|(group, applied)| {
@@ -51,7 +51,7 @@ impl ProgressFile {
         self.now.lock()
     }
 
-    /// The change holds for this process even if it cannot be written.
+    /// Updates and writes the progress. The change takes effect in memory even if the write fails.
     pub(crate) fn change(&self, change: impl FnOnce(&mut Progress)) -> io::Result<()> {
         let _one = self.writing.lock();
         change(&mut self.get());
@@ -63,7 +63,7 @@ impl ProgressFile {
         .map(drop)
     }
 
-    /// Notes that samples from this time on must be copied from a peer.
+    /// Records that samples from this time on must be copied from a peer.
     pub(crate) fn lose(&self, since: i64) -> io::Result<()> {
         self.change(|progress| {
             progress.lost = Some(progress.lost.map_or(since, |known| known.min(since)));

@@ -6,18 +6,19 @@ use model::Millis;
 use raft::{JournalEntry, Reading, Shot};
 use series::{Batch, Labels, NAME, STALE};
 
-/// What the name of each such series begins with.
+/// Name prefix of these series.
 pub const PREFIX: &str = "bellwether_resource_";
-/// The label for what follows the colon in a metric such as `cost_per_day:USD`.
+/// The label for the suffix after the colon in a metric such as `cost_per_day:USD`.
 pub const ITEM: &str = "item";
 
 const STATUS: &str = "health_status";
 const OURS: [&str; 7] =
     ["resource_id", "resource_type", "name", "namespace", "cluster_id", STATUS, ITEM];
 
-/// Metrics that were measured more than `late` before their entry decide health, and are not kept.
+/// Converts a journal entry to samples. Metrics measured more than `late` before the entry affect health, but are not
+/// stored.
 pub(crate) fn samples(entry: &JournalEntry, late: Millis) -> Batch {
-    // What is said last of a series at one time counts.
+    // The last value of a series at a given time wins.
     let mut points = BTreeMap::new();
     for Reading { before, now, measured } in &entry.readings {
         let current = now.as_ref().map(series).unwrap_or_default();
@@ -44,7 +45,7 @@ fn plain(name: &str) -> String {
     name.replace(|found: char| !found.is_ascii_alphanumeric(), "_")
 }
 
-/// What a label of a resource is called in series and alerts.
+/// Returns the name that a resource's label has in series and alerts.
 #[must_use]
 pub fn label_name(key: &str) -> String {
     let name = plain(key);
@@ -53,7 +54,7 @@ pub fn label_name(key: &str) -> String {
     if is_free { name } else { format!("label_{name}") }
 }
 
-/// The health first, then the metrics.
+/// Returns the health series first, then the metrics.
 fn series(shot: &Shot) -> Vec<(Labels, f64)> {
     let own = shot.labels.iter().map(|(key, value)| (label_name(key), &**value));
     let own: Vec<(String, &str)> = own.collect();

@@ -1,6 +1,8 @@
-//! Scraping. Every node finds the targets of each job; the leader of the shard that a target hashes to scrapes it.
+//! Scraping. Every node discovers the targets of each job, and the leader of the shard that a target hashes to scrapes
+//! it.
 //!
-//! Invariant: a sample has the time of its slot, which depends on the target alone. Two leaders never write twice as many.
+//! Invariant: a sample has its scheduled scrape time, which depends only on the target. So two leaders never double the
+//! samples.
 
 mod discovery;
 mod page;
@@ -33,9 +35,9 @@ pub(crate) struct Job {
     pub(crate) name: String,
     pub(crate) interval: Millis,
     pub(crate) timeout: Millis,
-    /// What each target has unless it says otherwise: `job`, `__scheme__`, `__metrics_path__`, `__param_…`.
+    /// Default labels of each target: `job`, `__scheme__`, `__metrics_path__`, `__param_…`.
     pub(crate) defaults: Labels,
-    /// All values of each parameter; a label can only name the first.
+    /// All values of each URL parameter. A label can only set the first.
     pub(crate) params: BTreeMap<String, Vec<String>>,
     pub(crate) honor_labels: bool,
     pub(crate) honor_timestamps: bool,
@@ -49,23 +51,23 @@ pub(crate) struct Job {
 /// A target, and its last scrape by this node.
 #[derive(Debug, Clone, Default)]
 pub struct TargetState {
-    /// Its job.
+    /// Name of the job.
     pub job: String,
-    /// What its series are labelled with.
+    /// Labels added to its series.
     pub labels: Labels,
-    /// What is fetched, without its secrets.
+    /// Scrape URL, with secrets redacted.
     pub url: String,
-    /// When; none if another node scrapes it.
+    /// Time of the last scrape; `None` if another node scrapes it.
     pub at: Option<i64>,
-    /// How long it took.
+    /// Duration of the last scrape.
     pub seconds: f64,
-    /// What went wrong.
+    /// Error of the last scrape.
     pub error: Option<String>,
 }
 
 pub(crate) struct States {
     all: Mutex<BTreeMap<(usize, Target), TargetState>>,
-    /// Pages that are read at once.
+    /// Limits the number of response bodies read concurrently.
     pages: Semaphore,
 }
 
@@ -76,7 +78,7 @@ impl Default for States {
 }
 
 impl History {
-    /// All targets that this node has found.
+    /// Returns all targets that this node has discovered.
     #[must_use]
     pub fn targets(&self) -> Vec<TargetState> {
         self.0.targets.all.lock().values().cloned().collect()
@@ -87,12 +89,12 @@ impl History {
 pub(crate) async fn next_slot(shared: &Shared, interval: Millis, phase: u64) -> i64 {
     let now = shared.now();
     let wait = interval.0 - (now.cast_unsigned().wrapping_sub(phase % interval.0)) % interval.0;
-    // The millisecond more keeps a slot from coming twice.
+    // The extra millisecond prevents returning the same time twice.
     sleep(Duration::from_millis(wait + 1)).await;
     now + wait.cast_signed()
 }
 
-/// Keeps a task for each target of a job. If a discovery fails, its targets stay.
+/// Runs one task per target of a job. If a discovery fails, its previous targets are retained.
 pub(crate) async fn run(shared: Arc<Shared>, number: usize) {
     let job = &shared.settings.scrape_configs[number];
     let mut found: Vec<(Vec<Labels>, Option<String>)> =
@@ -102,7 +104,7 @@ pub(crate) async fn run(shared: Arc<Shared>, number: usize) {
         for (discovery, (targets, told)) in job.discoveries.iter().zip(&mut found) {
             let failure = discovery.refresh(&shared.settings, targets).await.err();
             if let Some(why) = failure.as_ref().filter(|_| failure != *told) {
-                warn!(job = job.name, why, "targets cannot be found; those that are known stay");
+                warn!(job = job.name, why, "service discovery failed; keeping the previous targets");
             }
             *told = failure;
         }
@@ -152,13 +154,13 @@ async fn follow(shared: Arc<Shared>, key: (usize, Target), gone: CancellationTok
                 job = job.name,
                 url = state.url,
                 why,
-                "a scrape has failed, or some of its samples were refused"
+                "a scrape has failed, or some of its samples were rejected"
             );
         }
     }
     shared.targets.all.lock().remove(&key);
     let (mut ends, now) = (Batch::default(), shared.now());
     known.iter().for_each(|labels| ends.push_float(labels, now, STALE));
-    // Without these its series end after five minutes.
+    // Without these staleness markers, the series would end only after the five-minute lookback.
     let _ = shared.write_own(ends, job.interval.as_duration()).await;
 }

@@ -1,4 +1,4 @@
-//! The section `history` of the configuration. What Prometheus has a key for has that key here.
+//! The `history` configuration section. It uses Prometheus's key names where they exist.
 
 mod access;
 mod scrape;
@@ -24,7 +24,7 @@ const MAX_ENTRIES: usize = 1_000;
 const MINUTE: Millis = Millis::from_secs(60);
 const DAY: Millis = Millis::from_secs(86_400);
 const LONGEST: Millis = DAY.times(100 * 366);
-/// How far ahead the clock of a sender may be.
+/// Maximum clock skew of a sender, in milliseconds into the future.
 const EARLY: i64 = 600_000;
 
 /// The keys of the section.
@@ -124,12 +124,12 @@ const LABELS: Takes = Takes::Own(&Form {
     schema: || json!({"title": "map of strings", "type": "object"}),
 });
 
-/// What the history goes by.
+/// Configuration of the history service.
 #[derive(Debug, Clone)]
 pub struct Settings {
-    /// For how long samples are kept.
+    /// Retention period of samples.
     pub retention: Millis,
-    /// Who answers queries in place of this node.
+    /// External server that serves queries instead of this node.
     pub read_url: Option<Endpoint>,
     pub(crate) disk: u64,
     pub(crate) memory: Option<u64>,
@@ -146,17 +146,17 @@ pub struct Settings {
 /// An entry of `remote_write`.
 #[derive(Debug, Clone)]
 pub(crate) struct Receiver {
-    /// Its place in the queue goes by this.
+    /// Identifies its position in the queue.
     pub(crate) name: String,
     pub(crate) endpoint: Endpoint,
     pub(crate) relabel: Relabel,
 }
 
-/// What reading the section needs of whoever reads the file.
+/// Helpers that the configuration loader provides for decoding this section.
 pub struct Reading<'a> {
-    /// The path that is meant by what is written at a place of the document.
+    /// Resolves a path, given its location in the document and its text.
     pub place: &'a dyn Fn(&str, &str) -> PathBuf,
-    /// Reads a file of targets.
+    /// Parses a targets file.
     pub parse_yaml: fn(&[u8]) -> Result<Value, String>,
 }
 

@@ -1,4 +1,4 @@
-//! The threads of the history. If processors are short, the system prefers those that decide health.
+//! Thread pool of the history service. Under CPU contention, the OS prefers the threads that evaluate health.
 
 use std::{io, sync::Arc, thread, time::Duration};
 
@@ -12,11 +12,11 @@ use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
 use crate::Unavailable;
 
-/// By so much their priority is lower, which gives each a third of the share of another thread.
+/// Nice increment, which gives each thread a third of the CPU share of a normal one.
 const NICENESS: i32 = 5;
-/// Writes that are read or stored at once. Others wait.
+/// Maximum number of writes being read or stored concurrently. Others wait.
 const WRITES: usize = 32;
-/// How long a stop waits for work that blocks.
+/// Time that shutdown waits for blocking work.
 const LAST_WORK: Duration = Duration::from_secs(2);
 
 pub(crate) struct Threads {
@@ -24,7 +24,7 @@ pub(crate) struct Threads {
     handle: Handle,
     stop: CancellationToken,
     tasks: TaskTracker,
-    /// How many queries run at once, and how many writes are decoded.
+    /// Maximum number of concurrent queries, and of writes being decoded.
     pub(crate) width: usize,
     pub(crate) queries: Arc<Semaphore>,
     pub(crate) decoders: Semaphore,
@@ -39,10 +39,10 @@ impl Threads {
             .thread_name("history")
             .worker_threads(width / 2)
             .max_blocking_threads(2 * width + 12)
-            // They are there when the system has no more to give.
+            // Keep idle threads, so that they are available when the OS cannot spawn more.
             .thread_keep_alive(Duration::from_secs(86_400))
             .thread_stack_size(promql::STACK)
-            // On Linux this concerns the calling thread alone.
+            // On Linux this affects only the calling thread.
             .on_thread_start(|| {
                 if cfg!(target_os = "linux") {
                     let _ = rustix::process::nice(NICENESS);
@@ -73,7 +73,7 @@ impl Threads {
         self.tasks.spawn_blocking_on(work, &self.handle).await.map_err(|error| {
             Unavailable(
                 if error.is_panic() {
-                    "the fault is on this side; the log has more"
+                    "internal error; see the node's log"
                 } else {
                     "the node is stopping"
                 }
@@ -85,7 +85,7 @@ impl Threads {
     pub(crate) async fn stop(&self) {
         self.stop.cancel();
         self.tasks.close();
-        // What is left writes files that count only once they are whole.
+        // Abandoning the remaining work is safe: its files take effect only once they are complete.
         let _ = timeout(LAST_WORK, self.tasks.wait()).await;
         self.shut_down();
     }

@@ -1,4 +1,4 @@
-//! The door for samples: decoded, admitted, and proposed.
+//! Write path: samples are decoded, admitted and proposed to Raft.
 
 use std::{
     sync::{Arc, atomic::Ordering::Relaxed},
@@ -13,26 +13,28 @@ use wire::{Decoded, Fault};
 
 use crate::{History, Shared, Unavailable, WriteError};
 
-/// How long a write waits for its turn, and for a store that is behind.
+/// Time that a write waits for a permit, and for a store that is behind.
 const PATIENCE: Duration = Duration::from_secs(5);
-/// Portions of one write that are proposed at once.
+/// Maximum number of batches of one write that are proposed concurrently.
 const AT_ONCE: usize = 4;
 
 impl History {
-    /// Leave to read a body and to write it, which bounds the memory of all writes.
+    /// Acquires a permit to read and store a request body, which bounds the total memory of writes.
     ///
     /// # Errors
-    /// Others keep the node busy.
+    ///
+    /// Fails if too many writes are in progress.
     pub async fn turn_to_write(&self) -> Result<OwnedSemaphorePermit, Unavailable> {
         let turn = timeout(PATIENCE, Arc::clone(&self.0.threads.writes).acquire_owned()).await;
         turn.ok()
             .and_then(Result::ok)
-            .ok_or_else(|| Unavailable("too many writes are under way; try again".to_owned()))
+            .ok_or_else(|| Unavailable("too many writes are in progress; try again".to_owned()))
     }
 
-    /// Stores what is valid of a message, and says what was not. It returns once a majority has it.
+    /// Stores the valid samples of a message, and reports the rejected ones. Returns once a majority has them.
     ///
     /// # Errors
+    ///
     /// See [`WriteError`].
     pub async fn write(
         &self,
@@ -41,9 +43,10 @@ impl History {
         self.0.write(decode).await
     }
 
-    /// Stores what rules have recorded, and tries again for so long if nobody leads.
+    /// Stores the output of rules, retrying for up to `patience`, for example while there is no leader.
     ///
     /// # Errors
+    ///
     /// See [`WriteError`].
     pub async fn record(&self, batch: Batch, patience: Duration) -> Result<Admission, WriteError> {
         self.0.write_own(batch, patience).await
@@ -78,7 +81,7 @@ impl Shared {
         Ok(admission)
     }
 
-    /// Writes what this node has made itself, and tries again for so long if nobody leads.
+    /// Writes samples produced by this node, retrying for up to `patience`.
     pub(crate) async fn write_own(
         self: &Arc<Self>,
         batch: Batch,
@@ -99,15 +102,15 @@ impl Shared {
     async fn has_room(&self) -> Result<(), Unavailable> {
         if self.is_short_of_room() {
             return Err(Unavailable(
-                "the disk is nearly full, and its rest is kept for health: free space".to_owned(),
+                "the disk is nearly full, and the remaining space is reserved for health checks: free disk space".to_owned(),
             ));
         }
-        // The gate judges by the store, and a store that is behind slows senders down.
+        // Admission reads the store, so a store that is behind applies backpressure to senders.
         if self.reach(&[self.shards.applied_indexes()[0].max(1)], PATIENCE).await {
             return Ok(());
         }
         self.store()?;
-        Err(Unavailable("samples come faster than this node stores them; try again".to_owned()))
+        Err(Unavailable("samples are arriving faster than this node can store them; try again".to_owned()))
     }
 }
 
@@ -118,7 +121,7 @@ fn not_stored(error: &ProposeError) -> Unavailable {
             "the cluster is overloaded; send the samples again".to_owned()
         }
         ProposeError::NotLeader { .. } | ProposeError::Unknown(_) | ProposeError::Stopping(_) => {
-            "no majority of the nodes has confirmed the samples; sending them again does no harm"
+            "the samples were not confirmed by a quorum of nodes; it is safe to send them again"
                 .to_owned()
         }
     })

@@ -1,4 +1,4 @@
-//! Gets one message to a receiver, however long that takes.
+//! Delivers one remote write message, retrying indefinitely.
 
 use std::{sync::atomic::Ordering::Relaxed, time::Duration};
 
@@ -16,23 +16,23 @@ use crate::{Shared, Unavailable, endpoint, settings::Receiver};
 
 const TIMEOUT: Duration = Duration::from_secs(30);
 const BACKOFF: Backoff = Backoff::new(Duration::from_millis(30), Duration::from_secs(5));
-/// After so many refusals in a row, a part of a message is taken to have nothing that the receiver wants.
+/// After this many consecutive rejections, a rejected part of a message is dropped instead of split further.
 const SPLITS: usize = 256;
 const QUIET: Duration = Duration::from_secs(60);
 
 pub(super) struct Courier<'a> {
     shared: &'a Shared,
     receiver: &'a Receiver,
-    /// Whether the receiver may have a part of the message already, which it then refuses as out of order.
+    /// True if the receiver may already have part of the message, which it then rejects as out of order.
     pub(super) is_repeating: bool,
     warned_at: Option<Instant>,
 }
 
 enum Verdict {
     Taken,
-    /// Something in it is of no use to the receiver.
+    /// The receiver rejects something in the message.
     Refused(String),
-    /// The receiver, the way to it or the credentials are at fault.
+    /// Retryable failure of the receiver, the network or the credentials.
     Later(String, Option<Duration>),
 }
 
@@ -41,10 +41,12 @@ impl<'a> Courier<'a> {
         Self { shared, receiver, is_repeating: true, warned_at: None }
     }
 
-    /// Prometheus drops a whole message for one sample, so a refused one is sent again in halves.
+    /// Sends a message. A rejected one is resent in halves, because Prometheus drops a whole message for one bad
+    /// sample.
     ///
     /// # Errors
-    /// This node no longer leads.
+    ///
+    /// Fails if this node is no longer the leader.
     pub(super) async fn deliver(&mut self, message: &Message) -> Result<(), Unavailable> {
         let (mut waiting, mut splits) = (vec![(0, message.entries())], 0);
         while let Some((from, to)) = waiting.pop() {
@@ -60,7 +62,7 @@ impl<'a> Courier<'a> {
                 Some(why) => {
                     self.shared.counts.unwanted.fetch_add((to - from) as u64, Relaxed);
                     self.warn(
-                        "the receiver of remote write refuses samples, which are not sent again",
+                        "the remote write receiver rejected samples; dropping them",
                         &why,
                     );
                 }
@@ -69,20 +71,20 @@ impl<'a> Courier<'a> {
         Ok(())
     }
 
-    /// Why it is refused; none if it was taken.
+    /// Retries until the body is accepted or rejected. Returns the reason for a rejection.
     async fn insist(&mut self, body: Vec<u8>) -> Result<Option<String>, Unavailable> {
         let mut backoff = BACKOFF;
         while self.shared.shards.leads_meta() {
             match self.send(body.clone()).await {
                 Verdict::Taken if backoff.is_at_max() => {
-                    info!(receiver = self.receiver.name, "remote write goes on");
+                    info!(receiver = self.receiver.name, "remote write has resumed");
                 }
                 Verdict::Taken => {}
                 Verdict::Refused(why) => return Ok(Some(why)),
                 Verdict::Later(why, asked) => {
                     self.is_repeating = true;
                     self.shared.counts.failed_sends.fetch_add(1, Relaxed);
-                    self.warn("remote write has failed; the samples wait", &why);
+                    self.warn("remote write has failed; the samples stay queued", &why);
                     let pause = backoff.next_delay();
                     sleep(asked.unwrap_or(pause).clamp(pause, QUIET)).await;
                     continue;
@@ -90,7 +92,7 @@ impl<'a> Courier<'a> {
             }
             return Ok(None);
         }
-        Err(Unavailable("another node sends from now on".to_owned()))
+        Err(Unavailable("this node is no longer the leader; another node takes over sending".to_owned()))
     }
 
     async fn send(&self, body: Vec<u8>) -> Verdict {

@@ -1,4 +1,4 @@
-//! Where targets come from: a list, files, DNS, or the pods of a Kubernetes cluster.
+//! Service discovery: static lists, files, DNS and Kubernetes pods.
 
 mod dns;
 mod pods;
@@ -12,29 +12,29 @@ use super::target::ADDRESS;
 use crate::{Endpoint, Settings};
 
 const FILE: &str = "__meta_filepath";
-/// The most bytes of a file of targets.
+/// Maximum size of a targets file.
 const LONGEST: u64 = 16 << 20;
 
 #[derive(Debug, Clone)]
 pub(crate) enum Discovery {
     Static(Vec<Labels>),
-    /// A pattern of paths.
+    /// A glob pattern.
     Files(String),
     /// A name with SRV records.
     Services(String),
-    /// A name, the port of its addresses, and whether those of IPv6 are meant.
+    /// A name, the port for its addresses, and true for IPv6 instead of IPv4.
     Addresses(String, u16, bool),
     Pods {
         server: Box<Endpoint>,
-        /// All if there is none.
+        /// Empty means all namespaces.
         namespaces: Vec<String>,
-        /// Whether the `prometheus.io/…` annotations say which, and where.
+        /// True if the `prometheus.io/…` annotations select the pods and their scrape URLs.
         annotated: bool,
     },
 }
 
 impl Discovery {
-    /// Brings `targets` up to date as far as it can, and says what went wrong.
+    /// Refreshes `targets` as far as possible, and returns any error.
     pub(super) async fn refresh(
         &self,
         settings: &Settings,
@@ -63,7 +63,7 @@ impl Discovery {
         Ok(())
     }
 
-    /// The targets of `{targets: […], labels: {…}}`.
+    /// Parses a target group: `{targets: […], labels: {…}}`.
     pub(crate) fn group(group: &Value) -> Result<Vec<Labels>, String> {
         let keys = group.as_object().ok_or("expected `targets` and `labels`")?;
         if let Some(other) = keys.keys().find(|key| *key != "targets" && *key != "labels") {
@@ -79,7 +79,7 @@ impl Discovery {
     }
 }
 
-/// A file that cannot be read keeps the targets that are `known` of it.
+/// Reads target files. A file that cannot be read retains its targets from `known`.
 fn files(
     pattern: &str,
     parse: fn(&[u8]) -> Result<Value, String>,
@@ -93,7 +93,7 @@ fn files(
             std::fs::read(path).map_err(|error| error.to_string())
         };
         let groups = parse(&bytes?)?;
-        // An empty file is one that is being written; `[]` says that there is no target.
+        // An empty file is probably being written. `[]` means that there are no targets.
         let groups =
             groups.as_array().ok_or("expected a list of groups with `targets` and `labels`")?;
         let all = groups.iter().map(Discovery::group).collect::<Result<Vec<_>, _>>()?.concat();

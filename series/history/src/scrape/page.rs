@@ -1,4 +1,4 @@
-//! One scrape: the page, its samples, and those about the scrape itself.
+//! One scrape: fetching the response, parsing its samples, and adding those about the scrape itself.
 
 use std::{collections::HashSet, sync::Arc, time::Instant};
 
@@ -20,7 +20,7 @@ const MOST_BYTES: usize = 32 << 20;
 const FORMATS: &str =
     "application/openmetrics-text;version=1.0.0,text/plain;version=0.0.4;q=0.5,*/*;q=0.1";
 
-/// The series about a scrape, which even one that fails has.
+/// Series about the scrape itself, which are written even if it fails.
 const OWN: [&str; 5] = [
     "up",
     "scrape_duration_seconds",
@@ -35,17 +35,17 @@ struct Page {
     is_open_metrics: bool,
 }
 
-/// What a page has come to.
+/// Result of parsing a scrape response.
 #[derive(Default)]
 struct Harvest {
     samples: Decoded,
-    /// The series that end if they are missing next time.
+    /// Series that get a staleness marker if they are missing from the next scrape.
     series: HashSet<Labels>,
     scraped: usize,
     kept: usize,
 }
 
-/// Says how long it took, and what went wrong. `known` are the series of the scrape before.
+/// Scrapes a target, and returns the duration and any error. `known` holds the series of the previous scrape.
 pub(super) async fn scrape(
     shared: &Arc<Shared>,
     key: &(usize, Target),
@@ -55,7 +55,7 @@ pub(super) async fn scrape(
     let (job, began) = (&shared.settings.scrape_configs[key.0], Instant::now());
     let fetched = fetch(shared, job, &key.1).await;
     let seconds = began.elapsed().as_secs_f64();
-    // Metadata change seldom: they go with the first page, and then every ten minutes.
+    // Metadata rarely changes: it is stored with the first scrape, and then every ten minutes.
     let (owned, describes) =
         (key.clone(), known.len() <= OWN.len() || time % 600_000 < job.interval.0.cast_signed());
     let (harvest, _turn) = match fetched {
@@ -90,7 +90,7 @@ async fn fetch<'a>(
     let url = target
         .url
         .parse()
-        .map_err(|error| format!("the address of the target is no URL: {error}"))?;
+        .map_err(|error| format!("the address of the target is not a valid URL: {error}"))?;
     let timeout = job.timeout.as_duration();
     let request = job
         .access
@@ -100,7 +100,7 @@ async fn fetch<'a>(
         .header(ACCEPT_ENCODING, "gzip");
     let request =
         request.header("X-Prometheus-Scrape-Timeout-Seconds", timeout.as_secs_f64().to_string());
-    let late = |_| format!("no answer within {}", job.timeout);
+    let late = |_| format!("no response within {}", job.timeout);
     let answer = tokio::time::timeout(timeout, request.send())
         .await
         .map_err(late)?
@@ -114,7 +114,7 @@ async fn fetch<'a>(
     };
     let (is_packed, is_open_metrics) =
         (says(CONTENT_ENCODING, "gzip"), says(CONTENT_TYPE, "openmetrics"));
-    // Waiting for a turn is this node's own fault, and does not count against the target.
+    // Waiting for a permit is this node's delay, so it does not count against the target's timeout.
     let turn = shared.targets.pages.acquire().await.map_err(|error| error.to_string())?;
     let body =
         tokio::time::timeout(timeout, endpoint::body(answer, MOST_BYTES)).await.map_err(late)??;
@@ -133,7 +133,7 @@ fn harvest(
         .transpose()
         .map_err(|fault| fault.to_string())?;
     let text = str::from_utf8(unpacked.as_deref().unwrap_or(&page.body))
-        .map_err(|_| "the page is not UTF-8")?;
+        .map_err(|_| "the response is not UTF-8")?;
     let (mut harvest, mut family) = (Harvest::default(), (Labels::default(), Metadata::default()));
     for line in exposition::lines(text, page.is_open_metrics) {
         match line.map_err(|fault| fault.to_string())? {
@@ -159,7 +159,8 @@ fn harvest(
     Ok(harvest)
 }
 
-/// Those of the sample with those of the target. If both have one, that of the sample gives way, unless it is honoured.
+/// Merges the labels of a sample and its target. On a conflict the sample's label gets the prefix `exported_`, unless
+/// `honor_labels` is set.
 fn labels(job: &Job, target: &Target, sample: &Sample<'_>, kind: &str) -> Labels {
     let own = sample.labels.iter().filter(|(_, value)| job.honor_labels || !value.is_empty()).map(
         |(name, value)| {
@@ -178,7 +179,7 @@ fn labels(job: &Job, target: &Target, sample: &Sample<'_>, kind: &str) -> Labels
                     name = format!("exported_{name}").into();
                 }
             }
-            // Prometheus 3 stores `le="1"` as `le="1.0"`, whichever format brought it.
+            // Prometheus 3 stores `le="1"` as `le="1.0"`, regardless of the exposition format.
             (name, whole.map_or_else(|| value.clone(), |bound| format!("{bound:.1}").into()))
         },
     );
@@ -190,7 +191,7 @@ impl Harvest {
     fn push(&mut self, labels: &Labels, time: i64, datum: &Datum) -> Result<(), String> {
         self.samples
             .push(labels.lend(), time, datum)
-            .map_err(|_| "the page has too many samples".to_owned())
+            .map_err(|_| "the response has too many samples".to_owned())
     }
 
     fn add(
@@ -210,7 +211,7 @@ impl Harvest {
         self.kept += 1;
         if self.kept > job.sample_limit {
             return Err(format!(
-                "the page has more than the {} samples of sample_limit",
+                "the response has more than the {} samples of sample_limit",
                 job.sample_limit
             ));
         }

@@ -48,7 +48,7 @@ pub(crate) struct Step {
     pub(crate) modulus: u64,
 }
 
-/// Steps in their order.
+/// Relabeling steps, applied in order.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Relabel(pub(crate) Vec<Step>);
 
@@ -57,7 +57,7 @@ impl Relabel {
         self.0.is_empty()
     }
 
-    /// None if they are dropped.
+    /// Returns the relabeled labels, or `None` if they are dropped.
     pub(crate) fn labels(&self, labels: LabelsRef<'_>) -> Option<Labels> {
         let mut all =
             labels.iter().map(|(name, value)| (name.to_owned(), value.to_owned())).collect();
@@ -67,14 +67,14 @@ impl Relabel {
 }
 
 impl Step {
-    /// The template with what the pattern has found in a text; none if it does not match.
+    /// Expands `template` with the capture groups matched in `text`. Returns `None` if the pattern does not match.
     fn filled(&self, template: &str, text: &str) -> Option<String> {
         let mut filled = String::new();
         self.pattern.captures(text)?.expand(template, &mut filled);
         Some(filled)
     }
 
-    /// Says whether they are kept.
+    /// Applies the step. Returns false if the labels are dropped.
     fn apply(&self, all: &mut BTreeMap<String, String>) -> bool {
         let get = |name: &String| all.get(name).map_or("", String::as_str);
         let text = self.sources.iter().map(get).collect::<Vec<_>>().join(&self.separator);

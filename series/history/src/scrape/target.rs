@@ -1,4 +1,4 @@
-//! From what a discovery has found to what is fetched.
+//! Builds a scrape target from discovered labels.
 
 use std::collections::BTreeMap;
 
@@ -12,12 +12,12 @@ pub(super) const ADDRESS: &str = "__address__";
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(super) struct Target {
     pub(super) labels: Labels,
-    /// It may be no URL, which each scrape then says.
+    /// May be an invalid URL, which each scrape then reports.
     pub(super) url: String,
 }
 
 impl Target {
-    /// None if relabelling drops it.
+    /// Returns `None` if relabeling drops the target.
     pub(super) fn of(job: &Job, found: &Labels) -> Option<Self> {
         let all = job.relabel.labels(Labels::of(job.defaults.iter().chain(found.iter())).lend())?;
         let address = Some(all.get(ADDRESS)).filter(|address| !address.is_empty())?;

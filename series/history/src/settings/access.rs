@@ -1,4 +1,4 @@
-//! Reads addresses and credentials.
+//! Decodes URLs and credentials.
 
 use std::path::PathBuf;
 
@@ -65,7 +65,7 @@ pub(super) fn url(value: &Value) -> Result<Url, String> {
         .filter(|url| matches!(url.scheme(), "http" | "https"));
     let url = url.ok_or("expected a URL that begins with http:// or https://")?;
     if url.password().is_some() {
-        Err("a password belongs into a file: see `basic_auth`".to_owned())
+        Err("the URL must not contain a password; put it in a file and use `basic_auth`".to_owned())
     } else {
         Ok(url)
     }

@@ -1,4 +1,4 @@
-//! Reads `scrape_configs` and relabelling.
+//! Decodes `scrape_configs` and relabeling steps.
 
 use std::{collections::BTreeMap, path::Path};
 
@@ -19,7 +19,7 @@ use crate::{
     },
 };
 
-/// Where a pod finds its credentials.
+/// Directory of a pod's service account credentials.
 const ACCOUNT: &str = "/var/run/secrets/kubernetes.io/serviceaccount";
 
 pub(super) const JOB: &[Key] = &[

@@ -1,4 +1,4 @@
-//! Targets by DNS.
+//! DNS service discovery.
 
 use std::{io, sync::LazyLock, time::Duration};
 

@@ -57,7 +57,7 @@ async fn list(server: &Endpoint, path: &str, next: &str) -> Result<Value, String
     if page["kind"] == "PodList" {
         Ok(page)
     } else {
-        Err("the answer is no list of pods".to_owned())
+        Err("the response is not a list of pods".to_owned())
     }
 }
 
@@ -65,11 +65,11 @@ fn text(value: &Value) -> &str {
     value.as_str().unwrap_or_default()
 }
 
-/// One for each port of each container, or one for the port of its annotation.
+/// Returns one target per container port, or one for the annotated port.
 fn targets(pod: &Value, annotated: bool) -> Vec<Labels> {
     let (about, ip) = (&pod["metadata"], text(&pod["status"]["podIP"]));
     let note = |key: &str| text(&about["annotations"][format!("prometheus.io/{key}")]);
-    // Whoever may annotate a pod must not choose another address than the pod's.
+    // Permission to annotate a pod must not allow scraping an address other than the pod's.
     let is_sound = ["", "http", "https"].contains(&note("scheme"))
         && (note("port").is_empty() || note("port").parse::<u16>().is_ok());
     if ip.is_empty() || annotated && (note("scrape") != "true" || !is_sound) {
