@@ -1,4 +1,4 @@
-//! Aggregations. Those that fold take each series as it comes; those that rank need all.
+//! Aggregation operators. Folding ones stream their input series; ranking ones need all of them in memory.
 
 mod fold;
 mod rank;
@@ -18,7 +18,7 @@ use crate::{
     row::{Row, Value},
 };
 
-/// The labels that `by` or `on` keep, or that `without` or `ignoring` leave.
+/// Returns the grouping key: the labels selected by `by` or `on`, or not excluded by `without` or `ignoring`.
 pub(crate) fn key(labels: &Labels, modifier: &LabelModifier) -> Labels {
     match modifier {
         LabelModifier::Include(names) => {
@@ -30,7 +30,7 @@ pub(crate) fn key(labels: &Labels, modifier: &LabelModifier) -> Labels {
     }
 }
 
-/// Something for each set of labels, in the order in which these came.
+/// A map from label sets to values, in insertion order.
 pub(crate) struct Groups<T> {
     places: HashMap<Labels, usize>,
     pub(crate) all: Vec<(Labels, T)>,

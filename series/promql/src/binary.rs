@@ -19,11 +19,11 @@ use crate::{
     row::{Row, Value},
 };
 
-/// What an operator makes of two values.
+/// Result of applying an operator to two values.
 enum Outcome {
     Value(Value),
     Holds(bool),
-    /// It is not defined for them.
+    /// The operator is not defined for these operands.
     Nothing,
 }
 
@@ -48,7 +48,7 @@ fn between_floats(operator: TokenId, left: f64, right: f64) -> Outcome {
 }
 
 impl Outcome {
-    /// `kept` is what a comparison lets through.
+    /// `kept` is the value that a true comparison passes through.
     fn value(self, binary: &BinaryExpr, kept: Value) -> Option<Value> {
         match self {
             Self::Value(value) => Some(value),

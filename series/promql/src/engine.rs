@@ -1,4 +1,4 @@
-//! Walks the tree of a query.
+//! Evaluates the syntax tree of a query.
 
 use std::{
     cell::Cell,
@@ -19,28 +19,28 @@ use crate::{
     row::{self, Row, Value},
 };
 
-/// No time of a query is further from 1970, so that sums of times and spans cannot overflow: 30,000 years.
+/// Maximum distance of a timestamp from 1970 (30,000 years), so that sums of times and durations cannot overflow.
 pub(crate) const FURTHEST: i64 = 1_000_000_000_000_000;
 
-/// What a query may take.
+/// Resource limits of a query.
 #[derive(Debug, Clone)]
 pub struct Bounds {
-    /// The most bytes that it holds.
+    /// Memory limit in bytes.
     pub bytes: usize,
-    /// When it gives up.
+    /// Time at which evaluation is aborted.
     pub deadline: Instant,
-    /// Set if nobody waits for it any more.
+    /// Set when the caller no longer waits for the result.
     pub cancelled: Arc<AtomicBool>,
-    /// How old a sample may be and still be the current one, in milliseconds.
+    /// Lookback delta: the maximum age of a sample for an instant selector, in milliseconds.
     pub lookback: i64,
 }
 
-/// One series of an answer.
+/// One series of a result.
 #[derive(Debug, Clone)]
 pub struct Series {
-    /// Which.
+    /// Labels of the series.
     pub labels: Labels,
-    /// One sample or more.
+    /// At least one sample.
     pub samples: Samples,
 }
 
@@ -53,24 +53,25 @@ pub enum Answer {
     Text(String),
     /// Series with one sample each.
     Vector(Vec<Series>),
-    /// Series with many, ordered by their labels.
+    /// Series with multiple samples, ordered by their labels.
     Matrix(Vec<Series>),
 }
 
-/// An answer, and what is to be said about it.
+/// The value of a query, with its annotations.
 #[derive(Debug, Clone)]
 pub struct Outcome {
     /// The value.
     pub answer: Answer,
-    /// What is probably not meant.
+    /// Warning annotations: the result is probably not what was intended.
     pub warnings: Vec<String>,
-    /// What may be.
+    /// Info annotations: the result may not be what was intended.
     pub infos: Vec<String>,
 }
 
-/// Evaluates a query at one time, or at many.
+/// Evaluates an instant or range query.
 ///
 /// # Errors
+///
 /// See [`Error`].
 pub fn evaluate(store: &Store, query: &Query, steps: Steps, bounds: &Bounds) -> Result<Outcome> {
     if [steps.start, steps.end, steps.step]
@@ -86,13 +87,13 @@ pub fn evaluate(store: &Store, query: &Query, steps: Steps, bounds: &Bounds) -> 
     Ok(Outcome { answer, warnings, infos })
 }
 
-/// Takes the rows of an expression, one after another.
+/// Consumes the rows of an expression one at a time.
 pub(crate) type Sink<'a> = &'a mut dyn FnMut(Row) -> Result;
 
 pub(crate) struct Engine<'a> {
     pub(crate) store: &'a Store,
     pub(crate) bounds: &'a Bounds,
-    /// The steps of the query itself; a subquery has others.
+    /// The steps of the top-level query. A subquery has its own.
     pub(crate) whole: Steps,
     held: Cell<usize>,
     pub(crate) notes: Notes,
@@ -126,7 +127,7 @@ impl Engine<'_> {
         let series = row::join_equal(rows)?.into_iter().map(|row| {
             let mut samples = Samples::default();
             row.samples(self.whole, &mut samples);
-            // The times, and the text that is made of it.
+            // Accounts for the timestamps and the serialized response.
             self.hold(32 * samples.len())?;
             Ok(Series { labels: row.labels, samples })
         });
@@ -153,7 +154,7 @@ impl Engine<'_> {
         }
     }
 
-    /// Counts bytes that are held from now on.
+    /// Charges bytes to the query's memory budget.
     pub(crate) fn hold(&self, bytes: usize) -> Result {
         self.held.set(self.held.get().saturating_add(bytes));
         if self.held.get() > self.bounds.bytes { Err(Error::TooLarge) } else { Ok(()) }
@@ -163,7 +164,7 @@ impl Engine<'_> {
         self.held.set(self.held.get() - bytes);
     }
 
-    /// Counts the rows and scalars over so many steps that are on their way at one time.
+    /// Charges for the temporary rows and scalars that are in flight at once over these steps.
     pub(crate) fn hold_steps(&self, steps: Steps) -> Result {
         self.hold(steps.count().saturating_mul(64))
     }
@@ -178,7 +179,7 @@ impl Engine<'_> {
         if is_over { Err(Error::Timeout) } else { Ok(()) }
     }
 
-    /// Sets a value that was computed, unless the row has become too large.
+    /// Sets a computed value. Fails if the row exceeds the memory budget.
     pub(crate) fn put(&self, row: &mut Row, step: usize, value: Option<Value>) -> Result {
         if let Some(Value::Histogram(made)) = &value {
             row.computed += made.size();
@@ -191,7 +192,7 @@ impl Engine<'_> {
         Ok(())
     }
 
-    /// All rows that have any value.
+    /// Collects all rows that have at least one value.
     pub(crate) fn collect(&self, expr: &Expr, steps: Steps) -> Result<Vec<Row>> {
         let mut rows = Vec::new();
         self.vector(expr, steps, &mut |row| {
@@ -219,7 +220,7 @@ impl Engine<'_> {
         }
     }
 
-    /// Changes each value by itself, which makes it another metric.
+    /// Maps each value independently, and drops the metric name.
     pub(crate) fn map(
         &self,
         expr: &Expr,
@@ -237,7 +238,7 @@ impl Engine<'_> {
         })
     }
 
-    /// One value for each step.
+    /// Evaluates a scalar expression to one value per step.
     pub(crate) fn scalar(&self, expr: &Expr, steps: Steps) -> Result<Vec<f64>> {
         self.in_time()?;
         self.hold(8 * steps.count())?;
@@ -253,7 +254,7 @@ impl Engine<'_> {
     }
 }
 
-/// The value of what the parser has found to be a string.
+/// Returns the value of an expression that the parser has typed as a string.
 pub(crate) fn text(expr: &Expr) -> &str {
     if let Expr::StringLiteral(text) = without_parentheses(expr) { &text.val } else { "" }
 }

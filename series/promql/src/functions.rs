@@ -1,4 +1,4 @@
-//! Finds a function by its name. Those of one value at a time are here.
+//! Dispatches function calls by name, and implements the per-sample functions.
 
 mod calendar;
 mod counters;
@@ -58,7 +58,7 @@ fn of_histogram(name: &str) -> Option<fn(&Histogram) -> f64> {
     })
 }
 
-/// NaN if either is, unlike the methods of `f64`.
+/// Returns NaN if either value is NaN, unlike the methods of `f64`.
 fn extreme(pick: fn(f64, f64) -> f64, one: f64, other: f64) -> f64 {
     if one.is_nan() || other.is_nan() { f64::NAN } else { pick(one, other) }
 }
@@ -70,7 +70,7 @@ fn with_parameters(name: &str, value: f64, parameters: &[Vec<f64>], step: usize)
         "clamp" => Some(extreme(f64::max, parameter(0), extreme(f64::min, parameter(1), value))),
         "clamp_min" => Some(extreme(f64::max, parameter(0), value)),
         "clamp_max" => Some(extreme(f64::min, parameter(0), value)),
-        // By the inverse, which for 0.1 is exact.
+        // Multiply by the inverse, which is exact for 0.1.
         _ => Some((value * (1.0 / parameter(0)) + 0.5).floor() / (1.0 / parameter(0))),
     }
 }
@@ -134,7 +134,7 @@ impl Engine<'_> {
         })
     }
 
-    /// The arguments that are scalars.
+    /// Evaluates the scalar arguments.
     fn parameters(&self, call: &Call, steps: Steps) -> Result<Vec<Vec<f64>>> {
         let scalars =
             call.args.args.iter().filter(|argument| argument.value_type() == ValueType::Scalar);
@@ -147,7 +147,7 @@ impl Engine<'_> {
             Expr::MatrixSelector(matrix) => matchers(&matrix.vs)?,
             _ => Vec::new(),
         };
-        // A label is known if its last matcher is its only `=`.
+        // A label is copied to the result if its last matcher is its only `=` matcher.
         let known = all.iter().enumerate().filter(|(place, one)| {
             let same = |other: &series::Matcher| other.name == one.name;
             let is_first =

@@ -51,7 +51,7 @@ pub(crate) fn are_equal(one: &Histogram, other: &Histogram) -> bool {
     one.sum.to_bits() == other.sum.to_bits() && plain(one) == plain(other)
 }
 
-/// Moves the buckets below a threshold into the zero bucket, which grows beyond it if a bucket reaches across.
+/// Moves the buckets below a threshold into the zero bucket. The threshold grows if a bucket straddles it.
 fn widen_zero(histogram: &mut Histogram, mut threshold: f64) {
     if threshold <= histogram.zero_threshold {
         return;
@@ -71,7 +71,7 @@ fn widen_zero(histogram: &mut Histogram, mut threshold: f64) {
     histogram.zero_threshold = threshold;
 }
 
-/// Both with the same buckets, the finest that both can give; none if only one has custom bounds.
+/// Converts both to their finest common bucket layout. Returns `None` if only one has custom bounds.
 fn aligned(one: &Histogram, other: &Histogram) -> Option<[Histogram; 2]> {
     let mut both = [one.clone(), other.clone()];
     if one.is_custom() != other.is_custom() {
@@ -98,7 +98,7 @@ fn aligned(one: &Histogram, other: &Histogram) -> Option<[Histogram; 2]> {
     Some(both)
 }
 
-/// One bucket for each index.
+/// Merges buckets with the same index.
 fn summed(mut buckets: Buckets) -> Buckets {
     buckets.sort_by_key(|(index, _)| *index);
     let runs = buckets.chunk_by(|one, next| one.0 == next.0);
@@ -122,7 +122,7 @@ fn sum_of_aligned([mut sum, other]: [Histogram; 2], sign: f64) -> Histogram {
     compact(sum)
 }
 
-/// The sum, or the difference if `sign` is −1; none if only one has custom bounds.
+/// Returns the sum, or the difference if `sign` is −1. Returns `None` if only one has custom bounds.
 pub(crate) fn combined(
     one: &Histogram,
     other: &Histogram,
@@ -146,7 +146,7 @@ pub(crate) fn check_hints(hints: [Reset; 2], during: &str, notes: &Notes) {
     }
 }
 
-/// Whether a counter was reset between two samples: it says so, a count has fallen, or its buckets became finer.
+/// True if a counter was reset between two samples: the hint says so, a count decreased, or the buckets became finer.
 pub(crate) fn was_reset(before: &Histogram, now: &Histogram) -> bool {
     if now.reset == Reset::Yes
         || now.count < before.count
@@ -163,12 +163,12 @@ pub(crate) fn was_reset(before: &Histogram, now: &Histogram) -> bool {
     })
 }
 
-/// The sum of many.
+/// Running sum of histograms.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Total {
     sum: Option<Histogram>,
     count: f64,
-    /// Whether one said that it was reset, and whether one said that it was not.
+    /// The `Yes` and `No` reset hints seen so far.
     hints: [Reset; 2],
 }
 
@@ -189,7 +189,7 @@ impl Total {
         };
     }
 
-    /// The sum, or the mean; none if their buckets do not go together.
+    /// Returns the sum or the mean, or `None` if the bucket layouts are incompatible.
     pub(crate) fn finish(self, is_mean: bool, of: &Labels, notes: &Notes) -> Option<Histogram> {
         check_hints(self.hints, "aggregation", notes);
         if self.sum.is_none() {
@@ -199,7 +199,7 @@ impl Total {
     }
 }
 
-/// As the value of a label.
+/// Formats a histogram as a label value.
 pub(crate) fn text(histogram: &Histogram) -> String {
     let listed = buckets(histogram).into_iter().map(|bucket| {
         let (opens, closes) =

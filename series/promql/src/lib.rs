@@ -1,9 +1,10 @@
-//! PromQL of Prometheus 3, over the samples of a [`series::Store`]. No async and no clock but for the deadline.
+//! PromQL engine compatible with Prometheus 3, over a [`series::Store`]. It is synchronous, and uses the clock only for
+//! the deadline.
 //!
-//! An expression is evaluated for all steps at once, one series after another. A series passes through selector,
-//! functions and aggregation before the next is read, so that `sum(rate(…))` holds one of them and the sums.
+//! An expression is evaluated for all steps at once, one series at a time. Each series passes through the selector,
+//! functions and aggregation before the next is read, so `sum(rate(…))` holds only one series and the sums.
 //!
-//! Invariant: whatever a query holds counts against its [`Bounds`].
+//! Invariant: all memory that a query holds counts against its [`Bounds`].
 
 mod aggregate;
 mod binary;
@@ -22,25 +23,25 @@ pub use number::text;
 pub use parse::{Query, selector};
 pub use row::Steps;
 
-/// The stack of a thread that parses: the parser's own functions recurse as deep as the text nests.
+/// Stack size for threads that parse queries. The parser recurses as deeply as the query nests.
 pub const STACK: usize = 64 << 20;
 
-/// Why a query has no answer.
+/// Error of a query.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Error {
-    /// It is no query.
+    /// The query is invalid.
     #[error("{0}")]
     Invalid(String),
-    /// It cannot be answered over these samples.
+    /// The query cannot be evaluated on these samples.
     #[error("{0}")]
     Execution(String),
-    /// It would hold more than it may.
+    /// The query would exceed its memory limit.
     #[error(
         "query processing would load too many samples into memory: select fewer series, a shorter range or a wider step, \
         or raise history.memory"
     )]
     TooLarge,
-    /// Its time is over, or nobody waits for it any more.
+    /// The query timed out or was cancelled.
     #[error("query timed out in expression evaluation")]
     Timeout,
 }

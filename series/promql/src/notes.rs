@@ -1,12 +1,12 @@
-//! What an answer says beside its values. The words are those of Prometheus, since people search for them.
+//! Warning and info annotations of a result. They use Prometheus's wording, because users search for it.
 
 use std::{cell::RefCell, collections::BTreeSet, fmt};
 
 use series::Labels;
 
-/// So many of a kind are told.
+/// Maximum number of annotations of each kind that are returned.
 const TOLD: usize = 10;
-/// So many are counted.
+/// Maximum number of annotations of each kind that are counted.
 const COUNTED: usize = 1_000;
 
 #[derive(Debug, Default)]
@@ -45,7 +45,7 @@ impl Notes {
         ));
     }
 
-    /// A histogram is not the `counter` or `gauge` that a function is for.
+    /// Warns that a histogram is not the `counter` or `gauge` that a function expects.
     pub(crate) fn is_no(&self, kind: &str, of: &Labels) {
         self.warn(format_args!("this native histogram metric is not a {kind}: {:?}", of.name()));
     }
@@ -59,7 +59,7 @@ impl Notes {
         }
     }
 
-    /// The warnings and the infos.
+    /// Returns the warnings and the infos.
     pub(crate) fn told(self) -> [Vec<String>; 2] {
         [(self.warnings, "warning"), (self.infos, "info")].map(|(notes, kind)| {
             let notes = notes.into_inner();

@@ -2,7 +2,7 @@
 
 use std::cmp::Ordering;
 
-/// A value as Prometheus writes it.
+/// Formats a value as Prometheus does.
 #[must_use]
 pub fn text(value: f64) -> String {
     match value.abs() {
@@ -17,7 +17,7 @@ pub fn text(value: f64) -> String {
     }
 }
 
-/// A sum that keeps what rounding loses (Neumaier, ZAMM 54, 1974).
+/// Compensated sum (Neumaier, ZAMM 54, 1974).
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct Sum {
     sum: f64,
@@ -44,10 +44,10 @@ impl Sum {
     }
 }
 
-/// Values times this have a sum that cannot overflow. A power of two, so that nothing is rounded.
+/// Scale factor that keeps a sum from overflowing. A power of two, so that scaling is exact.
 pub(crate) const SHRINK: f64 = 1.0 / (1_u64 << 40) as f64;
 
-/// The mean, from the sum or, if that has overflowed, from the sum of the shrunk values.
+/// Returns the mean from the sum or, if that overflowed, from the sum of the scaled-down values.
 pub(crate) fn mean(sum: f64, shrunk: impl FnOnce() -> f64, count: f64) -> f64 {
     if sum.is_finite() { sum / count } else { shrunk() / count / SHRINK }
 }
@@ -82,12 +82,12 @@ pub(crate) fn nan_last(one: f64, other: f64, descending: bool) -> Ordering {
     if descending { nan_first(other, one) } else { nan_first(-other, -one) }
 }
 
-/// What the quantile is whatever the values, if it is no share.
+/// Returns the fixed result (an infinity or NaN) for a quantile outside 0 to 1.
 pub(crate) fn beyond(quantile: f64) -> Option<f64> {
     (!(0.0..=1.0).contains(&quantile)).then_some(quantile * f64::INFINITY)
 }
 
-/// Interpolates between the two nearest of one value or more, which it reorders.
+/// Interpolates between the two nearest values. `values` must not be empty, and is reordered.
 pub(crate) fn quantile(share: f64, values: &mut [f64]) -> f64 {
     beyond(share).unwrap_or_else(|| {
         let rank = share * (values.len() - 1) as f64;

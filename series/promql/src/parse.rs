@@ -1,4 +1,4 @@
-//! Text to a tree, by `promql-parser`, with bounds before and after it.
+//! Parses queries with `promql-parser`, enforcing limits before and after parsing.
 
 mod depth;
 
@@ -14,10 +14,10 @@ use crate::{Error, Result};
 
 const LONGEST: usize = 64 << 10;
 const DEEPEST: usize = 256;
-/// Brackets and operators, which bound how deep the parser recurses.
+/// Maximum number of brackets and operators, which bounds the parser's recursion.
 const MOST_NESTING: usize = 4_096;
-/// Stands before a pattern that passes the parser as a plain value: it would compile each by other rules than
-/// Prometheus, and without a bound. Unicode leaves this character to the inner use of programs.
+/// Marks a regex that is passed through the parser as a plain value. The parser would compile it by different rules
+/// than Prometheus, and without a size limit. Unicode reserves this character for internal use.
 const PATTERN: char = '\u{fdd0}';
 /// The same for `!~`.
 const NEGATED: char = '\u{fdd1}';
@@ -28,10 +28,11 @@ const MOST_PATTERNS: usize = 200;
 pub struct Query(pub(crate) Expr);
 
 impl Query {
-    /// Needs a stack of [`crate::STACK`] for the worst of texts.
+    /// Parses a query. Needs a stack of [`crate::STACK`] in the worst case.
     ///
     /// # Errors
-    /// What is wrong with the text.
+    ///
+    /// Fails if the query is invalid or exceeds a limit.
     pub fn parse(text: &str) -> Result<Self> {
         let invalid = |why: &str| {
             Error::Invalid(format!("parse error: {}", why.replace([PATTERN, NEGATED], "~")))
@@ -44,7 +45,7 @@ impl Query {
         if depth::estimate(&prepared) > 2 * DEEPEST {
             return Err(too_deep());
         }
-        // It panics at durations of more than 2^64 seconds.
+        // The parser panics on durations of more than 2^64 seconds.
         let parsed = catch_unwind(|| promql_parser::parser::parse(&prepared));
         let parsed = parsed.map_err(|_| invalid("a duration is out of range"))?;
         let expr = parsed.map_err(|why| invalid(&why.chars().take(300).collect::<String>()))?;
@@ -52,26 +53,27 @@ impl Query {
         Ok(Self(expr))
     }
 
-    /// Whether it gives one value at a time, as a rule or a chart needs.
+    /// True if the query returns an instant vector or a scalar, as rules and charts require.
     #[must_use]
     pub fn is_instant(&self) -> bool {
         matches!(self.0.value_type(), ValueType::Vector | ValueType::Scalar)
     }
 
-    /// The matchers of each of its selectors.
+    /// Returns the matchers of each selector.
     #[must_use]
     pub fn selectors(&self) -> Vec<Vec<Matcher>> {
         let mut all = Vec::new();
-        // It has passed the same walk before.
+        // Cannot fail: the same walk succeeded during parsing.
         let _ = walk(&self.0, 0, &mut |selector| matchers(selector).map(|found| all.push(found)));
         all
     }
 }
 
-/// The matchers of a text such as `up{job="node"}`.
+/// Parses a selector such as `up{job="node"}` into matchers.
 ///
 /// # Errors
-/// It is something else.
+///
+/// Fails if the text is not a selector.
 pub fn selector(text: &str) -> Result<Vec<Matcher>> {
     match &Query::parse(text)?.0 {
         Expr::VectorSelector(selector) => matchers(selector),
@@ -79,7 +81,7 @@ pub fn selector(text: &str) -> Result<Vec<Matcher>> {
     }
 }
 
-/// Marks patterns, and leaves out `offset 0s`, which Prometheus takes and the parser does not.
+/// Marks regexes, and removes `offset 0s`, which Prometheus accepts but the parser rejects.
 fn prepare(text: &str) -> std::result::Result<String, &'static str> {
     let (mut out, mut rest, mut nesting, mut mark) = (String::new(), text, 0, None);
     while let Some(found) = rest.chars().next() {
@@ -116,7 +118,7 @@ fn prepare(text: &str) -> std::result::Result<String, &'static str> {
     }
 }
 
-/// The length of the string that `rest` begins with.
+/// Returns the length of the string literal at the start of `rest`.
 fn quoted(rest: &str, quote: char) -> usize {
     let mut chars = rest.char_indices().skip(1);
     while let Some((place, found)) = chars.next() {

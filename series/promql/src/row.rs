@@ -9,22 +9,22 @@ use crate::{Error, Result};
 /// The times at which a query is evaluated, in milliseconds since 1970.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Steps {
-    /// The first.
+    /// First evaluation time.
     pub start: i64,
-    /// None is later.
+    /// Inclusive upper bound.
     pub end: i64,
-    /// Between two; zero for an instant query.
+    /// Interval between evaluations; zero for an instant query.
     pub step: i64,
 }
 
 impl Steps {
-    /// Those of an instant query.
+    /// Returns the single step of an instant query.
     #[must_use]
     pub fn at(time: i64) -> Self {
         Self { start: time, end: time, step: 0 }
     }
 
-    /// How many there are.
+    /// Returns the number of steps.
     #[must_use]
     pub fn count(self) -> usize {
         if self.end < self.start {
@@ -54,17 +54,17 @@ impl From<Histogram> for Value {
 #[derive(Debug, Clone)]
 pub(crate) struct Row {
     pub(crate) labels: Labels,
-    /// Whether the name of the metric is dropped at the end. Until then it tells series apart.
+    /// True if the metric name is dropped at the end. Until then it still distinguishes series.
     pub(crate) nameless: bool,
-    /// One for each step; the stale marker if there is no float.
+    /// One value per step; the staleness marker if there is no float.
     pub(crate) floats: Vec<f64>,
-    /// One for each step, or empty.
+    /// One entry per step, or empty.
     pub(crate) histograms: Vec<Option<Arc<Histogram>>>,
-    /// The bytes of the histograms that were computed for it.
+    /// Bytes of the histograms computed for this row.
     pub(crate) computed: usize,
 }
 
-/// Whether a label describes the metric, and goes with its name.
+/// True if a label describes the metric, and is dropped along with its name.
 pub(crate) fn is_of_metric(label: &str) -> bool {
     matches!(label, NAME | "__type__" | "__unit__")
 }
@@ -106,7 +106,7 @@ impl Row {
         }
     }
 
-    /// Keeps the values of the steps that are wanted.
+    /// Retains the values of the steps for which `wanted` returns true.
     pub(crate) fn retain(&mut self, mut wanted: impl FnMut(usize) -> bool) {
         for step in 0..self.floats.len() {
             if self.has(step) && !wanted(step) {
@@ -150,7 +150,7 @@ pub(crate) fn same_labels() -> Error {
     Error::Execution("vector cannot contain metrics with the same labelset".to_owned())
 }
 
-/// Joins rows with equal labels, which must not have values at the same step. The order stays.
+/// Merges rows with equal labels, which must not have values at the same step. Preserves the order.
 pub(crate) fn join_equal(rows: Vec<Row>) -> Result<Vec<Row>> {
     let (mut joined, mut places) = (Vec::<Row>::with_capacity(rows.len()), HashMap::new());
     for row in rows {

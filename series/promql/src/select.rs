@@ -1,4 +1,4 @@
-//! Selectors and subqueries: which samples a step sees.
+//! Selectors and subqueries, which determine the samples of each step.
 
 use std::{
     ops::RangeInclusive,
@@ -17,18 +17,18 @@ use crate::{
     row::{self, Row, Value},
 };
 
-/// The step of a subquery that names none.
+/// Default step of a subquery.
 const USUAL_STEP: i64 = 60_000;
 
-/// Which time each step looks at, and how far back.
+/// The end time of each step's window, and its width.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Gaze {
-    /// What `@` and `offset` make of the steps.
+    /// The steps after applying `@` and `offset`.
     pub(crate) ends: Steps,
     pub(crate) width: i64,
 }
 
-/// Takes the labels of a series, whether it is to lose its name, and its samples for all steps.
+/// Consumes a series: its labels, true if its name is to be dropped, and its samples for all steps.
 pub(crate) type RangeSink<'a> = &'a mut dyn FnMut(Labels, bool, &Samples, Gaze) -> Result;
 
 fn millis(span: Duration) -> i64 {
@@ -73,12 +73,12 @@ impl Engine<'_> {
             self.notes.warn("some samples are missing: a file of this node is damaged and not yet copied from another");
         }
         if selection.is_rolled_up() {
-            self.notes.inform("old samples are rolled up: counts, sums and means over time are of those that were kept");
+            self.notes.inform("old samples are rolled up: counts, sums and averages over time cover only the retained samples");
         }
         Ok(())
     }
 
-    /// The newest sample that each step sees; or its time, if `times`.
+    /// Selects the newest sample at each step, or its timestamp if `times` is true.
     pub(crate) fn instants(
         &self,
         selector: &VectorSelector,
@@ -88,7 +88,7 @@ impl Engine<'_> {
     ) -> Result {
         let ends = self.ends(steps, selector.at.as_ref(), selector.offset.as_ref());
         let (coarse_until, window) = self.store.rolled_up().unwrap_or((i64::MIN, 0));
-        // Between the samples of a roll-up lies up to a window.
+        // Rolled-up samples can be up to one window apart.
         let lookback = |time: i64| {
             self.bounds.lookback.max(if time - window <= coarse_until { window } else { 0 })
         };
@@ -130,7 +130,7 @@ impl Engine<'_> {
         )
     }
 
-    /// The series of a range selector or a subquery, without stale markers.
+    /// Selects the series of a range selector or a subquery, without staleness markers.
     pub(crate) fn ranges(&self, expr: &Expr, steps: Steps, sink: RangeSink<'_>) -> Result {
         match without_parentheses(expr) {
             Expr::MatrixSelector(matrix) => {
@@ -169,7 +169,7 @@ impl Engine<'_> {
         for row in row::join_equal(self.collect(&subquery.expr, inner)?)? {
             self.in_time()?;
             row.samples(inner, &mut samples);
-            // Several steps may see one sample, and its reset is one.
+            // Several steps may select the same sample, whose reset must count only once.
             for (_, found) in
                 samples.histograms.iter_mut().filter(|(_, found)| found.reset == Reset::Yes)
             {

@@ -15,12 +15,12 @@ use crate::{
     row::{Row, Value},
 };
 
-/// What a group has come to at one step.
+/// Aggregation state of a group at one step.
 #[derive(Debug, Clone, Default)]
 struct Cell {
     count: f64,
     sum: Sum,
-    /// The extreme, or the sum of the shrunk values.
+    /// The minimum or maximum, or the sum of the scaled-down values.
     other: f64,
     spread: Spread,
     histograms: Option<Box<Total>>,

@@ -1,4 +1,4 @@
-//! `topk`, `bottomk`, `limitk`, `limit_ratio` and `quantile`: each step chooses anew.
+//! `topk`, `bottomk`, `limitk`, `limit_ratio` and `quantile`, which select independently at each step.
 
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 
@@ -75,7 +75,8 @@ fn quantile(labels: Labels, rows: &[Row], shares: &[f64]) -> Row {
     found
 }
 
-/// A ratio takes series from one end of their hashes, a negative one from the other: `r` and `r - 1` complete each other.
+/// A positive ratio takes series from one end of the hash range, and a negative one from the other, so `r` and `r - 1`
+/// are complementary.
 fn limit_ratio(row: &mut Row, ratios: &[f64]) {
     let place = (BuildHasherDefault::<DefaultHasher>::default().hash_one(&row.labels) >> 11) as f64
         / (1_u64 << 53) as f64;

@@ -1,4 +1,4 @@
-//! Operators between two vectors: which series belong together.
+//! Vector matching for operators between two vectors.
 
 use std::collections::HashMap;
 
@@ -26,11 +26,11 @@ fn signature(binary: &BinaryExpr, labels: &Labels) -> Labels {
 /// How the two sides of an operator are paired.
 struct Pairing<'a> {
     binary: &'a BinaryExpr,
-    /// The labels of `group_left` or `group_right`; none if it is one to one.
+    /// Labels of `group_left` or `group_right`; `None` for one-to-one matching.
     copied: Option<&'a [String]>,
-    /// Whether the side that may have many stands on the right.
+    /// True if the "many" side is on the right.
     is_swapped: bool,
-    /// At which steps each result, or each signature if it is one to one, has a value.
+    /// Steps that already have a value, by result labels (or by signature for one-to-one matching).
     taken: HashMap<Labels, Vec<bool>>,
 }
 
@@ -154,7 +154,7 @@ impl Engine<'_> {
     }
 }
 
-/// No two series of the "one" side may have the same signature at a step at which the other side has anything.
+/// Checks that no two series of the "one" side share a signature at a step where the other side has a value.
 fn only_one(ones: &Groups<Vec<Row>>, many: &[Row], is_swapped: bool) -> Result {
     for (signature, rows) in ones.all.iter().filter(|(_, rows)| rows.len() > 1) {
         for step in 0..rows[0].floats.len() {

@@ -7,7 +7,7 @@ fn part(seconds: f64, of: fn(DateTime) -> i16) -> f64 {
     time.map_or(f64::NAN, |time| of(Offset::UTC.to_datetime(time)).into())
 }
 
-/// The function of this name, which takes seconds since 1970.
+/// Looks up a date function by name. It takes seconds since 1970.
 pub(super) fn function(name: &str) -> Option<fn(f64) -> f64> {
     Some(match name {
         "year" => |time| part(time, DateTime::year),

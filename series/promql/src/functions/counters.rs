@@ -1,11 +1,11 @@
-//! How much a series has changed in a window.
+//! Functions that measure the change of a series over a window.
 
 use series::{Histogram, Reset};
 
 use super::over_time::Window;
 use crate::{histogram, notes::Notes, number::seconds, row::Value};
 
-/// Says so if a name is not that of a counter.
+/// Adds an annotation if the name does not look like a counter's.
 pub(super) fn doubt(name: &str, notes: &Notes) {
     if !name.is_empty()
         && !["_total", "_sum", "_count", "_bucket"].iter().any(|end| name.ends_with(end))
@@ -38,8 +38,8 @@ pub(super) fn change(window: &Window<'_>, is_counter: bool, per_second: bool) ->
     }
 }
 
-/// By how much the span of the samples is stretched: to an edge of the window if that is about one interval away, else
-/// by half an interval, and never to before a counter was zero, which it was `to_zero` spans ago.
+/// Returns the extrapolation factor. The sampled span extends to a window edge if that is about one interval away, and
+/// otherwise by half an interval. It never extends to before a counter was zero, which was `to_zero` spans ago.
 fn stretch(
     window: &Window<'_>,
     (first, last): (i64, i64),
@@ -74,7 +74,7 @@ fn combined(
     found.map(|found| Histogram { reset: Reset::Gauge, ..found })
 }
 
-/// From the first histogram to the last.
+/// Returns the increase from the first histogram to the last.
 fn growth(window: &Window<'_>, is_counter: bool) -> Option<Histogram> {
     let all: Vec<&Histogram> = window.histograms.iter().map(|(_, found)| &**found).collect();
     let (first, second, last) = (all[0], all[1], all[all.len() - 1]);
@@ -84,7 +84,7 @@ fn growth(window: &Window<'_>, is_counter: bool) -> Option<Histogram> {
         return Some(grown);
     }
     all.iter().for_each(|found| check_kind(window, true, found));
-    // After a reset the first one says nothing, not even by its buckets.
+    // After a reset, the first histogram is ignored, including its bucket layout.
     let nothing =
         Histogram { schema: second.schema, bounds: second.bounds.clone(), ..Histogram::default() };
     let mut grown = combined(
@@ -126,7 +126,7 @@ pub(super) fn last_change(window: &Window<'_>, is_rate: bool) -> Option<Value> {
     }
 }
 
-/// How often a sample and the next are so; a change between float and histogram always counts.
+/// Counts the consecutive sample pairs that match a predicate. A change between float and histogram always counts.
 fn count_pairs(
     window: &Window<'_>,
     floats: fn(f64, f64) -> bool,

@@ -13,7 +13,7 @@ use crate::{
     row::Row,
 };
 
-/// What is asked of a distribution at each step.
+/// The statistic to compute at each step.
 #[derive(Clone, Copy)]
 enum Asked<'a> {
     Quantile(&'a [f64]),
@@ -54,7 +54,8 @@ impl Engine<'_> {
         Ok(())
     }
 
-    /// For series that differ in `le` alone: a row for the classic histogram, and one for each native one.
+    /// For series that differ only in `le`, returns one row for the classic histogram and one for each native
+    /// histogram.
     fn estimate(&self, asked: Asked<'_>, labels: &Labels, rows: &[Row]) -> Vec<Row> {
         let (steps, bounded) = (rows[0].floats.len(), self.by_bound(rows));
         let natives: Vec<&Row> = rows.iter().filter(|row| !row.histograms.is_empty()).collect();

@@ -1,4 +1,4 @@
-//! Functions that change labels, or order by them.
+//! Functions that change labels or sort series.
 
 use std::cmp::Ordering;
 
@@ -12,7 +12,7 @@ use crate::{
     row,
 };
 
-/// The longest value that a function may give a label.
+/// Maximum length of a label value that a function produces.
 const LONGEST: usize = 64 << 10;
 
 impl Engine<'_> {
@@ -79,7 +79,7 @@ fn by_labels(names: &[&str], one: &Labels, other: &Labels) -> Ordering {
     orders.find(|order| order.is_ne()).unwrap_or_else(|| one.cmp(other))
 }
 
-/// Runs of digits and of other characters, in a form in which `cpu2` comes before `cpu10`.
+/// Natural sort key: runs of digits and other characters, such that `cpu2` sorts before `cpu10`.
 fn natural(value: &str) -> impl Iterator<Item = (u8, usize, &[u8])> {
     value.as_bytes().chunk_by(|one, next| one.is_ascii_digit() == next.is_ascii_digit()).map(
         |run| {

@@ -1,4 +1,4 @@
-//! Functions of the samples in a window, which slides over the steps.
+//! Range vector functions, evaluated on a window that slides over the steps.
 
 use std::sync::Arc;
 
@@ -15,14 +15,14 @@ use crate::{
     row::{Row, Value},
 };
 
-/// One sample or more, after `start` and up to `end`.
+/// At least one sample, after `start` and up to `end`.
 pub(super) struct Window<'a> {
     pub(super) times: &'a [i64],
     pub(super) values: &'a [f64],
     pub(super) histograms: &'a [(i64, Arc<Histogram>)],
     pub(super) start: i64,
     pub(super) end: i64,
-    /// The time of the step, which `offset` and `@` leave alone.
+    /// Time of the step, unaffected by `offset` and `@`.
     now: i64,
     parameters: [f64; 2],
     pub(super) labels: &'a Labels,
@@ -130,7 +130,7 @@ impl Engine<'_> {
                     notes: &self.notes,
                 };
                 self.put(&mut row, step, function(&window))?;
-                // Wide windows over many steps take long within one series.
+                // Wide windows over many steps are slow even for one series, so check the deadline here too.
                 work += floats.len() + 100 * histograms.len();
                 if work > 1 << 20 {
                     work = self.in_time().map(|()| 0)?;
@@ -161,7 +161,7 @@ fn slide<T>(
 }
 
 impl Window<'_> {
-    /// Floats and histograms in the order of time.
+    /// Returns floats and histograms in time order.
     pub(super) fn samples(&self) -> impl Iterator<Item = (i64, Value)> {
         let mut floats = self.times.iter().zip(self.values).peekable();
         let mut histograms = self.histograms.iter().peekable();
@@ -176,7 +176,7 @@ impl Window<'_> {
         })
     }
 
-    /// The last so many of them, or all.
+    /// Returns the last `count` samples, or all if there are fewer.
     pub(super) fn tail(&self, count: usize) -> Vec<(i64, Value)> {
         let (floats, histograms) =
             (self.times.len().saturating_sub(count), self.histograms.len().saturating_sub(count));
@@ -186,7 +186,7 @@ impl Window<'_> {
         few.samples().skip((times.len() + histograms.len()).saturating_sub(count)).collect()
     }
 
-    /// A function that passes over histograms, and needs so many floats.
+    /// Applies a function that ignores histograms and needs at least `fewest` floats.
     fn of_floats(&self, fewest: usize, function: impl FnOnce(&[f64]) -> f64) -> Option<Value> {
         if !self.values.is_empty() && !self.histograms.is_empty() {
             let name = self.labels.name();
@@ -195,7 +195,7 @@ impl Window<'_> {
         (self.values.len() >= fewest).then(|| Value::Float(function(self.values)))
     }
 
-    /// None if it has both floats and histograms, which it then says.
+    /// Returns `None` and adds a warning if the window has both floats and histograms.
     pub(super) fn of_one_kind(&self) -> Option<()> {
         let is_mixed = !self.values.is_empty() && !self.histograms.is_empty();
         if is_mixed {
@@ -221,7 +221,7 @@ fn total(window: &Window<'_>, is_mean: bool) -> Option<Value> {
     }))
 }
 
-/// The last time at which the values times `sign` were highest.
+/// Returns the last time at which the value times `sign` was highest.
 fn time_of_extreme(window: &Window<'_>, sign: f64) -> f64 {
     let all = window.times.iter().zip(window.values);
     all.max_by(|one, other| number::nan_first(sign * one.1, sign * other.1))
@@ -244,7 +244,7 @@ fn median_deviation(values: &[f64]) -> f64 {
     number::quantile(0.5, &mut values)
 }
 
-/// The slope a second, and the value at `origin`, by least squares.
+/// Returns the slope per second and the value at `origin`, by least squares.
 fn line(window: &Window<'_>, origin: i64) -> (f64, f64) {
     let (first, count) = (window.values[0], window.values.len() as f64);
     if window.values.iter().all(|value| *value == first) {

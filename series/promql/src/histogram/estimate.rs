@@ -1,4 +1,4 @@
-//! What can be told about observations from the buckets that they fell into.
+//! Estimates quantiles, fractions and variance from histogram buckets.
 
 use series::Histogram;
 
@@ -8,19 +8,19 @@ use crate::number::{Sum, beyond};
 /// A bucket with its bounds.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub struct Bucket {
-    /// Where it begins.
+    /// Lower bound.
     pub lower: f64,
-    /// Where it ends.
+    /// Upper bound.
     pub upper: f64,
-    /// Whether the lower bound belongs to it.
+    /// True if the lower bound is inclusive.
     pub has_lower: bool,
-    /// Whether the upper one does.
+    /// True if the upper bound is inclusive.
     pub has_upper: bool,
-    /// The observations in it.
+    /// Number of observations.
     pub count: f64,
 }
 
-/// The buckets that are not empty, from the lowest.
+/// Returns the non-empty buckets in ascending order.
 #[must_use]
 pub fn buckets(histogram: &Histogram) -> Vec<Bucket> {
     let zero = histogram.zero_threshold;
@@ -51,7 +51,7 @@ pub fn buckets(histogram: &Histogram) -> Vec<Bucket> {
     all.chain(histogram.positive.iter().map(above)).filter(|bucket| bucket.count != 0.0).collect()
 }
 
-/// The same, but observations are taken to be on one side of zero if nothing speaks against it.
+/// Like [`buckets`], but assumes that observations are all on one side of zero unless the buckets show otherwise.
 fn likely_buckets(histogram: &Histogram) -> Vec<Bucket> {
     let mut all = buckets(histogram);
     for bucket in all.iter_mut().filter(|bucket| bucket.lower < 0.0 && bucket.upper > 0.0) {
@@ -67,12 +67,12 @@ fn likely_buckets(histogram: &Histogram) -> Vec<Bucket> {
 }
 
 impl Bucket {
-    /// Observations lie evenly in custom buckets and around zero, and evenly by their logarithm in all others.
+    /// Interpolation is linear in custom buckets and around zero, and logarithmic in all others.
     fn is_linear(&self, is_custom: bool) -> bool {
         is_custom || self.lower <= 0.0 && self.upper >= 0.0
     }
 
-    /// The value below which this share of its observations lies.
+    /// Returns the value below which this share of the bucket's observations lies.
     fn value_at(&self, share: f64, is_custom: bool) -> f64 {
         match (self.lower, self.upper) {
             (f64::NEG_INFINITY, upper) if is_custom => upper,
@@ -85,7 +85,7 @@ impl Bucket {
         }
     }
 
-    /// How many of its observations lie below a value.
+    /// Returns the number of the bucket's observations below a value.
     fn below(&self, value: f64, is_custom: bool) -> f64 {
         let share = match (self.lower, self.upper) {
             (lower, _) if value <= lower => 0.0,
@@ -102,7 +102,7 @@ fn value_at_rank(buckets: &[Bucket], rank: f64, is_custom: bool, from_above: boo
     let mut buckets = buckets.iter().peekable();
     while let Some(bucket) = buckets.next() {
         let reached = below + bucket.count;
-        // A rank between two buckets belongs to the one that is met first.
+        // A rank on the boundary of two buckets belongs to the first one in scan direction.
         if reached > rank || reached == rank && (!from_above || buckets.peek().is_none()) {
             return Some(bucket.value_at((rank - below) / bucket.count, is_custom));
         }
@@ -146,7 +146,7 @@ pub(crate) fn fraction(bounds: (f64, f64), histogram: &Histogram) -> f64 {
     share_between(&likely_buckets(histogram), bounds, histogram.count, histogram.is_custom())
 }
 
-/// Each observation is taken to be in the middle of its bucket.
+/// Assumes that each observation is in the middle of its bucket.
 pub(crate) fn variance(histogram: &Histogram) -> f64 {
     let squares = buckets(histogram).into_iter().map(|bucket| {
         let middle = match (histogram.is_custom(), bucket.is_linear(false)) {
@@ -166,12 +166,12 @@ pub(crate) struct Classic {
     bounds: usize,
     /// The lowest bound, and its count.
     first: (f64, f64),
-    /// Whether a bucket had fewer observations than one below it.
+    /// True if a cumulative count was lower than that of a smaller bucket.
     pub(crate) was_repaired: bool,
 }
 
 impl Classic {
-    /// From the `le` and the value of its series, by `le`; none without `+Inf`.
+    /// Builds a histogram from `le` and value pairs sorted by `le`. Returns `None` without a `+Inf` bucket.
     pub(crate) fn of(cumulative: &[(f64, f64)]) -> Option<Self> {
         cumulative.last().filter(|(upper, _)| *upper == f64::INFINITY)?;
         let mut classic = Self {

@@ -1,4 +1,4 @@
-//! What an evaluation of a script expects.
+//! Expected results of a script's `eval` commands.
 
 use bellwether_promql::{Answer, Error, Outcome, Series, Steps};
 use series::{Datum, Histogram, Labels};
@@ -9,7 +9,7 @@ type Points = Vec<(i64, Datum)>;
 
 #[derive(Default)]
 pub(crate) struct Expected<'a> {
-    /// Such as `warn`, each with what follows it.
+    /// Clauses such as `warn`, each with its argument.
     clauses: Vec<(&'a str, &'a str)>,
     series: Vec<(Labels, Vec<Option<Datum>>)>,
 }
@@ -45,7 +45,7 @@ impl<'a> Expected<'a> {
         let outcome = match (ask(steps), self.clause("fail")) {
             (Err(error), Some(words)) => return says(&[error.to_string()], words),
             (Err(error), None) => return Err(error.to_string()),
-            (Ok(_), Some(_)) => return Err("it does not fail".to_owned()),
+            (Ok(_), Some(_)) => return Err("expected an error".to_owned()),
             (Ok(outcome), None) => outcome,
         };
         for (clause, words) in &self.clauses {
@@ -53,7 +53,7 @@ impl<'a> Expected<'a> {
             match *clause {
                 "warn" | "info" => says(notes, words)?,
                 "no_warn" | "no_info" if !notes.is_empty() => {
-                    return Err(format!("it says {notes:?}"));
+                    return Err(format!("unexpected annotations {notes:?}"));
                 }
                 _ => {}
             }
@@ -64,7 +64,7 @@ impl<'a> Expected<'a> {
                 return if expected == Some(&*text) {
                     Ok(())
                 } else {
-                    Err(format!("it gives {text:?}"))
+                    Err(format!("got {text:?}"))
                 };
             }
             Answer::Scalar(value) => {
@@ -102,7 +102,7 @@ impl<'a> Expected<'a> {
         }) {
             return Ok(());
         }
-        Err(format!("it gives {found:?}, not {expected:?}"))
+        Err(format!("got {found:?}, expected {expected:?}"))
     }
 }
 
@@ -114,7 +114,7 @@ fn says(said: &[String], words: &str) -> Result<(), String> {
         }
         None => true,
     };
-    if said.iter().any(is_meant) { Ok(()) } else { Err(format!("it says {said:?}, not {words:?}")) }
+    if said.iter().any(is_meant) { Ok(()) } else { Err(format!("got {said:?}, expected {words:?}")) }
 }
 
 fn points(Series { labels, samples }: Series) -> (Labels, Points) {
@@ -135,7 +135,7 @@ fn pairwise<T>(one: &[T], other: &[T], same: impl Fn(&T, &T) -> bool) -> bool {
     one.len() == other.len() && one.iter().zip(other).all(|(one, other)| same(one, other))
 }
 
-/// Within a millionth, as Prometheus compares.
+/// True if equal within a relative tolerance of one millionth, as in Prometheus.
 fn close(one: &f64, other: &f64) -> bool {
     one == other
         || one.is_nan() && other.is_nan()

@@ -1,4 +1,4 @@
-//! Runs test scripts in the format of Prometheus's `promqltest`: ours, and those of the folder in `PROMQL_SCRIPTS`.
+//! Runs test scripts in the format of Prometheus's `promqltest`: ours, or those in the directory `PROMQL_SCRIPTS`.
 
 mod expect;
 mod notation;
@@ -21,7 +21,7 @@ fn ask(store: &Store, text: &str, steps: Steps) -> Result<Outcome, Error> {
     evaluate(store, &Query::parse(text)?, steps, &bounds)
 }
 
-/// The steps and the query of what follows `eval`.
+/// Parses the steps and the query of an `eval` command.
 fn command(text: &str) -> (Steps, &str) {
     let mut rest = text;
     let mut word = || {
@@ -43,7 +43,7 @@ fn command(text: &str) -> (Steps, &str) {
     }
 }
 
-/// How many evaluations a script has, and what is wrong with those that fail.
+/// Runs a script. Returns the number of evaluations, and the failures.
 fn run(path: &Path) -> (usize, Vec<String>) {
     let (text, directory) = (fs::read_to_string(path).unwrap(), tempfile::tempdir().unwrap());
     let mut lines = (1..)
@@ -69,7 +69,7 @@ fn run(path: &Path) -> (usize, Vec<String>) {
                 let mut batch = Batch::default();
                 notation::load(&body, notation::millis(rest.trim()), word != "load", &mut batch);
                 store.append(&batch);
-                // Some scripts read files, and some the head.
+                // Exercises both blocks and the head.
                 if number % 2 == 0 {
                     store.seal().unwrap();
                 }
@@ -89,7 +89,7 @@ fn run(path: &Path) -> (usize, Vec<String>) {
 }
 
 #[test]
-#[expect(clippy::print_stdout, reason = "the figures are what people run this for")]
+#[expect(clippy::print_stdout, reason = "the pass counts are the purpose of this output")]
 fn every_evaluation_of_every_script_gives_what_it_expects() {
     let ours = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/scripts");
     let folder = std::env::var_os("PROMQL_SCRIPTS").map_or(ours, Into::into);

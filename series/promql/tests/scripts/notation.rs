@@ -11,7 +11,7 @@ pub(crate) fn millis(text: &str) -> i64 {
     promql_parser::util::parse_duration(text).map_or(0, |span| span.as_millis() as i64)
 }
 
-/// The labels and the values of a line; none for a gap.
+/// Parses the labels and values of a line. `None` is a gap.
 pub(crate) fn series(line: &str) -> (Labels, Vec<Option<Datum>>) {
     let name = line.find(['{', ' ', '\t']).unwrap_or(line.len());
     let (mut end, mut is_quoted) = (name, false);
