@@ -1,6 +1,6 @@
-//! Samples on their way: the form in which they stand in the replicated log.
+//! Batches of samples, in the encoding used in the replicated log.
 //!
-//! Invariant: a batch needs nothing else to be read. It names each series by its labels, never by a number.
+//! Invariant: a batch is self-contained. It identifies each series by its labels, never by an id.
 
 use serde::{Deserialize, Serialize};
 
@@ -10,47 +10,47 @@ use crate::{
 };
 
 const VERSION: u8 = 1;
-/// The most bytes of a batch that is unpacked.
+/// Maximum uncompressed size of a batch.
 const MOST_BYTES: usize = 256 << 20;
 
 const FLOAT: u8 = 0;
 const HISTOGRAM: u8 = 1;
 const EXEMPLAR: u8 = 2;
 const METADATA: u8 = 3;
-/// Added to the kind of an entry that has the labels of the one before it.
+/// Flag in an entry's kind: it has the same labels as the previous entry.
 const SAME: u8 = 0x80;
 
-/// What is said of a series.
+/// Payload of an entry.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Datum {
-    /// A sample.
+    /// A float sample.
     Float(f64),
-    /// A sample that is a native histogram.
+    /// A native histogram sample.
     Histogram(Box<Histogram>),
-    /// An example of what was counted.
+    /// An exemplar.
     Exemplar(Exemplar),
-    /// What the metric means.
+    /// Metadata of the metric.
     Metadata(Box<Metadata>),
 }
 
-/// One observation, with labels that lead to its trace.
+/// One observation, with labels that link to its trace.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Exemplar {
-    /// Such as `trace_id`.
+    /// Labels such as `trace_id`.
     pub labels: Labels,
-    /// What was observed.
+    /// The observed value.
     pub value: f64,
 }
 
-/// What a metric means.
+/// Type, help text and unit of a metric.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Metadata {
     /// `counter`, `gauge` and so on.
     #[serde(rename = "type")]
     pub kind: String,
-    /// For people.
+    /// Help text.
     pub help: String,
-    /// Such as `seconds`.
+    /// Unit, such as `seconds`.
     pub unit: String,
 }
 
@@ -61,7 +61,7 @@ pub struct Entry<'a> {
     pub labels: LabelsRef<'a>,
     /// Milliseconds since 1970.
     pub time: i64,
-    /// What is said.
+    /// The payload.
     pub datum: Datum,
 }
 
@@ -69,7 +69,7 @@ pub struct Entry<'a> {
 #[derive(Debug, Clone, Default)]
 pub struct Batch {
     bytes: Vec<u8>,
-    /// Where the labels of the last entry stand.
+    /// Byte range of the last entry's labels.
     labels: Option<std::ops::Range<usize>>,
     time: i64,
 }
@@ -106,25 +106,25 @@ impl Batch {
         self.push(labels.lend(), time, &Datum::Float(value));
     }
 
-    /// How many bytes it takes.
+    /// Returns the uncompressed size in bytes.
     #[must_use]
     pub fn size(&self) -> usize {
         self.bytes.len()
     }
 
-    /// Whether it has no entry.
+    /// True if the batch has no entries.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.bytes.is_empty()
     }
 
-    /// The entries, up to the first that cannot be read.
+    /// Returns the entries, stopping at the first that cannot be decoded.
     pub fn entries(&self) -> impl Iterator<Item = Entry<'_>> {
         let (mut reader, mut last) = (Reader(&self.bytes), (LabelsRef(""), 0));
         std::iter::from_fn(move || entry(&mut reader, &mut last).ok())
     }
 
-    /// Compressed, behind its version.
+    /// Returns the compressed batch, prefixed by its version.
     #[must_use]
     pub fn pack(&self) -> Vec<u8> {
         let mut packed = vec![VERSION];
@@ -133,10 +133,11 @@ impl Batch {
         packed
     }
 
-    /// What [`Self::pack`] has made. It is for reading: nothing may be added.
+    /// Decodes the output of [`Self::pack`]. The result is read-only: do not add entries to it.
     ///
     /// # Errors
-    /// It is something else.
+    ///
+    /// Fails if the bytes are not a valid batch.
     pub fn unpack(packed: &[u8]) -> Result<Self, Damaged> {
         let mut reader = Reader(packed);
         let (version, size) = (reader.byte()?, reader.size()?);

@@ -1,11 +1,11 @@
-//! Numbers and samples as bytes.
+//! Binary encoding of numbers and samples.
 
 pub(crate) mod column;
 pub(crate) mod row;
 
 use serde::{Serialize, de::DeserializeOwned};
 
-/// Bytes are not what was written.
+/// Stored bytes are corrupt.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("stored samples are damaged")]
 pub struct Damaged;
@@ -16,7 +16,7 @@ impl From<Damaged> for std::io::Error {
     }
 }
 
-/// Appends what [`Reader`] reads.
+/// Encodes values that [`Reader`] decodes.
 pub(crate) trait Writer {
     fn unsigned(&mut self, number: u64);
     fn signed(&mut self, number: i64);
@@ -48,11 +48,11 @@ impl Writer for Vec<u8> {
     }
 
     fn record(&mut self, record: &impl Serialize) {
-        self.sized(&postcard::to_stdvec(record).expect("records are plain data"));
+        self.sized(&postcard::to_stdvec(record).expect("records are always serializable"));
     }
 }
 
-/// What is left to read.
+/// Decodes values from the remaining bytes.
 pub(crate) struct Reader<'a>(pub(crate) &'a [u8]);
 
 impl<'a> Reader<'a> {

@@ -1,6 +1,6 @@
-//! Decides which samples are taken, at the node that receives them. Replicas then take all that the log holds.
+//! Admission control, applied by the node that receives the samples. Replicas then accept everything in the log.
 //!
-//! Invariant: a refusal concerns one sample or one new series. All else of the same request is taken.
+//! Invariant: a rejection affects one sample or one new series. The rest of the request is accepted.
 
 use std::{
     collections::{BTreeMap, HashMap, HashSet},
@@ -15,49 +15,49 @@ use crate::{Batch, Datum, Entry, LabelsRef, NAME, Store, index, store::Inner};
 const MOST_LABELS: usize = 128;
 const LONGEST_NAME: usize = 1_024;
 const LONGEST_VALUE: usize = 4_096;
-/// A batch is cut after so many bytes, so that no entry of the log is large.
+/// Batches are split at this size, to keep log entries small.
 const PORTION: usize = 512 << 10;
-/// A series counts against the limit of a label for so many milliseconds after its last sample.
+/// A series counts against a label's limit for this many milliseconds after its last sample.
 const ACTIVE: i64 = 3_600_000;
-/// After so many milliseconds the values of a metric are counted anew.
+/// Interval in milliseconds at which a metric's label values are recounted.
 const RECOUNT: i64 = 60_000;
-/// So many different reasons are told.
+/// Maximum number of distinct rejection reasons reported.
 const REASONS: usize = 5;
 
-/// What is taken.
+/// Admission limits.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Limits {
-    /// How old a sample may be, in milliseconds.
+    /// Maximum age of a sample, in milliseconds.
     pub late: i64,
-    /// How far ahead.
+    /// Maximum distance of a sample into the future, in milliseconds.
     pub early: i64,
-    /// The most bytes for the names and places of series.
+    /// Memory limit in bytes for the labels and locations of series.
     pub series_bytes: usize,
-    /// The most values that a label may have within one metric.
+    /// Maximum number of values of a label within one metric.
     pub label_values: usize,
-    /// The same for labels by name.
+    /// Overrides of `label_values`, by label name.
     pub labels: BTreeMap<String, usize>,
 }
 
-/// What became of a batch.
+/// Result of admitting a batch.
 #[derive(Debug, Default)]
 pub struct Admission {
-    /// What is to be stored, in portions.
+    /// Accepted entries, split into batches.
     pub taken: Vec<Batch>,
-    /// How many floats that is.
+    /// Number of accepted floats.
     pub samples: u64,
-    /// How many histograms.
+    /// Number of accepted histograms.
     pub histograms: u64,
-    /// How many exemplars.
+    /// Number of accepted exemplars.
     pub exemplars: u64,
-    /// How many of all these were refused.
+    /// Number of rejected entries.
     pub refused: u64,
-    /// Why, each with one series.
+    /// Rejection reasons, each with an example series.
     pub reasons: Vec<(String, String)>,
 }
 
 impl Admission {
-    /// Counts what is refused.
+    /// Records rejected entries.
     pub fn refuse(&mut self, count: u64, why: &str, series: impl FnOnce() -> String) {
         self.refused += count;
         if self.reasons.len() < REASONS && self.reasons.iter().all(|(known, _)| known != why) {
@@ -65,13 +65,13 @@ impl Admission {
         }
     }
 
-    /// The refusals in words; none if all was taken.
+    /// Describes the rejections, or returns `None` if everything was accepted.
     #[must_use]
     pub fn complaint(&self) -> Option<String> {
         let reasons: Vec<_> =
             self.reasons.iter().map(|(why, series)| format!("{why} (such as {series})")).collect();
         (!reasons.is_empty()).then(|| {
-            format!("{} refused, the rest is stored: {}", self.refused, reasons.join("; "))
+            format!("{} rejected, the rest is stored: {}", self.refused, reasons.join("; "))
         })
     }
 
@@ -90,14 +90,14 @@ impl Admission {
     }
 }
 
-/// See the module.
+/// Validates samples and enforces cardinality limits.
 #[derive(Debug)]
 pub struct Gate {
     limits: Limits,
     censuses: Mutex<Censuses>,
 }
 
-/// The values of each label, by metric, of those metrics that had new series lately.
+/// Label values by metric, for metrics that recently had new series.
 #[derive(Debug, Default)]
 struct Censuses {
     since: i64,
@@ -105,13 +105,13 @@ struct Censuses {
 }
 
 impl Gate {
-    /// One with these limits.
+    /// Creates a controller with these limits.
     #[must_use]
     pub fn new(limits: Limits) -> Self {
         Self { limits, censuses: Mutex::default() }
     }
 
-    /// Sorts a batch into what is taken and what is refused.
+    /// Splits a batch into accepted and rejected entries.
     pub fn admit(&self, store: &Store, batch: &Batch, now: i64, admission: &mut Admission) {
         let window = now.saturating_sub(self.limits.late)..=now.saturating_add(self.limits.early);
         let inner = store.inner.read();
@@ -142,7 +142,7 @@ impl Gate {
         }
     }
 
-    /// The number of a series; none if it is new and there is room for it.
+    /// Returns the id of a series, or `None` if it is new and within the limits.
     fn series(
         &self,
         inner: &Inner,
@@ -161,7 +161,7 @@ impl Gate {
         Ok(None)
     }
 
-    /// Counts the values of a new series, unless one is too many.
+    /// Counts the label values of a new series. Fails if one exceeds its limit.
     fn count(&self, inner: &Inner, labels: LabelsRef<'_>, now: i64) -> Result<(), String> {
         let mut censuses = self.censuses.lock();
         if now.abs_diff(censuses.since) > RECOUNT.cast_unsigned() {
@@ -276,7 +276,7 @@ mod tests {
         assert!(
             first.complaint().unwrap().contains("label user of hits has reached its limit of 2")
         );
-        // Another node counts what the store has.
+        // A new controller, as on another node, counts the series in the store.
         let then = [("hits", "d", NOW, 1.0), ("hits", "a", NOW + 1, 1.0), ("other", "d", NOW, 1.0)];
         let then = admit(&gate(1 << 20), &store, &then);
         assert_eq!((first.samples, then.samples, then.refused), (2, 2, 1));

@@ -1,4 +1,4 @@
-//! Samples that are in no file yet, by the number of their series.
+//! The head: samples that are not yet flushed to a block, by series id.
 
 use std::{collections::HashMap, ops::RangeInclusive, sync::Arc};
 
@@ -7,17 +7,17 @@ use crate::{
     codec::{Damaged, Reader, Writer, row},
 };
 
-/// See the module.
+/// In-memory buffer of recent samples.
 #[derive(Debug, Default)]
 pub(crate) struct Head {
     floats: Vec<row::Rows>,
     histograms: HashMap<u32, Vec<u8>>,
-    /// What the samples take, without the slots of their series.
+    /// Memory used by the samples, excluding the per-series slots.
     pub(crate) bytes: usize,
     pub(crate) samples: u64,
 }
 
-/// A copy of what a head has of one series, which is read after its lock is given up.
+/// A copy of one series from the head, which is decoded after the lock is released.
 #[derive(Debug, Default)]
 pub(crate) struct Excerpt {
     floats: Vec<u8>,
@@ -44,7 +44,7 @@ impl Head {
         self.samples += 1;
     }
 
-    /// The time and the bits of the float that came last.
+    /// Returns the time and value bits of the last float appended.
     pub(crate) fn last(&self, id: u32) -> Option<(i64, u64)> {
         self.floats.get(id as usize)?.last()
     }
@@ -66,7 +66,7 @@ impl Excerpt {
         size_of::<Self>() + self.floats.len() + self.histograms.len()
     }
 
-    /// Appends those of a range.
+    /// Decodes the samples in `range`, and appends them to `into`.
     pub(crate) fn read(
         &self,
         range: &RangeInclusive<i64>,

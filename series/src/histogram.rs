@@ -1,67 +1,67 @@
-//! Native histograms, as they are stored. What queries do with them is in `promql`.
+//! Storage format of native histograms. Query functions on them are in `promql`.
 
 use serde::{Deserialize, Serialize};
 
-/// The schema of a histogram whose bounds are listed.
+/// The schema of a histogram with custom bounds.
 pub const CUSTOM_SCHEMA: i32 = -53;
 
-/// The most buckets of a histogram, and the most bounds.
+/// Maximum number of buckets, and of custom bounds.
 const MOST_BUCKETS: usize = 16_384;
 
-/// Index and count of buckets, by index.
+/// Index and count of each bucket, sorted by index.
 pub type Buckets = Vec<(i32, f64)>;
 
-/// What the sender says about a reset before this sample.
+/// The sender's counter reset hint for a sample.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Reset {
-    /// Nothing.
+    /// No hint.
     #[default]
     Unknown,
-    /// There was one.
+    /// The counter was reset before this sample.
     Yes,
-    /// There was none.
+    /// The counter was not reset.
     No,
-    /// It is no counter.
+    /// The histogram is a gauge.
     Gauge,
 }
 
-/// A distribution. Bucket `i` of schema `s` ends at `2^(i / 2^s)`; with custom bounds, at `bounds[i]`.
+/// A native histogram. Bucket `i` of schema `s` ends at `2^(i / 2^s)`, or at `bounds[i]` with custom bounds.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub struct Histogram {
     /// From −4 to 8, or [`CUSTOM_SCHEMA`].
     pub schema: i32,
-    /// What is no further from zero than this is in the zero bucket.
+    /// Observations within this distance of zero are in the zero bucket.
     pub zero_threshold: f64,
-    /// The count of that bucket.
+    /// Count of the zero bucket.
     pub zero_count: f64,
-    /// All observations.
+    /// Total number of observations.
     pub count: f64,
-    /// Their sum.
+    /// Sum of the observations.
     pub sum: f64,
     /// The buckets above zero, or all custom ones.
     pub positive: Buckets,
-    /// Those below.
+    /// The buckets below zero.
     pub negative: Buckets,
     /// The custom bounds, without infinity.
     pub bounds: Vec<f64>,
-    /// What the sender says about a reset.
+    /// Counter reset hint.
     pub reset: Reset,
 }
 
 impl Histogram {
-    /// Whether its bounds are listed.
+    /// True if it has custom bounds.
     #[must_use]
     pub fn is_custom(&self) -> bool {
         self.schema == CUSTOM_SCHEMA
     }
 
-    /// About how many bytes it takes in memory.
+    /// Returns its approximate size in memory.
     #[must_use]
     pub fn size(&self) -> usize {
         size_of::<Self>() + 16 * (self.positive.len() + self.negative.len()) + 8 * self.bounds.len()
     }
 
-    /// Merges neighbouring buckets until the schema is this coarser one.
+    /// Merges adjacent buckets to reduce the resolution to `schema`.
     pub fn coarsen(&mut self, schema: i32) {
         let shift = (self.schema - schema).clamp(0, 31);
         for side in [&mut self.positive, &mut self.negative] {
@@ -76,7 +76,7 @@ impl Histogram {
         self.schema = self.schema.min(schema);
     }
 
-    /// What is wrong with one that was sent, if anything is.
+    /// Validates a received histogram, and returns the error, if any.
     pub(crate) fn fault(&self) -> Option<&'static str> {
         let buckets = || self.positive.iter().chain(&self.negative);
         let is_ordered = |side: &Buckets| side.is_sorted_by(|lower, upper| lower.0 < upper.0);

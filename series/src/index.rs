@@ -1,6 +1,6 @@
-//! All series that a store has samples of, and which of them have which label.
+//! Inverted index of all series in a store.
 //!
-//! Invariant: the number of a series means something in this process alone. Files name series by their labels.
+//! Invariant: series ids are valid only within this process. Files identify series by their labels.
 
 use std::{collections::HashMap, ops::RangeInclusive};
 
@@ -8,14 +8,14 @@ use roaring::{MultiOps, RoaringBitmap};
 
 use crate::{Labels, LabelsRef, Matcher};
 
-/// What a series takes beside its labels: here, and as a slot of the head.
+/// Memory overhead of a series in the index and the head, excluding its labels.
 const PER_SERIES: usize = 160;
-/// What a value of a label takes beside its text.
+/// Memory overhead of a label value, excluding its text.
 const PER_VALUE: usize = 128;
 
 pub(crate) type Values = HashMap<Box<str>, RoaringBitmap>;
 
-/// See the module.
+/// Maps labels to series ids, and label values to postings lists.
 #[derive(Debug, Default)]
 pub(crate) struct Index {
     ids: HashMap<Labels, u32>,
@@ -25,7 +25,7 @@ pub(crate) struct Index {
     pub(crate) bytes: usize,
 }
 
-/// A series, and the span outside which it has no sample.
+/// A series, and a time range that contains all of its samples.
 #[derive(Debug, Clone)]
 pub(crate) struct Known {
     pub(crate) labels: Labels,
@@ -60,12 +60,12 @@ impl Index {
         self.postings.get(name)?.get(value)
     }
 
-    /// The number of a series, which is given one if it is new.
+    /// Returns the id of a series, assigning one if it is new.
     pub(crate) fn enter(&mut self, labels: LabelsRef<'_>) -> u32 {
         self.find(labels).unwrap_or_else(|| self.add(labels.keep()))
     }
 
-    /// Notes that a series has samples in this span.
+    /// Extends the time range of a series.
     pub(crate) fn widen(&mut self, id: u32, first: i64, last: i64) {
         let known = &mut self.known[id as usize];
         (known.first, known.last) = (known.first.min(first), known.last.max(last));
@@ -110,7 +110,8 @@ impl Index {
         self.free.push(id);
     }
 
-    /// The series that meet all matchers. One of these must refuse the empty value, or none is found.
+    /// Returns the series that match all matchers. At least one matcher must not match the empty value, or the result
+    /// is empty.
     pub(crate) fn select(&self, matchers: &[Matcher]) -> RoaringBitmap {
         let mut order: Vec<&Matcher> = matchers.iter().collect();
         order.sort_by_key(|matcher| (matcher.values().is_none(), matcher.admits("")));
@@ -130,7 +131,7 @@ impl Index {
         })
     }
 
-    /// The series that a matcher judges otherwise than those without its label.
+    /// Returns the series for which a matcher's result differs from its result for a missing label.
     fn unlike_absent(&self, matcher: &Matcher) -> RoaringBitmap {
         let Some(values) = self.postings.get(&*matcher.name) else { return RoaringBitmap::new() };
         if let Some(wanted) = matcher.values() {
@@ -145,7 +146,7 @@ impl Index {
     }
 }
 
-/// What a series takes if its values are known.
+/// Returns the memory that a series needs if its label values are already indexed.
 pub(crate) fn size(labels: LabelsRef<'_>) -> usize {
     PER_SERIES + labels.0.len() + 2 * labels.iter().count()
 }

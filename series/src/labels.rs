@@ -7,26 +7,27 @@ use std::{borrow::Borrow, cmp::Ordering, fmt, sync::Arc};
 /// The label that holds the name of a metric.
 pub const NAME: &str = "__name__";
 
-/// A length is written in digits of six bits, so that it is ASCII. This bit says that another digit follows.
+/// Continuation bit. Lengths are written in six-bit digits, so that they are ASCII.
 const MORE: u8 = 0x40;
 
-/// A set of labels. A cheap clone.
+/// A set of labels. Cheap to clone.
 #[derive(Clone, Default, PartialEq, Eq, Hash)]
 pub struct Labels(Arc<str>);
 
-/// A set of labels that somebody else holds.
+/// A borrowed set of labels.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub struct LabelsRef<'a>(pub(crate) &'a str);
 
-/// Packs one set of labels after another without allocating for each.
+/// Reusable buffer for packing label sets without allocating for each.
 #[derive(Debug, Default)]
 pub struct Packer(String);
 
 impl Packer {
-    /// Sorts and packs. Labels without a value are left out.
+    /// Sorts and packs labels, omitting those with empty values.
     ///
     /// # Errors
-    /// The name that is there twice.
+    ///
+    /// Returns a name that occurs twice.
     pub fn pack<'p>(&mut self, pairs: &mut [(&'p str, &str)]) -> Result<LabelsRef<'_>, &'p str> {
         pairs.sort_by_key(|pair| pair.0);
         match pairs.windows(2).find(|two| two[0].0 == two[1].0) {
@@ -69,25 +70,25 @@ fn take<'a>(packed: &mut &'a str) -> Option<&'a str> {
 }
 
 impl<'a> LabelsRef<'a> {
-    /// Names and values, by name.
+    /// Returns names and values, sorted by name.
     pub fn iter(self) -> impl Iterator<Item = (&'a str, &'a str)> {
         let mut rest = self.0;
         std::iter::from_fn(move || Some((take(&mut rest)?, take(&mut rest)?)))
     }
 
-    /// The value of a label; empty if there is none.
+    /// Returns the value of a label; empty if it is missing.
     #[must_use]
     pub fn get(self, name: &str) -> &'a str {
         self.iter().find(|(found, _)| *found == name).map_or("", |(_, value)| value)
     }
 
-    /// The bytes that it takes.
+    /// Returns the packed size in bytes.
     #[must_use]
     pub fn size(self) -> usize {
         self.0.len()
     }
 
-    /// A copy to keep.
+    /// Returns an owned copy.
     #[must_use]
     pub fn keep(self) -> Labels {
         Labels(self.0.into())
@@ -95,7 +96,7 @@ impl<'a> LabelsRef<'a> {
 }
 
 impl Labels {
-    /// The set of these pairs. If a name comes twice, the last value counts.
+    /// Builds a set from pairs. The last value of a duplicate name wins.
     pub fn of<'n, 'v>(pairs: impl IntoIterator<Item = (&'n str, &'v str)>) -> Self {
         let mut pairs: Vec<_> = pairs.into_iter().collect();
         pairs.reverse();
@@ -104,36 +105,36 @@ impl Labels {
         Packer::default().sorted(pairs.into_iter()).keep()
     }
 
-    /// The same, borrowed.
+    /// Returns a borrowed view.
     #[must_use]
     pub fn lend(&self) -> LabelsRef<'_> {
         LabelsRef(&self.0)
     }
 
-    /// Names and values, by name.
+    /// Returns names and values, sorted by name.
     pub fn iter(&self) -> impl Iterator<Item = (&str, &str)> {
         self.lend().iter()
     }
 
-    /// The value of a label; empty if there is none.
+    /// Returns the value of a label; empty if it is missing.
     #[must_use]
     pub fn get(&self, name: &str) -> &str {
         self.lend().get(name)
     }
 
-    /// The name of the metric; empty if there is none.
+    /// Returns the metric name; empty if it is missing.
     #[must_use]
     pub fn name(&self) -> &str {
         self.get(NAME)
     }
 
-    /// With this value for a label. An empty one takes the label away.
+    /// Returns a copy with one label set. An empty value removes the label.
     #[must_use]
     pub fn with(&self, name: &str, value: &str) -> Self {
         Self::of(self.iter().chain([(name, value)]))
     }
 
-    /// Those labels whose names are wanted.
+    /// Returns the labels whose names match `wanted`.
     #[must_use]
     pub fn filter(&self, wanted: impl Fn(&str) -> bool) -> Self {
         let mut packer = Packer(String::with_capacity(self.0.len()));
@@ -151,7 +152,7 @@ impl Borrow<str> for Labels {
     }
 }
 
-/// As Prometheus orders results: pair by pair.
+/// Compares pair by pair, as Prometheus orders results.
 impl Ord for Labels {
     fn cmp(&self, other: &Self) -> Ordering {
         self.iter().cmp(other.iter())
@@ -164,7 +165,7 @@ impl PartialOrd for Labels {
     }
 }
 
-/// As a selector: `up{job="node"}`.
+/// Formats the labels as a selector: `up{job="node"}`.
 impl fmt::Display for LabelsRef<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}{{", self.get(NAME))?;

@@ -1,11 +1,12 @@
-//! Samples: how they are stored, indexed and found. No async and no clock: callers bring threads and the time.
+//! Time series storage and index. It is synchronous and uses no clock: callers provide the threads and the time.
 //!
-//! A [`Store`] keeps new samples in memory, seals them into immutable files, and merges those.
+//! A [`Store`] buffers new samples in memory (the head), flushes them to immutable files (blocks), and compacts those.
 //!
 //! Invariants:
-//! - a store is a set: samples may come twice and in any order, and two stores with the same samples answer alike;
-//! - values are kept bit for bit;
-//! - bytes whose checksum fails are reported and never served.
+//! - a store is a set: samples may arrive twice and in any order, and two stores with the same samples return the same
+//!   results;
+//! - values are stored bit for bit;
+//! - data with a bad checksum is reported and never served.
 
 mod batch;
 mod codec;

@@ -1,11 +1,11 @@
-//! What a selector asks of one label.
+//! Label matchers of selectors.
 
 use regex::{Regex, RegexBuilder};
 
-/// The most bytes that a compiled pattern may take.
+/// Maximum size in bytes of a compiled regex.
 const COMPILED: usize = 2 << 20;
 
-/// How a value is compared.
+/// Comparison operator of a matcher.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Operator {
     /// `=`
@@ -21,11 +21,11 @@ pub enum Operator {
 /// A condition on a label. A series without the label has the empty value.
 #[derive(Debug, Clone)]
 pub struct Matcher {
-    /// The label.
+    /// Label name.
     pub name: String,
-    /// How it is compared.
+    /// Comparison operator.
     pub operator: Operator,
-    /// With what, as written.
+    /// Value or regex, as written.
     pub value: String,
     test: Test,
 }
@@ -40,17 +40,18 @@ enum Test {
 }
 
 impl Matcher {
-    /// `name="value"`.
+    /// Creates the matcher `name="value"`.
     #[must_use]
     pub fn is(name: &str, value: &str) -> Self {
         let test = Test::OneOf(vec![value.to_owned()]);
         Self { name: name.to_owned(), operator: Operator::Is, value: value.to_owned(), test }
     }
 
-    /// Any condition.
+    /// Creates a matcher with any operator.
     ///
     /// # Errors
-    /// What is wrong with the pattern.
+    ///
+    /// Fails if the regex is invalid.
     pub fn new(name: &str, operator: Operator, value: &str) -> Result<Self, String> {
         let plain = Self { operator, ..Self::is(name, value) };
         let test = match (operator, value) {
@@ -65,7 +66,7 @@ impl Matcher {
         Ok(Self { test, ..plain })
     }
 
-    /// Whether a value meets it.
+    /// True if the value matches.
     #[must_use]
     pub fn admits(&self, value: &str) -> bool {
         let hit = match &self.test {
@@ -77,7 +78,7 @@ impl Matcher {
         hit == self.is_positive()
     }
 
-    /// All values that meet it, if they can be looked up.
+    /// Returns all matching values, if they can be looked up directly in the index.
     pub(crate) fn values(&self) -> Option<&[String]> {
         match &self.test {
             Test::OneOf(values) if self.is_positive() && !self.admits("") => Some(values),
@@ -90,7 +91,7 @@ impl Matcher {
     }
 }
 
-/// The words of `a|b` or `(a|b\.c)`, which is what variables of dashboards become.
+/// Returns the literal alternatives of `a|b` or `(a|b\.c)`, the form that dashboard variables expand to.
 fn alternatives(text: &str) -> Option<Vec<String>> {
     let text = text.strip_prefix('(').and_then(|inner| inner.strip_suffix(')')).unwrap_or(text);
     let (mut words, mut chars) = (vec![String::new()], text.chars());
@@ -106,16 +107,17 @@ fn alternatives(text: &str) -> Option<Vec<String>> {
     Some(words)
 }
 
-/// Compiles a pattern as Prometheus means it: RE2, anchored, and `.` matches line breaks.
+/// Compiles a regex with Prometheus's semantics: RE2 syntax, fully anchored, and `.` matches line breaks.
 ///
 /// # Errors
-/// It is no pattern, or too large.
+///
+/// Fails if the regex is invalid or too large.
 pub fn pattern(text: &str) -> Result<Regex, String> {
     let translated = from_re2(text);
     let build = |text: &str| {
         RegexBuilder::new(text).size_limit(COMPILED).dfa_size_limit(COMPILED).octal(true).build()
     };
-    // By itself first if it could close the group around it.
+    // Compile it on its own first if it could close the enclosing group.
     let alone = if translated.contains(')') { build(&translated).map(drop) } else { Ok(()) };
     alone.and_then(|()| build(&format!("^(?s:{translated})$"))).map_err(|error| {
         let (shown, why): (String, _) = (text.chars().take(80).collect(), error.to_string());
@@ -124,7 +126,8 @@ pub fn pattern(text: &str) -> Result<Regex, String> {
     })
 }
 
-/// In RE2, classes such as `\w` are ASCII, `\Q…\E` quotes, and a brace that counts nothing is a brace.
+/// Translates RE2 syntax, in which classes such as `\w` are ASCII, `\Q…\E` quotes, and a brace that is not a repetition
+/// is literal.
 fn from_re2(text: &str) -> String {
     let (mut out, mut rest, mut in_class) = (String::new(), text, false);
     while let Some(found) = rest.chars().next() {
@@ -153,7 +156,7 @@ fn name_end(rest: &str, close: &str) -> Option<usize> {
     rest[..rest.floor_char_boundary(64)].find(close).map(|at| at + close.len())
 }
 
-/// Translates the escape at the beginning of `rest`, and says how long it is.
+/// Translates the escape at the start of `rest`, and returns its length.
 fn escape(rest: &str, out: &mut String) -> usize {
     let letter = rest[1..].chars().next();
     let mut taken = 1 + letter.map_or(0, char::len_utf8);
@@ -177,7 +180,7 @@ fn escape(rest: &str, out: &mut String) -> usize {
     taken
 }
 
-/// Whether the brace at the beginning opens `{2}`, `{2,}` or `{2,5}`.
+/// True if the brace at the start opens `{2}`, `{2,}` or `{2,5}`.
 fn counts(rest: &str) -> bool {
     let after = rest[1..].trim_start_matches(|c: char| c.is_ascii_digit() || c == ',');
     rest[1..].starts_with(|c: char| c.is_ascii_digit()) && after.starts_with('}')

@@ -1,7 +1,8 @@
-//! An immutable file with samples of one day. It needs nothing else to be read, so that a peer can use a copy.
+//! A block: an immutable file with samples of one day. It is self-contained, so that a peer can use a copy.
 //!
-//! After four bytes of magic come pieces, each followed by its CRC-32C: the blocks of one series, or a column of times
-//! that several share. The last piece is the table of contents, and the last eight bytes say where it begins.
+//! Four magic bytes are followed by sections, each with a trailing CRC-32C. A section holds the chunks of one series,
+//! or a timestamp column that several series share. The last section is the table of contents, and the last eight bytes
+//! are its offset.
 
 mod block;
 mod write;
@@ -29,24 +30,24 @@ const CHECKSUM: usize = 4;
 /// The table is compressed in pages of about this size, so that reading it takes little memory.
 const PAGE: usize = 1 << 20;
 
-/// What is known about the bytes of a part.
+/// Integrity state of a block.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Condition {
-    /// Not all were read since it was opened.
+    /// Not fully read since it was opened.
     Unread,
     Sound,
     Damaged,
-    /// It is damaged, and the store has a copy of the day from elsewhere.
+    /// Corrupt, but the store has a copy of the day from a peer.
     Replaced,
 }
 
-/// What a part holds.
+/// Time range, sample count and resolution of a block.
 #[derive(Debug, Clone, Copy, Serialize, Deserialize)]
 pub(crate) struct Summary {
     pub(crate) first: i64,
     pub(crate) last: i64,
     pub(crate) samples: u64,
-    /// The window of the roll-up, in milliseconds; zero if all samples are there.
+    /// Rollup window in milliseconds; zero for raw samples.
     pub(crate) resolution: i64,
 }
 
@@ -57,20 +58,20 @@ struct Place {
     offset: u64,
 }
 
-/// See the module. It can be read for as long as it is held, even after its file was deleted.
+/// An open block file, with the extension `.part`. It stays readable while it is held, even after the file is deleted.
 #[derive(Debug)]
 pub struct Part {
     pub(crate) path: PathBuf,
     pub(crate) summary: Summary,
     file: File,
     size: u64,
-    /// By number.
+    /// Sorted by series id.
     places: Vec<Place>,
     condition: AtomicU8,
 }
 
 impl Part {
-    /// Reads the table. `enter` gives the series of each of its pages their numbers.
+    /// Opens a block and reads its table of contents. `enter` assigns ids to the series of each page.
     pub(crate) fn open(
         path: &Path,
         mut enter: impl FnMut(&[LabelsRef<'_>], &Summary) -> Vec<u32>,
@@ -114,22 +115,23 @@ impl Part {
         Self { path: path.to_owned(), summary, file, size, places, condition: AtomicU8::new(0) }
     }
 
-    /// The name of its file, which no other part of its store has.
+    /// Returns the file name, which is unique within the store.
     #[must_use]
     pub fn name(&self) -> String {
         self.path.file_name().unwrap_or_default().to_string_lossy().into_owned()
     }
 
-    /// The bytes of its file.
+    /// Returns the file size in bytes.
     #[must_use]
     pub fn size(&self) -> u64 {
         self.size
     }
 
-    /// Up to `most` bytes of its file, for a copy.
+    /// Reads up to `most` bytes of the file, for copying.
     ///
     /// # Errors
-    /// What the device says.
+    ///
+    /// Fails on an I/O error.
     pub fn bytes(&self, offset: u64, most: usize) -> io::Result<Vec<u8>> {
         let mut bytes = vec![0; self.size.saturating_sub(offset).min(most as u64) as usize];
         self.file.read_exact_at(&mut bytes, offset).map(|()| bytes)
@@ -156,12 +158,12 @@ impl Part {
         all[usize::from(self.condition.load(Ordering::Relaxed))]
     }
 
-    /// Never goes back to an earlier condition.
+    /// Updates the integrity state, which never moves back to an earlier one.
     pub(crate) fn mark(&self, condition: Condition) {
         self.condition.fetch_max(condition as u8, Ordering::Relaxed);
     }
 
-    /// Reads all of it, and says whether it is sound.
+    /// Reads the whole block, and returns true if all checksums match.
     pub fn verify(&self) -> bool {
         let mut scratch = Scratch::default();
         let mut places = self.places.clone();
@@ -172,7 +174,7 @@ impl Part {
     }
 }
 
-/// Reads a piece, and returns it without its checksum.
+/// Reads a section, verifies it, and returns it without its checksum.
 fn piece<'a>(
     file: &File,
     offset: u64,

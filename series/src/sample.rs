@@ -4,49 +4,49 @@ use std::sync::Arc;
 
 use crate::Histogram;
 
-/// Milliseconds of a day. No file holds samples of two days.
+/// Milliseconds per day. A block never spans two days.
 pub const DAY: i64 = 86_400_000;
 
-/// The value that ends a series at once.
+/// The staleness marker, which ends a series immediately.
 pub const STALE: f64 = f64::from_bits(0x7ff0_0000_0000_0002);
 
-/// Whether a value is [`STALE`], and no other NaN.
+/// True if the value is [`STALE`], as opposed to any other NaN.
 #[must_use]
 pub fn is_stale(value: f64) -> bool {
     value.to_bits() == STALE.to_bits()
 }
 
-/// Samples in the order of time, which is in milliseconds since 1970.
+/// Samples in time order. Timestamps are milliseconds since 1970.
 #[derive(Debug, Clone, Default)]
 pub struct Samples {
-    /// When the floats were measured.
+    /// Timestamps of the floats.
     pub times: Vec<i64>,
-    /// One for each of these times.
+    /// One value per timestamp.
     pub values: Vec<f64>,
-    /// Native histograms, at other times.
+    /// Native histograms, whose timestamps differ from those of the floats.
     pub histograms: Vec<(i64, Arc<Histogram>)>,
 }
 
 impl Samples {
-    /// How many there are.
+    /// Returns the number of samples.
     #[must_use]
     pub fn len(&self) -> usize {
         self.times.len() + self.histograms.len()
     }
 
-    /// As how many floats they count in memory.
+    /// Returns the memory use, as an equivalent number of floats.
     pub(crate) fn weight(&self) -> usize {
         self.times.len()
             + self.histograms.last().map_or(0, |(_, last)| self.histograms.len() * last.size() / 32)
     }
 
-    /// Whether there is none.
+    /// True if there are no samples.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.len() == 0
     }
 
-    /// Forgets all, and keeps the memory.
+    /// Removes all samples, retaining the allocations.
     pub fn clear(&mut self) {
         self.times.clear();
         self.values.clear();
@@ -59,12 +59,12 @@ impl Samples {
         self.values.push(value);
     }
 
-    /// Times and values of the floats.
+    /// Returns the timestamps and values of the floats.
     pub fn floats(&self) -> impl DoubleEndedIterator<Item = (i64, f64)> {
         self.times.iter().copied().zip(self.values.iter().copied())
     }
 
-    /// Keeps the floats that are wanted.
+    /// Retains the floats for which `wanted` returns true.
     pub fn retain(&mut self, mut wanted: impl FnMut(i64, f64) -> bool) {
         let mut kept = 0;
         for place in 0..self.times.len() {
@@ -76,7 +76,7 @@ impl Samples {
         self.values.truncate(kept);
     }
 
-    /// Sorts, and leaves one sample for each time. Which one does not depend on the order in which they came.
+    /// Sorts and deduplicates by time. The surviving sample does not depend on arrival order.
     pub(crate) fn settle(&mut self) {
         if !self.times.is_sorted_by(|earlier, later| earlier < later) {
             let mut all: Vec<_> = self.floats().collect();

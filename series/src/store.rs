@@ -1,7 +1,7 @@
-//! All samples of a node: the index, the head, and the parts in one directory.
+//! All samples of a node: the index, the head, and the blocks in one directory.
 //!
 //! Invariants:
-//! - a sample is in the head, in the head that is being sealed, or in a part, whenever a reader looks;
+//! - a reader always finds a sample in the head, in the head being flushed, or in a block;
 //! - no file is read or written under the lock that readers and the writer share.
 
 mod describe;
@@ -33,19 +33,19 @@ pub use rollup::Rollup;
 pub use select::{Selection, TooMany};
 pub use tidy::Policy;
 
-/// See the module.
+/// A time series database in one directory.
 #[derive(Debug)]
 pub struct Store {
     directory: PathBuf,
     pub(crate) inner: RwLock<Inner>,
     notes: Mutex<Notes>,
-    /// The number of the next file.
+    /// Sequence number of the next file.
     next: AtomicU64,
     sealing: Mutex<()>,
-    /// Held by whatever replaces parts or frees the numbers of series.
+    /// Held while replacing blocks or freeing series ids.
     tidying: Mutex<()>,
     closing: AtomicBool,
-    /// Parts whose files are deleted, and their sizes.
+    /// Blocks whose files have been deleted, with their sizes.
     deleted: Mutex<Vec<(Weak<Part>, u64)>>,
 }
 
@@ -54,9 +54,9 @@ pub(crate) struct Inner {
     pub(crate) index: Index,
     pub(crate) head: Head,
     sealed: Option<Arc<Head>>,
-    /// The days of the parts that were set aside.
+    /// Days of the quarantined blocks.
     aside: Vec<i64>,
-    /// By their first time.
+    /// Sorted by first timestamp.
     parts: Vec<Arc<Part>>,
 }
 
@@ -66,17 +66,18 @@ impl Inner {
         self.parts.sort_by_key(|part| part.summary.first);
     }
 
-    /// What series take, however few samples the head has.
+    /// Returns the memory used by series, regardless of the samples in the head.
     pub(crate) fn series_bytes(&self) -> usize {
         self.index.bytes + self.parts.iter().map(|part| part.memory()).sum::<usize>()
     }
 }
 
 impl Store {
-    /// Opens a directory, which is made if it is missing. A part whose table is damaged is set aside.
+    /// Opens a directory, creating it if necessary. A block with a corrupt table of contents is quarantined.
     ///
     /// # Errors
-    /// What the device says.
+    ///
+    /// Fails on an I/O error.
     pub fn open(directory: &Path) -> io::Result<Self> {
         fs::create_dir_all(directory)?;
         let store = Self {
@@ -107,7 +108,7 @@ impl Store {
         match self.read_table(path) {
             Ok(part) => self.inner.write().add([part]),
             Err(error) if error.kind() == io::ErrorKind::InvalidData => {
-                warn!(file = %path.display(), "a part of the history is damaged and set aside");
+                warn!(file = %path.display(), "a history file is damaged and was quarantined");
                 fs::rename(path, path.with_extension(mend::ASIDE))?;
             }
             Err(error) => return Err(error),
@@ -127,12 +128,13 @@ impl Store {
         })
     }
 
-    /// Takes in all of a batch. Queries find it at once; it survives the process after the next [`Self::seal`].
+    /// Appends a batch. Queries see it immediately, and it is durable after the next [`Self::seal`].
     pub fn append(&self, batch: &Batch) {
         self.append_within(batch, usize::MAX);
     }
 
-    /// The same, but it makes no new series once series take so many bytes. Says how many samples it has left out.
+    /// Like [`Self::append`], but creates no new series once series use more than `series_bytes`. Returns the number of
+    /// dropped samples.
     pub fn append_within(&self, batch: &Batch, series_bytes: usize) -> u64 {
         let inner = &mut *self.inner.write();
         let is_full = inner.series_bytes() > series_bytes;
@@ -159,12 +161,12 @@ impl Store {
         left_out
     }
 
-    /// Has a merge that runs give up, and no other begin.
+    /// Aborts a running compaction and prevents new ones.
     pub fn close(&self) {
         self.closing.store(true, Ordering::Relaxed);
     }
 
-    /// A name that no file has had.
+    /// Returns an unused file name.
     fn fresh_path(&self, day: i64) -> PathBuf {
         self.directory.join(format!("{day}_{}.part", self.next.fetch_add(1, Ordering::Relaxed)))
     }

@@ -1,7 +1,7 @@
-//! Long runs of times or values, compressed by `pco`.
+//! Long runs of timestamps or values, compressed with `pco`.
 //!
-//! Most values were decimals once. As whole numbers they compress far better, and dividing gives the same bits back;
-//! the few for which it does not are listed (Afroozeh et al., "ALP", SIGMOD 2024).
+//! Most values originate as decimals. Scaled to integers they compress far better, and dividing restores the same bits.
+//! The few exceptions are stored separately (Afroozeh et al., "ALP", SIGMOD 2024).
 
 use pco::{ChunkConfig, data_types::Number, standalone};
 
@@ -26,7 +26,7 @@ pub(crate) fn decompress<T: Number + Default>(
     if progress.n_processed == count { Ok(numbers) } else { Err(Damaged) }
 }
 
-/// Takes one value or more.
+/// Encodes values. `values` must not be empty.
 pub(crate) fn write_values(values: &[f64]) -> Vec<u8> {
     if values.iter().all(|value| value.to_bits() == values[0].to_bits()) {
         let mut bytes = vec![CONSTANT];
@@ -47,7 +47,7 @@ fn decimal(values: &[f64]) -> Option<Vec<u8>> {
         values.iter().filter(|value| whole(**value, *scale).is_none()).nth(few / 4).is_none()
     };
     let digits = SCALES.iter().position(fits).or_else(|| {
-        // With many stale markers, say.
+        // Fallback for many non-finite values, such as staleness markers.
         SCALES.iter().position(|scale| {
             values.iter().all(|value| !value.is_finite() || whole(*value, *scale).is_some())
         })

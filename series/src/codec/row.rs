@@ -1,12 +1,12 @@
-//! Samples one after another, for the head and for short runs: the change of the interval, then the bytes in which the
-//! value differs from the one before. Whole bytes, unlike Gorilla's bits, because these live for minutes.
+//! Row encoding for the head and for short runs: the delta of the time interval, then the bytes in which the value
+//! differs from the previous one. Byte-aligned, unlike Gorilla, because this data lives only for minutes.
 
 use std::ops::RangeInclusive;
 
 use super::{Damaged, Reader, Writer};
 use crate::Samples;
 
-/// Floats that can be appended to, in any order.
+/// An appendable sequence of float samples, in any time order.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Rows {
     pub(crate) bytes: Vec<u8>,
@@ -28,13 +28,13 @@ impl Rows {
         self.interval = if is_first { 0 } else { interval };
     }
 
-    /// The time and the bits of the value that came last.
+    /// Returns the time and value bits of the last sample appended.
     pub(crate) fn last(&self) -> Option<(i64, u64)> {
         (!self.bytes.is_empty()).then_some((self.time, self.bits))
     }
 }
 
-/// Appends those of a range.
+/// Decodes the samples in `range`, and appends them to `into`.
 pub(crate) fn read(
     bytes: &[u8],
     range: &RangeInclusive<i64>,

@@ -1,4 +1,4 @@
-//! Reads the blocks of a series: a kind, the first time, the span, and the bytes.
+//! Reads the chunks of a series. A chunk has a kind, its first timestamp, its time span, and the encoded samples.
 
 use std::{collections::HashMap, io, ops::RangeInclusive};
 
@@ -10,23 +10,24 @@ use crate::{
 };
 
 pub(super) const ROWS: u8 = 0;
-/// The count, where the column of times stands and how long it is, then the values.
+/// Layout: the sample count, the offset and length of the timestamp column, then the values.
 pub(super) const COLUMNS: u8 = 1;
 pub(super) const HISTOGRAMS: u8 = 2;
 
-/// The most floats of a block. A query for five minutes decodes a whole one, and each repeats some dozen bytes.
+/// Maximum number of floats per chunk. A five-minute query decodes a whole chunk, but each chunk adds a few dozen bytes
+/// of overhead.
 pub(super) const MOST_FLOATS: usize = 1_024;
-/// The most times that a reader remembers.
+/// Maximum number of timestamps that a reader caches.
 const REMEMBERED: usize = 3 << 19;
 
-/// What a reader keeps from one series to the next.
+/// Buffers and caches that a reader reuses across series.
 #[derive(Debug, Default)]
 pub(crate) struct Scratch {
     blocks: Vec<u8>,
     times: Times,
 }
 
-/// Columns of times, by the address of their part and their offset. The reader holds the parts.
+/// Cached timestamp columns, by the address of their block and their offset. The reader keeps the blocks alive.
 #[derive(Debug, Default)]
 struct Times {
     columns: HashMap<(usize, u64), Vec<i64>>,
@@ -47,7 +48,7 @@ fn block<'a>(reader: &mut Reader<'a>) -> Result<Block<'a>, Damaged> {
 }
 
 impl Part {
-    /// Appends the samples of a series in a range. It stops after the block with which `into` has more than `most`.
+    /// Appends the samples of a series in a range. Stops after the chunk that takes `into` above `most`.
     pub(crate) fn read(
         &self,
         (id, range): (u32, &RangeInclusive<i64>),
@@ -109,7 +110,7 @@ impl Part {
         Ok(&known.columns[&key])
     }
 
-    /// Compares the checksums of all that belongs to a series.
+    /// Verifies the checksums of all sections of a series.
     pub(super) fn check(
         &self,
         place: Place,

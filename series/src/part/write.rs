@@ -1,4 +1,4 @@
-//! Writes a part. It has its name only once all of it is durable.
+//! Writes a block. The file gets its final name only once it is completely durable.
 
 use std::{
     collections::HashMap,
@@ -18,13 +18,13 @@ use crate::{
     codec::{Writer, column, row::Rows},
 };
 
-/// Fewer floats do not repay what columns say about themselves, nor the time to find that out.
+/// With fewer floats, column encoding is not worth its header size and analysis time.
 const FEWEST_IN_COLUMNS: usize = 64;
 const MOST_HISTOGRAMS: usize = 128;
-/// A large file goes to the device in portions, so that the sync of the Raft logs never waits behind all of it.
+/// Large files are synced incrementally, so that syncing the Raft logs never waits behind a whole file.
 const PORTION: u64 = 4 << 20;
 
-/// See the module.
+/// Builds a block file series by series.
 pub(crate) struct PartWriter {
     draft: Draft,
     file: BufWriter<File>,
@@ -33,7 +33,7 @@ pub(crate) struct PartWriter {
     places: Vec<Place>,
     table: Vec<u8>,
     page: Vec<u8>,
-    /// Where columns of times stand, by their hash: the series of one scrape have the same.
+    /// Locations of timestamp columns, by hash. The series of one scrape share a column.
     times: HashMap<u128, (u64, u64)>,
 }
 
@@ -66,7 +66,7 @@ impl PartWriter {
         })
     }
 
-    /// Adds a series, whose samples are in order.
+    /// Adds a series. Its samples must be sorted by time.
     pub(crate) fn add(
         &mut self,
         (id, labels): (u32, &Labels),
@@ -129,7 +129,7 @@ impl PartWriter {
         self.summary.last = self.summary.last.max(last);
     }
 
-    /// Says where it stands, and how long it is.
+    /// Writes a section, and returns its offset and length.
     fn piece(&mut self, bytes: &[u8]) -> io::Result<(u64, u64)> {
         self.file.write_all(bytes)?;
         self.file.write_all(&crc32c::crc32c(bytes).to_le_bytes())?;
@@ -147,7 +147,7 @@ impl PartWriter {
         Ok(())
     }
 
-    /// None if it has no samples.
+    /// Completes the block. Returns `None` if it has no samples.
     pub(crate) fn finish(mut self) -> io::Result<Option<Part>> {
         if self.places.is_empty() {
             return Ok(None);
@@ -168,7 +168,7 @@ impl PartWriter {
 }
 
 impl Part {
-    /// Makes a file durable, and then its name.
+    /// Syncs a file, renames it, and syncs the directory.
     pub(crate) fn publish(file: &File, draft: &Path, path: &Path) -> io::Result<()> {
         file.sync_all()?;
         fs::rename(draft, path)?;

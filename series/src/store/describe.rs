@@ -1,4 +1,4 @@
-//! What a store holds, without its samples.
+//! Statistics and label queries, which do not read samples.
 
 use std::{collections::BTreeSet, ops::RangeInclusive};
 
@@ -7,46 +7,46 @@ use roaring::{MultiOps, RoaringBitmap};
 use super::{Inner, Store};
 use crate::{Labels, Matcher, NAME};
 
-/// How much a store holds.
+/// Size statistics of a store.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Usage {
-    /// Series with any sample.
+    /// Number of series with at least one sample.
     pub series: usize,
-    /// Samples; one that came twice counts twice until its parts are merged.
+    /// Number of samples. Duplicates count twice until their blocks are compacted.
     pub samples: u64,
-    /// Files.
+    /// Number of block files.
     pub parts: usize,
-    /// Their bytes.
+    /// Total size of the block files.
     pub disk_bytes: u64,
-    /// The memory for the names and places of series.
+    /// Memory used for the labels and locations of series.
     pub series_bytes: usize,
-    /// The memory for samples that are in no file.
+    /// Memory used by unflushed samples.
     pub head_bytes: usize,
-    /// The time of the oldest sample in a file.
+    /// Time of the oldest sample in a block.
     pub oldest: Option<i64>,
-    /// That of the newest.
+    /// Time of the newest sample in a block.
     pub newest: Option<i64>,
 }
 
-/// Who makes series: names and counts, the largest first.
+/// Cardinality statistics: names and counts, largest first.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Top {
-    /// How many series were counted.
+    /// Number of series counted.
     pub series: u64,
-    /// Series by metric.
+    /// Series count by metric.
     pub metrics: Vec<(String, u64)>,
-    /// Series by job.
+    /// Series count by job.
     pub jobs: Vec<(String, u64)>,
-    /// Values by label.
+    /// Value count by label.
     pub labels: Vec<(String, u64)>,
-    /// The bytes of these values by label.
+    /// Total size of the values, by label.
     pub bytes: Vec<(String, u64)>,
-    /// Series by `label=value`.
+    /// Series count by `label=value`.
     pub pairs: Vec<(String, u64)>,
 }
 
 impl Inner {
-    /// The series that meet any of the selectors, or all if there is none.
+    /// Returns the series that match any of the selectors, or all series if there is no selector.
     fn any_of(&self, selectors: &[Vec<Matcher>], range: &RangeInclusive<i64>) -> RoaringBitmap {
         let all =
             || self.index.postings.get(NAME).into_iter().flat_map(|names| names.values()).union();
@@ -59,7 +59,7 @@ impl Inner {
 }
 
 impl Store {
-    /// How much it holds.
+    /// Returns size statistics.
     #[must_use]
     pub fn usage(&self) -> Usage {
         let inner = self.inner.read();
@@ -77,7 +77,7 @@ impl Store {
         }
     }
 
-    /// Up to `most` of the series that meet any of the selectors and may have samples in a range, in order.
+    /// Returns up to `most` series that match any of the selectors and may have samples in the range, sorted.
     #[must_use]
     pub fn series(
         &self,
@@ -97,7 +97,7 @@ impl Store {
         found
     }
 
-    /// The names of the labels of such series, in order.
+    /// Returns the label names of the matching series, sorted.
     #[must_use]
     pub fn label_names(
         &self,
@@ -114,7 +114,7 @@ impl Store {
         used.map(|(name, _)| name.to_string()).collect()
     }
 
-    /// The values that such series have for a label, in order.
+    /// Returns the values of one label in the matching series, sorted.
     #[must_use]
     pub fn label_values(
         &self,
@@ -131,7 +131,7 @@ impl Store {
             .collect()
     }
 
-    /// The `most` largest makers of such series.
+    /// Returns cardinality statistics of the matching series, with the `most` largest entries in each list.
     #[must_use]
     pub fn top(&self, selectors: &[Vec<Matcher>], range: &RangeInclusive<i64>, most: usize) -> Top {
         let inner = self.inner.read();

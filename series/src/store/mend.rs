@@ -1,4 +1,4 @@
-//! Copies of parts, for a store that lacks samples or has damaged ones.
+//! Imports copies of blocks into a store that has missing or corrupt samples.
 
 use std::{
     collections::BTreeSet,
@@ -12,11 +12,11 @@ use std::{
 use super::{Store, day_and_number};
 use crate::{DAY, Damaged, Part, part::Condition};
 
-/// The extension of a part whose table cannot be read.
+/// File extension of a quarantined block, whose table of contents cannot be read.
 pub(super) const ASIDE: &str = "damaged";
 
 impl Store {
-    /// The days of which something is damaged, as spans of time.
+    /// Returns the time ranges of the days that have corrupt data.
     #[must_use]
     pub fn damaged(&self) -> Vec<RangeInclusive<i64>> {
         let parts = self.parts();
@@ -28,7 +28,7 @@ impl Store {
         days.into_iter().map(|day| day * DAY..=(day + 1) * DAY - 1).collect()
     }
 
-    /// The parts with samples in a range that are not known to be damaged, the oldest first.
+    /// Returns the blocks that overlap a range and are not known to be corrupt, oldest first.
     #[must_use]
     pub fn sound_parts(&self, range: &RangeInclusive<i64>) -> Vec<Arc<Part>> {
         let mut parts = self.parts();
@@ -36,16 +36,17 @@ impl Store {
         parts
     }
 
-    /// Where a copy may be written. What lies there is deleted at the next start.
+    /// Returns a temporary path for a copy. A leftover file is deleted at the next start.
     #[must_use]
     pub fn draft(&self) -> PathBuf {
         self.fresh_path(0).with_extension("new")
     }
 
-    /// Makes a copy one of its own parts.
+    /// Verifies a copied block and adds it to the store.
     ///
     /// # Errors
-    /// The copy is damaged, or what the device says.
+    ///
+    /// Fails if the copy is corrupt, or on an I/O error.
     pub fn adopt(&self, draft: &Path) -> io::Result<()> {
         let _one = self.tidying.lock();
         let mut part = self.read_table(draft)?;
@@ -58,10 +59,11 @@ impl Store {
         Ok(())
     }
 
-    /// Notes that copies of a day were adopted. The next merge keeps what is sound of its damaged parts.
+    /// Records that copies of a day were imported. The next compaction salvages the valid data of its corrupt blocks.
     ///
     /// # Errors
-    /// What the device says.
+    ///
+    /// Fails on an I/O error.
     pub fn mended(&self, day: &RangeInclusive<i64>) -> io::Result<()> {
         for part in self.parts() {
             if part.meets(day) && part.condition() == Condition::Damaged {

@@ -1,4 +1,5 @@
-//! Exemplars and metadata. They are kept in memory alone: senders repeat the one, and the other serves for minutes.
+//! Exemplars and metadata. Both are stored only in memory: senders repeat metadata, and exemplars are useful only for
+//! minutes.
 
 use std::{
     collections::{BTreeMap, VecDeque},
@@ -8,7 +9,7 @@ use std::{
 use super::Store;
 use crate::{Datum, Entry, Exemplar, Labels, Matcher, Metadata, NAME};
 
-/// The most bytes of exemplars; the oldest go first.
+/// Memory limit for exemplars. The oldest are evicted first.
 const EXEMPLAR_BYTES: usize = 32 << 20;
 const MOST_METRICS: usize = 20_000;
 
@@ -46,13 +47,13 @@ impl Notes {
 }
 
 impl Store {
-    /// What metrics mean, by their names.
+    /// Returns the metadata by metric name.
     #[must_use]
     pub fn metadata(&self) -> BTreeMap<String, Metadata> {
         self.notes.lock().metadata.clone()
     }
 
-    /// The exemplars in a range, of the series that meet any of the selectors.
+    /// Returns the exemplars in a range for the series that match any of the selectors.
     #[must_use]
     pub fn exemplars(
         &self,

@@ -1,15 +1,15 @@
-//! Thins out old samples.
+//! Downsampling of old samples.
 //!
-//! A window keeps its first, last, lowest and highest sample, which draw the same line (Jugel et al., "M4", VLDB 2014).
-//! A counter also keeps both sides of each reset, so that it grows by the same amount. All are real samples: queries
-//! need not know.
+//! Each window retains its first, last, lowest and highest sample, which draw the same line (Jugel et al., "M4", VLDB
+//! 2014). A counter also retains both sides of each reset, so that its increase is unchanged. All are real samples, so
+//! queries need no special handling.
 
 use crate::{Labels, Samples};
 
-/// How old samples are thinned out.
+/// A downsampling rule.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Rollup {
-    /// Once their day has been over for so many milliseconds.
+    /// Applies this many milliseconds after the end of a day.
     pub after: i64,
     /// The window, in milliseconds.
     pub every: i64,

@@ -1,4 +1,4 @@
-//! Turns the head into parts, one for each day that it has samples of.
+//! Flushes the head to blocks, one per day that it has samples of.
 
 use std::{
     collections::{BTreeMap, btree_map::Entry},
@@ -10,10 +10,11 @@ use super::Store;
 use crate::{DAY, Labels, Part, Samples, head::Head, part::PartWriter};
 
 impl Store {
-    /// Makes all samples durable that were appended before. Appending and reading go on meanwhile.
+    /// Makes all previously appended samples durable. Appends and reads continue meanwhile.
     ///
     /// # Errors
-    /// What the device says. The samples stay in memory, and the next call tries again.
+    ///
+    /// Fails on an I/O error. The samples stay in memory, and the next call retries.
     pub fn seal(&self) -> io::Result<()> {
         let _one = self.sealing.lock();
         self.write_sealed()?;
@@ -24,7 +25,7 @@ impl Store {
         self.write_sealed()
     }
 
-    /// Gives up the samples that are in no file, and says how many they were.
+    /// Discards all unflushed samples, and returns their number.
     pub fn discard_unsealed(&self) -> u64 {
         let _one = self.sealing.lock();
         let mut inner = self.inner.write();
@@ -41,7 +42,7 @@ impl Store {
         Ok(())
     }
 
-    /// The series of one metric stand together, since queries read them together.
+    /// Sorts series so that those of one metric are adjacent, because queries read them together.
     pub(super) fn in_file_order(&self, ids: impl IntoIterator<Item = u32>) -> Vec<(u32, Labels)> {
         let inner = self.inner.read();
         let mut series: Vec<_> =
@@ -85,7 +86,7 @@ impl Store {
         for writer in writers.into_values() {
             match writer.finish() {
                 Ok(part) => parts.extend(part),
-                // The next try writes them all again.
+                // The next attempt writes all of these blocks again.
                 Err(error) => {
                     return parts
                         .iter()

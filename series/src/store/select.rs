@@ -17,24 +17,24 @@ use crate::{
     part::{Condition, Scratch},
 };
 
-/// So many series go from a helper to the reader at a time.
+/// Number of series that a decoder thread passes to the reader at a time.
 const RUN: usize = 24;
 
-/// The threads that decode for one query.
+/// Number of decoder threads per query.
 static HELPERS: LazyLock<usize> = LazyLock::new(|| {
     thread::available_parallelism()
         .map_or(0, |cores| if cores.get() > 1 { cores.get().min(4) } else { 0 })
 });
 
-/// A series, and what the two heads have of it.
+/// A series, with its samples from the flushing head and the active head.
 type Chosen = (u32, Labels, [Excerpt; 2]);
 
-/// More was found than the caller has room for.
+/// The selection exceeds the caller's memory limit.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[error("more was found than there is room for")]
+#[error("the selection exceeds the memory limit")]
 pub struct TooMany;
 
-/// Series as they were when they were selected.
+/// A snapshot of the selected series.
 #[derive(Debug)]
 pub struct Selection {
     range: RangeInclusive<i64>,
@@ -45,7 +45,8 @@ pub struct Selection {
 }
 
 impl Store {
-    /// Up to which time samples were rolled up, and the widest window; none if all samples are there.
+    /// Returns the time up to which samples are rolled up, and the widest window. Returns `None` if all samples are
+    /// raw.
     #[must_use]
     pub fn rolled_up(&self) -> Option<(i64, i64)> {
         let inner = self.inner.read();
@@ -55,10 +56,11 @@ impl Store {
             .reduce(|one, other| (one.0.max(other.0), one.1.max(other.1)))
     }
 
-    /// The series that meet all matchers and may have samples in a range, in the order of the files.
+    /// Selects the series that match all matchers and may have samples in a range, in file order.
     ///
     /// # Errors
-    /// The selection would take more than `most_bytes`.
+    ///
+    /// Fails if the selection would need more than `most_bytes`.
     pub fn select(
         &self,
         matchers: &[Matcher],
@@ -89,28 +91,29 @@ impl Store {
 }
 
 impl Selection {
-    /// The memory that it holds.
+    /// Returns the memory that the selection holds.
     #[must_use]
     pub fn size(&self) -> usize {
         self.bytes
     }
 
-    /// Whether no sample was left out so far because it is damaged.
+    /// True if no corrupt data has been skipped so far.
     #[must_use]
     pub fn is_whole(&self) -> bool {
         self.is_whole.load(Relaxed)
     }
 
-    /// Whether some of its samples were thinned out.
+    /// True if some of the samples are downsampled.
     #[must_use]
     pub fn is_rolled_up(&self) -> bool {
         self.parts.iter().any(|part| part.summary.resolution > 0)
     }
 
-    /// Hands over each series that has samples, in order. Other threads decode ahead if there are many.
+    /// Calls `each` for every series that has samples, in order. With many series, other threads decode ahead.
     ///
     /// # Errors
-    /// What `each` says, or that a series takes more memory than `most` floats.
+    ///
+    /// Returns the error of `each`, or fails if one series needs more memory than `most` floats.
     pub fn read<E: From<TooMany>>(
         &self,
         most: usize,
@@ -141,8 +144,8 @@ impl Selection {
         })
     }
 
-    /// Starts a thread that decodes one run in so many. It leaves large series to the reader, and so does a thread that
-    /// the system has refused.
+    /// Spawns a thread that decodes one batch in `every`. The reader decodes large series itself, and all of them if
+    /// the thread cannot be spawned.
     fn help<'s>(
         &'s self,
         scope: &'s Scope<'s, '_>,

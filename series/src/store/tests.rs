@@ -23,7 +23,7 @@ fn put(store: &Store, name: &str, samples: impl IntoIterator<Item = (i64, f64)>)
     store.append(&batch);
 }
 
-/// The samples of a metric, and whether none was damaged.
+/// Returns the samples of a metric, and true if none was corrupt.
 fn read(store: &Store, name: &str) -> (Samples, bool) {
     let selection = store.select(&[Matcher::is(NAME, name)], ALWAYS, usize::MAX).unwrap();
     let mut samples = Samples::default();
@@ -153,7 +153,7 @@ fn many_series_come_in_order_whoever_decodes_them_and_reading_may_end_early() {
     let selection = store
         .select(&[Matcher::new(NAME, Operator::Matches, ".+").unwrap()], ALWAYS, usize::MAX)
         .unwrap();
-    // The helpers have room for the smaller ones only.
+    // Only the smaller series fit in the decoder threads' memory limit.
     for (most, expected) in [(50_000, (Ok(()), 300)), (150, (Err(TooMany), 51))] {
         let mut counts = Vec::new();
         let read = selection.read(most, |_, samples| {

@@ -1,4 +1,4 @@
-//! Merges parts, rolls them up, and deletes what is too old or too much.
+//! Compaction, downsampling and retention of blocks.
 
 use std::{
     fs, io,
@@ -13,30 +13,31 @@ use crate::{
     part::{Condition, PartWriter, Scratch},
 };
 
-/// So many parts of like size become one, which has each sample written about five times.
+/// Number of similarly sized blocks merged into one. Each sample is then written about five times.
 const FAN_IN: usize = 4;
 
-/// What a store keeps. Spans are in milliseconds.
+/// Retention and compaction policy. Durations are in milliseconds.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Policy {
-    /// For how long.
+    /// Retention period.
     pub retention: i64,
-    /// The most bytes of its files; the oldest go first.
+    /// Maximum total size of the blocks. The oldest are deleted first.
     pub disk_bytes: u64,
-    /// The bytes that a merge may write before it frees any.
+    /// Bytes that a compaction may write before it frees any.
     pub room: u64,
-    /// How long after its end a day becomes one part.
+    /// Time after the end of a day at which it is compacted into one block.
     pub late: i64,
-    /// How old samples are thinned out.
+    /// Downsampling rules.
     pub rollups: Vec<Rollup>,
 }
 
 impl Store {
-    /// Deletes what is past its retention, and then the oldest parts until the rest fits. Says how many bytes went for
-    /// lack of room. It never waits for a merge.
+    /// Deletes blocks past their retention, then the oldest until the rest fits the size limit. Returns the bytes
+    /// deleted for size. Never waits for a compaction.
     ///
     /// # Errors
-    /// What the device says.
+    ///
+    /// Fails on an I/O error.
     pub fn expire(&self, now: i64, policy: &Policy) -> io::Result<u64> {
         let (mut gone, mut kept): (Vec<_>, Vec<_>) =
             self.parts().into_iter().partition(|part| part.summary.last < now - policy.retention);
@@ -54,10 +55,12 @@ impl Store {
         Ok(crowded)
     }
 
-    /// Does one merge, roll-up or check of a part, and says whether there was any to do. `whole` makes one part of each day.
+    /// Runs one compaction, rollup or block verification, and returns false if there was nothing to do. `whole`
+    /// compacts each day into one block.
     ///
     /// # Errors
-    /// What the device says.
+    ///
+    /// Fails on an I/O error.
     pub fn tidy(&self, now: i64, policy: &Policy, whole: bool) -> io::Result<bool> {
         let _one = self.tidying.lock();
         let mut parts = self.parts();
@@ -66,7 +69,7 @@ impl Store {
             let age = now - (day[0].day() + 1) * DAY;
             let due = policy.rollups.iter().filter(|rollup| age >= rollup.after);
             let every = due.map(|rollup| rollup.every).max().unwrap_or(0);
-            // A part that takes most of the limit would take most of the history with it.
+            // Deleting a block that fills most of the size limit would drop most of the history at once.
             let most = policy.room.min(if whole { u64::MAX } else { policy.disk_bytes / 4 });
             let chosen = choose(day, (whole || age >= policy.late, every), most);
             if !chosen.is_empty() {
@@ -77,7 +80,7 @@ impl Store {
         Ok(unread.map(|part| part.verify()).is_some())
     }
 
-    /// The bytes of deleted files that somebody still reads. The disk has them back soon.
+    /// Returns the size of deleted files that readers still hold open. That space will be freed soon.
     #[must_use]
     pub fn deleted_but_open(&self) -> u64 {
         let mut deleted = self.deleted.lock();
@@ -85,7 +88,7 @@ impl Store {
         deleted.iter().map(|(_, size)| size).sum()
     }
 
-    /// Forgets the series that have no sample any more.
+    /// Removes the series that no longer have any samples.
     pub fn forget_series(&self) {
         let _one = self.tidying.lock();
         let _none = self.sealing.lock();
@@ -115,7 +118,7 @@ impl Store {
                     (&mut samples, usize::MAX),
                 );
                 if read.is_err() && part.condition() != Condition::Replaced {
-                    // It is marked now, and waits for a copy.
+                    // The block is now marked corrupt, and waits for a copy.
                     return Ok(true);
                 }
             }
@@ -128,7 +131,7 @@ impl Store {
         self.replace(parts, writer.finish()?).map(|()| true)
     }
 
-    /// After a crash in between, samples are there twice until the next merge.
+    /// Replaces blocks. After a crash midway, samples are duplicated until the next compaction.
     fn replace(&self, gone: &[Arc<Part>], by: Option<Part>) -> io::Result<()> {
         if gone.is_empty() {
             return Ok(());
@@ -140,14 +143,14 @@ impl Store {
         }
         self.deleted.lock().extend(gone.iter().map(|part| (Arc::downgrade(part), part.size())));
         gone.iter().try_for_each(|part| match fs::remove_file(&part.path) {
-            // It expired while it was merged.
+            // The block expired during the compaction.
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
             removed => removed,
         })
     }
 }
 
-/// The parts of a day that are to become one, of at most so many bytes.
+/// Selects the blocks of a day to merge, up to `most` bytes in total.
 fn choose(day: &[Arc<Part>], (is_over, every): (bool, i64), most: u64) -> Vec<Arc<Part>> {
     let is_due = |part: &Arc<Part>| {
         part.summary.resolution < every || part.condition() == Condition::Replaced

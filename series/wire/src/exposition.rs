@@ -1,4 +1,4 @@
-//! The text that exporters serve: Prometheus's format 0.0.4, and OpenMetrics 1.0.
+//! Text exposition formats: Prometheus 0.0.4 and OpenMetrics 1.0.
 
 use std::{borrow::Cow, fmt::Write};
 
@@ -8,29 +8,29 @@ use crate::Fault;
 
 const MOST_LABELS: usize = 1_024;
 
-/// A line that says something.
+/// A metadata or sample line.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Line<'a> {
-    /// `# HELP`, `# TYPE` or `# UNIT`: that word, the metric, and what is said.
+    /// `# HELP`, `# TYPE` or `# UNIT`: the keyword, the metric name and the text.
     About(&'a str, Cow<'a, str>, Cow<'a, str>),
     /// A sample.
     Sample(Sample<'a>),
 }
 
-/// A sample as it is written.
+/// A parsed sample line.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Sample<'a> {
-    /// With the name of the metric.
+    /// Labels, including the metric name.
     pub labels: Vec<(Cow<'a, str>, Cow<'a, str>)>,
     /// The value.
     pub value: f64,
-    /// Milliseconds since 1970, if it says.
+    /// Optional timestamp, in milliseconds since 1970.
     pub time: Option<i64>,
-    /// An example, and its time if it says.
+    /// Optional exemplar, with its optional timestamp.
     pub exemplar: Option<(Exemplar, Option<i64>)>,
 }
 
-/// The lines of a page. OpenMetrics has its times in seconds, and must end with `# EOF`.
+/// Parses the lines of a response. OpenMetrics has timestamps in seconds, and must end with `# EOF`.
 pub fn lines(page: &str, is_open_metrics: bool) -> impl Iterator<Item = Result<Line<'_>, Fault>> {
     let is_cut = is_open_metrics && !page.trim_end().ends_with("# EOF");
     let all = page.trim_start_matches('\u{feff}').lines().zip(1_usize..).filter_map(
@@ -46,7 +46,7 @@ pub fn lines(page: &str, is_open_metrics: bool) -> impl Iterator<Item = Result<L
             }))
         },
     );
-    all.chain(is_cut.then(|| Err(Fault::malformed("the page does not end with # EOF"))))
+    all.chain(is_cut.then(|| Err(Fault::malformed("the response does not end with # EOF"))))
 }
 
 fn about(mut rest: Rest<'_>) -> Option<Line<'_>> {
@@ -62,7 +62,7 @@ fn unescaped(text: &str) -> Cow<'_, str> {
     pieces.collect::<Vec<_>>().join("\\").into()
 }
 
-/// What is left of a line.
+/// Parser over the rest of a line.
 struct Rest<'a>(&'a str);
 
 type Pairs<'a> = Vec<(Cow<'a, str>, Cow<'a, str>)>;
@@ -81,7 +81,7 @@ impl<'a> Rest<'a> {
         found
     }
 
-    /// After its opening quote.
+    /// Parses a quoted string, starting after its opening quote.
     fn quoted(&mut self) -> Result<Cow<'a, str>, &'static str> {
         let mut is_escaped = false;
         let end = self.0.bytes().position(|byte| {
@@ -104,7 +104,7 @@ impl<'a> Rest<'a> {
             .ok_or("expected a name")
     }
 
-    /// After the opening brace.
+    /// Parses labels, starting after the opening brace.
     fn labels(&mut self, pairs: &mut Pairs<'a>) -> Result<(), &'static str> {
         while !self.eats('}') {
             let name = self.name()?;
@@ -158,7 +158,7 @@ impl<'a> Rest<'a> {
     }
 }
 
-/// Whether a name needs no quotes.
+/// True if a name needs no quotes.
 fn is_plain(name: &str) -> bool {
     let is_letter = |found: char| found.is_ascii_alphabetic() || found == '_' || found == ':';
     name.starts_with(is_letter)

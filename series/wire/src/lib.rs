@@ -1,6 +1,6 @@
-//! The formats in which samples come and go: Prometheus's remote write and exposition, and OTLP. No I/O.
+//! Wire formats for samples: Prometheus remote write and exposition, and OTLP. No I/O.
 //!
-//! Invariant: what a message becomes in memory is bounded, however well it was compressed.
+//! Invariant: the decoded size of a message is bounded, regardless of its compression ratio.
 
 pub mod exposition;
 pub mod otlp;
@@ -11,16 +11,16 @@ use std::io::Read;
 
 use series::{Admission, Batch, Datum, LabelsRef};
 
-/// The most bytes that the samples of one message may take with their labels.
+/// Maximum decoded size of one message's samples and labels.
 const MOST_BYTES: usize = 64 << 20;
 
-/// Why nothing of a message is taken.
+/// An error that rejects a whole message.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Fault {
-    /// It is not what it claims to be.
+    /// The message is malformed.
     #[error("{0}")]
     Malformed(String),
-    /// It unpacks to more than so many bytes.
+    /// The decoded message exceeds this many bytes.
     #[error("the message unpacks to more than {} MiB: send smaller batches", .0 >> 20)]
     TooLarge(usize),
 }
@@ -31,14 +31,14 @@ impl Fault {
     }
 }
 
-/// What a message holds.
+/// Contents of a decoded message.
 #[derive(Debug, Default)]
 pub struct Decoded {
-    /// What could be read.
+    /// The valid entries.
     pub batch: Batch,
-    /// What could not, and why.
+    /// Count of the invalid entries, and the reasons.
     pub admission: Admission,
-    /// The bytes of labels that were gone through.
+    /// Bytes of labels processed so far.
     work: usize,
 }
 
@@ -49,7 +49,7 @@ impl From<Batch> for Decoded {
 }
 
 impl Decoded {
-    /// Bounds the time that a message takes: a few bytes of it may refer to long labels again and again.
+    /// Bounds the decoding time: a few bytes of a message can refer to long labels repeatedly.
     fn charge(&mut self, bytes: usize) -> Result<(), Fault> {
         self.work += bytes;
         if self.work > 8 * MOST_BYTES { Err(Fault::TooLarge(MOST_BYTES)) } else { Ok(()) }
@@ -58,7 +58,8 @@ impl Decoded {
     /// Adds an entry.
     ///
     /// # Errors
-    /// The message has become too large.
+    ///
+    /// Fails if the decoded message has become too large.
     pub fn push(&mut self, labels: LabelsRef<'_>, time: i64, datum: &Datum) -> Result<(), Fault> {
         self.charge(labels.size())?;
         self.batch.push(labels, time, datum);
@@ -66,10 +67,11 @@ impl Decoded {
     }
 }
 
-/// Unpacks gzip to at most so many bytes.
+/// Decompresses gzip to at most `most` bytes.
 ///
 /// # Errors
-/// It is something else, or larger.
+///
+/// Fails if the data is not gzip, or exceeds the limit.
 pub fn gunzip(packed: &[u8], most: usize) -> Result<Vec<u8>, Fault> {
     let mut plain = Vec::new();
     let read =

@@ -22,15 +22,16 @@ use series::{Admission, Datum, Exemplar, Histogram, Labels, Metadata, NAME, STAL
 
 use crate::{Decoded, Fault};
 
-/// The most bytes of a message, packed or not: what gRPC allows unless told otherwise.
+/// Maximum size of a message, compressed or not. This is gRPC's default limit.
 pub const MOST_BYTES: usize = 4 << 20;
 
 const DELTA: i32 = AggregationTemporality::Delta as i32;
 
-/// Reads a body, which is protobuf unless it is JSON.
+/// Parses a request body as JSON or protobuf.
 ///
 /// # Errors
-/// It is no request.
+///
+/// Fails if the body is not a valid request.
 pub fn parse(body: &[u8], is_json: bool) -> Result<Request, Fault> {
     let parsed = if is_json {
         serde_json::from_slice(body).map_err(Fault::malformed)
@@ -38,11 +39,11 @@ pub fn parse(body: &[u8], is_json: bool) -> Result<Request, Fault> {
         Request::decode(body).map_err(Fault::malformed)
     };
     parsed.map_err(|why| {
-        Fault::Malformed(format!("the body is no ExportMetricsServiceRequest: {why}"))
+        Fault::Malformed(format!("the body is not an ExportMetricsServiceRequest: {why}"))
     })
 }
 
-/// What a sender is told.
+/// Builds the response, which reports any rejected data points.
 #[must_use]
 pub fn response(admission: &Admission) -> Response {
     let rejected_data_points = admission.refused.cast_signed();
@@ -54,7 +55,7 @@ pub fn response(admission: &Admission) -> Response {
     }
 }
 
-/// The same as a body.
+/// Encodes the response as an HTTP body.
 #[must_use]
 pub fn response_body(admission: &Admission, is_json: bool) -> Vec<u8> {
     let response = response(admission);
@@ -65,10 +66,11 @@ pub fn response_body(admission: &Admission, is_json: bool) -> Vec<u8> {
     }
 }
 
-/// The samples of a request.
+/// Translates a request to samples.
 ///
 /// # Errors
-/// They are too many.
+///
+/// Fails if there are too many.
 pub fn translate(request: &Request) -> Result<Decoded, Fault> {
     let mut decoded = Decoded::default();
     for group in &request.resource_metrics {
@@ -106,7 +108,7 @@ struct Translator<'a> {
     latest: Option<i64>,
 }
 
-/// What the series of one data point share.
+/// Values shared by the series of one data point.
 struct Point {
     labels: Labels,
     time: i64,
@@ -143,7 +145,7 @@ impl Translator<'_> {
                 ("histogram", Some((all.aggregation_temporality, all.data_points.len())))
             }
         };
-        // Only a true gauge of the unit 1 is a ratio.
+        // Only a true gauge with the unit 1 is a ratio.
         self.name = names::metric(
             &metric.name,
             &metric.unit,
@@ -204,7 +206,7 @@ impl Translator<'_> {
         Ok(labels)
     }
 
-    /// Those of the examples that are wanted by their value.
+    /// Adds the exemplars whose values match `wanted`.
     fn examples(
         &mut self,
         series: &Labels,
@@ -286,7 +288,7 @@ impl Translator<'_> {
 
     fn native(&mut self, sent: &ExponentialHistogramDataPoint) -> Result<(), Fault> {
         let point = self.point(&sent.attributes, sent.time_unix_nano, sent.flags);
-        // A bucket is numbered by its lower bound there, and by its upper one here.
+        // OTLP indexes a bucket by its lower bound, and Prometheus by its upper bound.
         let side = |side: &Option<Buckets>| {
             let all = side.iter().flat_map(|side| {
                 (1..).map(|place| side.offset.saturating_add(place)).zip(&side.bucket_counts)

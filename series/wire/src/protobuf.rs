@@ -1,5 +1,5 @@
-//! Fields of a protobuf message, read in place. Generated code would copy each label, and make a hundred bytes of
-//! structure out of two of input.
+//! Zero-copy reader for protobuf fields. Generated code would copy each label, and expand two bytes of input into a
+//! hundred bytes of structs.
 
 use prost::encoding::{WireType, decode_varint, encode_key, encode_varint};
 

@@ -1,4 +1,4 @@
-//! Prometheus's remote write: 1.0 and 2.0 are read, and 1.0, which all receivers take, is written.
+//! Prometheus remote write. Reads versions 1.0 and 2.0, and writes 1.0, which all receivers accept.
 
 mod histogram;
 mod send;
@@ -13,17 +13,17 @@ use crate::{
 };
 pub use send::Message;
 
-/// The most bytes of a message, packed or not.
+/// Maximum size of a message, compressed or not.
 pub const MOST_BYTES: usize = 32 << 20;
 const MOST_SYMBOLS: usize = 1 << 20;
-/// More labels than any series may have, and than are read of one.
+/// Maximum number of labels read per series. It is above the limit that admission enforces.
 const MOST_PAIRS: usize = 1_024;
 
-/// The types of metric, by their number.
+/// Metric types, indexed by their protobuf value.
 const TYPES: [&str; 8] =
     ["unknown", "counter", "gauge", "histogram", "gaugehistogram", "summary", "info", "stateset"];
 
-/// Which message it is.
+/// Version of the remote write protocol.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Version {
     /// `prometheus.WriteRequest`
@@ -33,7 +33,7 @@ pub enum Version {
 }
 
 impl Version {
-    /// By the `Content-Type`, which old senders leave out.
+    /// Determines the version from `Content-Type`, which old senders omit.
     #[must_use]
     pub fn of(content_type: &str) -> Option<Self> {
         let mut parts = content_type.split(';').map(str::trim);
@@ -48,9 +48,10 @@ impl Version {
     }
 }
 
-/// Reads a body.
+/// Decodes a request body.
 ///
 /// # Errors
+///
 /// See [`Fault`].
 pub fn decode(version: Version, body: &[u8]) -> Result<Decoded, Fault> {
     let not_snappy =
@@ -78,7 +79,7 @@ fn read(version: Version, message: &[u8]) -> Result<Decoded, Fault> {
             text(symbol).map(|symbol| reader.symbols.push(symbol))
         }
         (Version::One, 5, _) => {
-            Err(Fault::malformed("this is remote write 2.0: say so in Content-Type"))
+            Err(Fault::malformed("the body is remote write 2.0: declare that in Content-Type"))
         }
         (Version::Two, 1, _) => {
             Err(Fault::malformed("this is remote write 1.0, but Content-Type says 2.0"))
@@ -102,7 +103,7 @@ struct Reader<'a> {
     symbols: Vec<&'a str>,
     pairs: Pairs<'a>,
     packer: Packer,
-    /// The metric whose metadata came last: 2.0 repeats them with each series.
+    /// Metric of the last metadata read. Version 2.0 repeats metadata with each series.
     described: &'a str,
 }
 
@@ -111,10 +112,10 @@ impl<'a> Reader<'a> {
         let found = usize::try_from(number).ok().and_then(|number| self.symbols.get(number));
         found
             .copied()
-            .ok_or_else(|| Fault::malformed("a label refers to a symbol that is not there"))
+            .ok_or_else(|| Fault::malformed("a label refers to a symbol that does not exist"))
     }
 
-    /// The labels of a series or an exemplar.
+    /// Reads the labels of a series or an exemplar.
     fn labels(&self, message: &'a [u8], pairs: &mut Pairs<'a>) -> Result<(), Fault> {
         let mut name = None;
         let mut refer = |pairs: &mut Pairs<'a>, number| {
@@ -153,13 +154,13 @@ impl<'a> Reader<'a> {
             return Ok(());
         }
         let metric = pairs.iter().find(|(name, _)| *name == NAME).map_or("", |(_, value)| value);
-        // References to one long symbol are short.
+        // Charge the expanded size, because references to a long symbol are short.
         let size = pairs.iter().map(|(name, value)| name.len() + value.len()).sum();
         decoded.charge(size)?;
         let labels = match size {
             ..=0xffff => packer
                 .pack(&mut pairs)
-                .map_err(|twice| format!("the label {twice:.60} is there twice")),
+                .map_err(|twice| format!("the label {twice:.60} occurs twice")),
             _ => Err("the labels of a series are longer than 64 KiB".to_owned()),
         };
         fields(message, |number, field| {
@@ -242,7 +243,7 @@ fn pair(message: &[u8]) -> Result<(&str, &str), Fault> {
     Ok(pair)
 }
 
-/// The value in the field of this number, and the time in the next.
+/// Reads a value from field `first`, and its timestamp from the next field.
 fn timed(message: &[u8], first: u64) -> Result<(i64, f64), Fault> {
     let mut found = (0, 0.0);
     fields(message, |number, field| {

@@ -1,4 +1,4 @@
-//! Names of metrics and labels, by OpenTelemetry's specification of its compatibility with Prometheus.
+//! Metric and label names, following OpenTelemetry's Prometheus compatibility specification.
 
 use std::collections::BTreeMap;
 
@@ -50,7 +50,7 @@ fn words(text: &str) -> impl Iterator<Item = &str> {
         .filter(|word| !word.is_empty())
 }
 
-/// `By/s` is `bytes_per_second`; what stands in braces is a comment.
+/// Translates a unit: `By/s` becomes `bytes_per_second`. Text in braces is an annotation, and is dropped.
 pub(super) fn unit(written: &str) -> String {
     let spelled = |short: &str, known: &[(&str, &str)]| {
         let long =
@@ -108,7 +108,7 @@ fn text(attribute: &KeyValue) -> String {
     }
 }
 
-/// If several attributes become one label, it has all their values.
+/// Converts attributes to labels. If several map to the same name, their values are joined.
 pub(super) fn labels<'a>(attributes: impl Iterator<Item = &'a KeyValue>) -> Labels {
     let mut attributes: Vec<_> = attributes.collect();
     attributes.sort_by_key(|attribute| &attribute.key);
@@ -123,7 +123,7 @@ pub(super) fn labels<'a>(attributes: impl Iterator<Item = &'a KeyValue>) -> Labe
     Labels::of(all.iter().map(|(name, value)| (&**name, &**value)))
 }
 
-/// `job` and `instance` of a resource, and its other attributes.
+/// Returns the `job` and `instance` labels of a resource, and its other attributes.
 pub(super) fn target(attributes: &[KeyValue]) -> (Labels, Labels) {
     let [namespace, service, instance] = IDENTITY
         .map(|key| attributes.iter().find(|one| one.key == key).map(text).unwrap_or_default());

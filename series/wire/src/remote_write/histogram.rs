@@ -1,4 +1,4 @@
-//! Native histograms on the wire, where buckets stand in spans, and whole counts as differences.
+//! Wire format of native histograms, with buckets in spans and integer counts as deltas.
 
 use prost::Message;
 use series::{Buckets, Datum, Histogram, Reset, STALE, is_stale};

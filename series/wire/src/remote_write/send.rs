@@ -1,4 +1,4 @@
-//! Writes a message of remote write 1.0.
+//! Encodes remote write 1.0 messages.
 
 use prost::encoding::{double, int64, uint32};
 use series::{Datum, LabelsRef, NAME};
@@ -6,13 +6,13 @@ use series::{Datum, LabelsRef, NAME};
 use super::{TYPES, histogram};
 use crate::protobuf::put_bytes;
 
-/// A message that is being made.
+/// A message under construction.
 #[derive(Debug, Default)]
 pub struct Message {
     bytes: Vec<u8>,
     series: Vec<u8>,
     inner: Vec<u8>,
-    /// Where each entry begins.
+    /// Byte offset of each entry.
     starts: Vec<usize>,
 }
 
@@ -74,25 +74,25 @@ impl Message {
         put_bytes(bytes, 1, series);
     }
 
-    /// How many entries it has.
+    /// Returns the number of entries.
     #[must_use]
     pub fn entries(&self) -> usize {
         self.starts.len()
     }
 
-    /// Its bytes before they are compressed.
+    /// Returns the uncompressed size in bytes.
     #[must_use]
     pub fn size(&self) -> usize {
         self.bytes.len()
     }
 
-    /// The body of the request.
+    /// Returns the compressed request body.
     #[must_use]
     pub fn body(&self) -> Vec<u8> {
         self.part(0..self.entries())
     }
 
-    /// The body of a request with some of its entries.
+    /// Returns a compressed request body with a range of the entries.
     #[must_use]
     pub fn part(&self, entries: std::ops::Range<usize>) -> Vec<u8> {
         let [from, to] = [entries.start, entries.end]

@@ -69,7 +69,7 @@ fn the_second_version_names_labels_by_symbols() {
     let twice = read(Version::Two, &second(&[1, 2, 3, 4, 3, 2])).unwrap();
     assert!(
         twice.batch.is_empty()
-            && twice.admission.complaint().unwrap().contains("job is there twice")
+            && twice.admission.complaint().unwrap().contains("job occurs twice")
     );
     for (references, why) in [(&[1, 9][..], "symbol"), (&[1], "no value")] {
         assert!(
