@@ -1,4 +1,4 @@
-//! The headers that say where an answer stands and under which condition a request counts.
+//! HTTP headers for revisions, consistency, conditional requests and idempotency.
 
 mod accept;
 mod etag;
@@ -23,7 +23,7 @@ pub(crate) const REQUEST_ID: HeaderName = HeaderName::from_static("x-request-id"
 pub(crate) const IDEMPOTENCY_KEY: HeaderName = HeaderName::from_static("idempotency-key");
 pub(crate) const LAST_EVENT_ID: HeaderName = HeaderName::from_static("last-event-id");
 
-/// Whether a header's value is 1 to `max` visible ASCII characters.
+/// Returns true if a header value consists of 1 to `max` visible ASCII characters.
 pub(crate) fn is_visible(value: &[u8], max: usize) -> bool {
     (1..=max).contains(&value.len()) && value.iter().all(u8::is_ascii_graphic)
 }

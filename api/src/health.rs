@@ -1,4 +1,4 @@
-//! Whether the node lives, has started, and is ready (SEMANTICS 16).
+//! Liveness, startup and readiness probes (SEMANTICS 16).
 
 mod checks;
 mod reload;
@@ -18,60 +18,61 @@ use crate::{
     state::{ApiState, ReadinessCheck},
 };
 
-/// All that a stranger is told.
-const UNREADY: &str = "the node cannot be asked now; with a token it says why";
+/// The only failure detail that an anonymous caller gets.
+const UNREADY: &str = "the node is not ready; authenticate to see the reason";
 
-/// Whether the node may be asked now.
+/// Returns true if the node is ready to serve requests.
 pub(crate) fn is_ready(api: &ApiState) -> bool {
     checks::ready(api).iter().all(|check| check.ok || !check.required)
 }
 
-/// Says whether the process answers at all.
+/// Liveness probe: succeeds if the process responds.
 #[utoipa::path(
     get, path = "/livez", tag = "operations", operation_id = "livez",
-    params(("verbose" = Option<String>, Query, description = "Lists the checks", pattern = "^(|true|false|1|0)$")),
-    responses((status = 200, description = "It does", body = String, content_type = "text/plain"))
+    params(("verbose" = Option<String>, Query, description = "List the individual checks", pattern = "^(|true|false|1|0)$")),
+    responses((status = 200, description = "The process is alive", body = String, content_type = "text/plain"))
 )]
 pub(crate) async fn livez(Asked(state): Asked, query: Query) -> Result<Response, ApiError> {
     answer(&state, query, &checks::live())
 }
 
-/// The same as `/livez`, as Prometheus names it.
+/// Prometheus-compatible alias of `/livez`.
 #[utoipa::path(
     get, path = "/-/healthy", tag = "operations", operation_id = "healthy",
-    params(("verbose" = Option<String>, Query, description = "Lists the checks", pattern = "^(|true|false|1|0)$")),
-    responses((status = 200, description = "It does", body = String, content_type = "text/plain"))
+    params(("verbose" = Option<String>, Query, description = "List the individual checks", pattern = "^(|true|false|1|0)$")),
+    responses((status = 200, description = "The process is alive", body = String, content_type = "text/plain"))
 )]
 pub(crate) async fn healthy(Asked(state): Asked, query: Query) -> Result<Response, ApiError> {
     answer(&state, query, &checks::live())
 }
 
-/// Says whether this node may be asked: 503 while it loads, lacks what was committed when it started, drains, or none
-/// of its shards has a quorum. One lost shard is shown, not fatal.
+/// Readiness probe. Returns 503 while the node is loading, catching up with what was committed before it started, or
+/// shutting down, or if none of its shards has a quorum. A single unavailable shard is reported but does not fail the
+/// probe.
 #[utoipa::path(
     get, path = "/readyz", tag = "operations", operation_id = "readyz",
-    params(("verbose" = Option<String>, Query, description = "Lists the checks", pattern = "^(|true|false|1|0)$")),
-    responses((status = 200, description = "It may", body = String, content_type = "text/plain"))
+    params(("verbose" = Option<String>, Query, description = "List the individual checks", pattern = "^(|true|false|1|0)$")),
+    responses((status = 200, description = "The node is ready", body = String, content_type = "text/plain"))
 )]
 pub(crate) async fn readyz(Asked(state): Asked, query: Query) -> Result<Response, ApiError> {
     answer(&state, query, &checks::ready(&state))
 }
 
-/// The same as `/readyz`, as Prometheus names it.
+/// Prometheus-compatible alias of `/readyz`.
 #[utoipa::path(
     get, path = "/-/ready", tag = "operations", operation_id = "ready",
-    params(("verbose" = Option<String>, Query, description = "Lists the checks", pattern = "^(|true|false|1|0)$")),
-    responses((status = 200, description = "It may", body = String, content_type = "text/plain"))
+    params(("verbose" = Option<String>, Query, description = "List the individual checks", pattern = "^(|true|false|1|0)$")),
+    responses((status = 200, description = "The node is ready", body = String, content_type = "text/plain"))
 )]
 pub(crate) async fn ready(Asked(state): Asked, query: Query) -> Result<Response, ApiError> {
     answer(&state, query, &checks::ready(&state))
 }
 
-/// Says whether the node has started. That depends on no other node, and not on its being ready.
+/// Startup probe: succeeds once the node has started. It depends neither on other nodes nor on readiness.
 #[utoipa::path(
     get, path = "/startupz", tag = "operations", operation_id = "startupz",
-    params(("verbose" = Option<String>, Query, description = "Lists the checks", pattern = "^(|true|false|1|0)$")),
-    responses((status = 200, description = "It has", body = String, content_type = "text/plain"))
+    params(("verbose" = Option<String>, Query, description = "List the individual checks", pattern = "^(|true|false|1|0)$")),
+    responses((status = 200, description = "The node has started", body = String, content_type = "text/plain"))
 )]
 pub(crate) async fn startupz(Asked(state): Asked, query: Query) -> Result<Response, ApiError> {
     answer(&state, query, &checks::started())
@@ -89,7 +90,7 @@ fn answer(
     };
     let verbose = query.take("verbose", read).unwrap_or_default();
     query.finish()?;
-    // Reasons name nodes and paths.
+    // Hide the reasons from anonymous callers: they contain node names and paths.
     let (verbose, known) = (verbose && state.caller().is_known(), state.caller().is_known());
     let failed = checks.iter().any(|check| check.required && !check.ok);
     if failed {

@@ -1,21 +1,21 @@
-//! By which names a node may be asked.
+//! The host names that the node accepts, as protection against DNS rebinding.
 //!
-//! Anybody can let a name of theirs lead to this machine. To a browser the node is then a part of the page that was loaded
-//! under that name, which may read and write here (DNS rebinding): nothing but the name tells. So only a name counts that
-//! no stranger can own, or that the node was told of. A certificate would tie the name as well, but the API is served in
-//! clear text only.
+//! An attacker can point their own domain at this machine. A browser then treats the node as the same origin as the
+//! attacker's page, which can read and write the API; only the `Host` header reveals this. The node therefore accepts
+//! only configured names and names that cannot be registered publicly. A TLS certificate would also bind the name, but
+//! the API can be served in clear text.
 
 use std::{str::FromStr, sync::Arc};
 
 use parking_lot::RwLock;
 use url::{Host, Url};
 
-/// No name below these is in the public DNS: they stay on a machine, in a company or in a Kubernetes cluster.
+/// Domains that are not in the public DNS: they are local to a machine, a company or a Kubernetes cluster.
 const PRIVATE: [&str; 4] = ["localhost", "internal", "svc", "cluster.local"];
-/// The longest name, with `*.` in front and a dot at the end.
+/// Maximum length of a name, including a leading `*.` and a trailing dot.
 const LONGEST: usize = 256;
 
-/// The names that a node was told of. A cheap clone.
+/// The configured host names. Cheap to clone.
 #[derive(Debug, Clone, Default)]
 pub struct Hosts {
     names: Arc<[HostName]>,
@@ -27,13 +27,13 @@ pub struct Hosts {
 #[derive(Debug)]
 pub(crate) struct ExternalUrl {
     host: Option<HostName>,
-    /// As a browser sends it in `Origin`.
+    /// The origin, as a browser sends it in `Origin`.
     pub(crate) origin: String,
     /// The path, without a trailing slash.
     pub(crate) prefix: String,
 }
 
-/// The name of a host, or `*.` and a name: all that are below it.
+/// A host name, or `*.` and a domain to match all of its subdomains.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct HostName {
     name: String,
@@ -41,7 +41,7 @@ pub struct HostName {
 }
 
 impl Hosts {
-    /// These names count, and those that no stranger can own.
+    /// Accepts `names` in addition to IP addresses and private names.
     #[must_use]
     pub fn new(names: impl IntoIterator<Item = HostName>) -> Self {
         Self { names: names.into_iter().collect(), external: Arc::default() }
@@ -62,9 +62,9 @@ impl Hosts {
         self.external.read().clone()
     }
 
-    /// Whether a node may be asked by `host`, which has no port; nothing where that is no host at all.
+    /// Checks if `host` (without a port) is accepted. Returns `None` if it is not a valid host.
     pub(crate) fn include(&self, host: &str) -> Option<bool> {
-        // No name stands in brackets, and none is asked for where there is none.
+        // An IPv6 literal or an empty host cannot be used for rebinding.
         if host.is_empty() || host.starts_with('[') {
             return Some(true);
         }
@@ -89,7 +89,7 @@ impl HostName {
 impl FromStr for HostName {
     type Err = String;
 
-    /// Reads a name as people write it: in any case, with umlauts, with a dot at the end.
+    /// Parses a name, accepting any case, international characters and a trailing dot.
     fn from_str(text: &str) -> Result<Self, String> {
         let (is_below, name) = text.strip_prefix("*.").map_or((false, text), |name| (true, name));
         let host = (text.len() <= LONGEST && !name.contains('*')).then(|| Host::parse(name).ok());
@@ -97,15 +97,14 @@ impl FromStr for HostName {
             Some(Host::Domain(name)) => Ok(Self { name: without_root(&name).to_owned(), is_below }),
             Some(address) if !is_below => Ok(Self { name: address.to_string(), is_below }),
             _ => {
-                Err("expected the name of a host without a port, such as monitor.example.org, or \
-                      *.example.org for all names below one"
+                Err("expected a host name without a port, such as monitor.example.org, or *.example.org for all subdomains"
                     .to_owned())
             }
         }
     }
 }
 
-/// A name without the dot that says that it is whole.
+/// Strips the trailing dot of a fully qualified name.
 fn without_root(name: &str) -> &str {
     name.strip_suffix('.').unwrap_or(name)
 }

@@ -1,4 +1,4 @@
-//! What surrounds every request: its id, its figures, its limits.
+//! HTTP middleware: request ids, metrics, limits and security checks.
 
 mod accompany;
 mod admit;

@@ -1,10 +1,10 @@
-//! Questions in, answers out: REST, gRPC, GraphQL, their streams, and the pages.
+//! The API server: REST, gRPC, GraphQL, their streams, and the web UI.
 //!
 //! Invariants:
-//! - every answer carries `X-Request-Id`, `Bellwether-Revision` and `Bellwether-Consistency`;
-//! - every error is a problem (RFC 9457) that says what to do;
-//! - every body, page, queue and wait has a bound;
-//! - nothing is answered before the state behind it is durable on a majority.
+//! - every response has `X-Request-Id`, `Bellwether-Revision` and `Bellwether-Consistency`;
+//! - every error is returned as problem details (RFC 9457) and includes a remedy;
+//! - every body, page, queue and wait is bounded;
+//! - no response is sent before the state behind it is durable on a majority.
 
 mod access;
 mod alerting;

@@ -1,54 +1,54 @@
-//! How much of everything one node takes on.
+//! Size, concurrency and time limits of one node.
 
 use std::time::Duration;
 
-/// The bounds of the API. The defaults are the contract's.
+/// The limits of the API. The defaults are the documented ones.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Limits {
-    /// The most bytes of a request's body; beyond it 413.
+    /// Maximum size of a request body; larger ones get 413.
     pub body_bytes: usize,
-    /// The most bytes of a body with many resources.
+    /// Maximum size of a bulk request body.
     pub large_body_bytes: usize,
-    /// The most bytes of a configuration.
+    /// Maximum size of a configuration document.
     pub config_bytes: usize,
-    /// Bodies with many resources that are worked on at once; others wait.
+    /// Maximum number of concurrent bulk writes; others wait.
     pub large_writes: usize,
-    /// Rows of a page where the client names no number.
+    /// Default page size.
     pub list_default: usize,
-    /// The most rows of a page.
+    /// Maximum page size.
     pub list_max: usize,
-    /// Open watches; beyond it 429.
+    /// Maximum number of open watches; further ones get 429.
     pub watches: usize,
-    /// Open streams of gRPC, watches and observations among them; beyond it `RESOURCE_EXHAUSTED`.
+    /// Maximum number of open gRPC streams, including watches and observations; further ones get `RESOURCE_EXHAUSTED`.
     pub streams: usize,
-    /// Requests that are worked on at once; beyond it 429.
+    /// Maximum number of concurrent requests; further ones get 429.
     pub in_flight: usize,
-    /// Calls of one token or person a second, where access is limited; beyond it 429.
+    /// Maximum calls per second for each token or user if authentication is enabled; further ones get 429.
     pub calls_per_second: u32,
-    /// Open connections; beyond it the listener waits.
+    /// Maximum number of open connections; at the limit, the listener stops accepting.
     pub connections: usize,
-    /// How long an answer may take, streams aside.
+    /// Timeout of a request, except for streams.
     pub request_timeout: Duration,
-    /// How long a watcher may leave 256 KiB of changes untaken before it is cut off.
+    /// Time for which a watcher may leave 256 KiB of changes unread before it is disconnected.
     pub watch_patience: Duration,
-    /// How often a watch shows that it is alive.
+    /// Interval between heartbeats on a watch.
     pub heartbeat: Duration,
-    /// How long a connection may accept no bytes, or say nothing when new.
+    /// Time for which a connection may accept no bytes, or a new connection may send none.
     pub stall: Duration,
-    /// How long open requests may go on once the node stops; the process is to end within 5 s.
+    /// Time that open requests get to finish on shutdown. The process must exit within 5 s.
     pub grace: Duration,
 }
 
 impl Limits {
-    /// How long a write may take. Half the time of its request may have gone into the body, and the answer
-    /// must be out before the other half is over: the layer with the deadline knows nothing of the write.
+    /// Returns the timeout of a write. Reading the body may use half of the request timeout, and the response must be
+    /// sent within the other half, because the timeout middleware knows nothing about the write.
     pub(crate) fn write_timeout(&self) -> Duration {
         self.request_timeout * 9 / 20
     }
 
-    /// How long a client may leave a piece of an answer untaken on one stream of HTTP/2. Clients that read slowly
-    /// make room rarely, and then much at once. A watch of gRPC that nobody reads ends by itself in half the
-    /// time, so that who comes back is told why.
+    /// Returns how long a client may leave response data unread on one HTTP/2 stream. It is long because slow readers
+    /// send rare, large window updates. An unread gRPC watch ends itself in half this time, so that the client can
+    /// still receive the reason.
     pub(crate) fn stream_patience(&self) -> Duration {
         2 * (self.stall + self.heartbeat)
     }

@@ -1,4 +1,4 @@
-//! Maintenance windows: set, shown and ended (SEMANTICS 18).
+//! Endpoints to create, read and delete maintenance windows (SEMANTICS 18).
 
 mod end;
 mod reach;
@@ -25,7 +25,7 @@ use crate::{
     state::ApiState,
 };
 
-/// Sets or deletes a window in every shard: how far that came, and the headers of the answer.
+/// Sets or deletes a window in every shard. Returns the outcome and the response headers.
 async fn settle(
     api: &ApiState,
     key: &IdempotencyKey,
@@ -51,8 +51,8 @@ async fn settle(
 
 fn not_everywhere(name: &str, missing: &[ShardId]) -> ApiError {
     let detail = format!(
-        "{name} is recorded, but shards {} have not taken it over yet; they will. To wait for \
-         that, repeat the request with the Idempotency-Key of this answer",
+        "{name} is recorded, but shards {} have not applied it yet; they will do so automatically. To wait for \
+         that, retry the request with the Idempotency-Key of this response",
         joined(missing)
     );
     ApiError::new(Kind::OutcomeUnknown, detail)

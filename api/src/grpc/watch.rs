@@ -1,4 +1,4 @@
-//! A watch as messages of gRPC.
+//! Encodes a watch as gRPC messages.
 
 mod hand_over;
 
@@ -16,28 +16,27 @@ use crate::{
 
 pub(super) use hand_over::HandedOver;
 
-/// `WatchResourcesResponse`, with the resource written out already: what many watches are told is
-/// written once.
+/// `WatchResourcesResponse` with the resource already encoded, so that it is encoded once for all watchers.
 #[derive(Clone, PartialEq, prost::Message)]
 pub struct Message {
-    /// What it tells.
+    /// Message type.
     #[prost(enumeration = "v1::WatchKind", tag = "1")]
     pub kind: i32,
-    /// The cursor of everything up to here.
+    /// Position after this message.
     #[prost(string, tag = "2")]
     pub cursor: String,
-    /// A `Resource`.
+    /// An encoded `Resource`.
     #[prost(bytes = "bytes", optional, tag = "3")]
     pub resource: Option<Bytes>,
-    /// The health before, of a transition.
+    /// For a transition, the previous health status.
     #[prost(enumeration = "v1::HealthStatus", tag = "4")]
     pub previous_status: i32,
-    /// How old what the node knows may be, beside a place.
+    /// For `SYNCED` and `BOOKMARK`: how stale the stream may be.
     #[prost(message, optional, tag = "5")]
     pub age: Option<prost_types::Duration>,
 }
 
-/// Messages that wait to be handed over.
+/// Buffered messages that have not been sent yet.
 #[derive(Default)]
 pub(super) struct Messages {
     kinds: Kinds,
@@ -81,7 +80,7 @@ impl Wire for Messages {
         self.push(Message { resource, previous_status, ..message(kind, Some(cursor)) });
     }
 
-    /// The connection shows by itself whether it is alive.
+    /// Does nothing: the HTTP/2 connection has its own keepalive.
     fn alive(&mut self) {}
 
     fn take(&mut self) -> Self::Chunk {
@@ -98,11 +97,11 @@ impl Wire for Messages {
                 if let Some((cursor, age)) = place {
                     self.place(WatchKind::Bookmark, cursor, age);
                 }
-                let detail = "the node is stopping; go on at another with the last cursor";
+                let detail = "the node is stopping; resume on another node with the last cursor";
                 ApiError::new(Kind::Unavailable, detail)
             }
         };
-        // Who is too slow has lost what waits.
+        // Buffered messages are flushed only on shutdown; a slow client loses them.
         let mut last = if matches!(end, End::Stopping) { self.take() } else { Vec::new() };
         last.push(Err(error.into()));
         last
@@ -127,7 +126,7 @@ const fn named(kind: WatchKind) -> v1::WatchKind {
         WatchKind::Transition => v1::WatchKind::Transition,
         WatchKind::Removed => v1::WatchKind::Removed,
         WatchKind::Bookmark => v1::WatchKind::Bookmark,
-        // It is a status here.
+        // Overflow is reported as a status in gRPC.
         WatchKind::Overflow => v1::WatchKind::Unspecified,
     }
 }

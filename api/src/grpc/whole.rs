@@ -1,7 +1,7 @@
-//! Ends a stream whose client has begun a message and does not finish it: what came of it is held until then.
+//! Ends a stream if its client starts a message and does not finish it, because the partial message stays in memory.
 //!
-//! A message is a byte that says whether it is compressed, four of its length, and as many bytes as that
-//! (gRPC over HTTP/2, `Length-Prefixed-Message`).
+//! A message consists of a compression flag (1 byte), a length (4 bytes) and the payload (gRPC over HTTP/2,
+//! `Length-Prefixed-Message`).
 
 use std::{
     pin::Pin,
@@ -16,16 +16,16 @@ use tonic::Status;
 
 const HEAD: usize = 5;
 
-/// What a client says on a stream.
+/// A request body that enforces a timeout per message.
 pub(super) struct Whole {
     body: Body,
     message: Message,
     patience: Duration,
-    /// When the message that was begun is late.
+    /// Deadline of the message in progress.
     late: Option<Pin<Box<Sleep>>>,
 }
 
-/// How much of the present message has come.
+/// Framing state of the current message.
 #[derive(Default)]
 struct Message {
     head: [u8; HEAD],
@@ -58,7 +58,7 @@ impl HttpBody for Whole {
                 let patience = self.patience;
                 let late = self.late.get_or_insert_with(|| Box::pin(sleep(patience)));
                 ready!(late.as_mut().poll(context));
-                let detail = format!("a message was begun and not finished within {patience:?}");
+                let detail = format!("a message was started but not finished within {patience:?}");
                 Poll::Ready(Some(Err(axum::Error::new(Status::deadline_exceeded(detail)))))
             }
             other => other,
@@ -75,7 +75,7 @@ impl HttpBody for Whole {
 }
 
 impl Message {
-    /// Takes in what came. Says whether a message was finished by it.
+    /// Consumes received bytes. Returns true if they completed a message.
     fn take(&mut self, mut bytes: &[u8]) -> bool {
         let mut finished = false;
         while let Some((first, others)) = bytes.split_first() {

@@ -1,8 +1,8 @@
-//! Which form of an answer a client likes best (RFC 9110 section 12.5.1).
+//! Content negotiation with the `Accept` header (RFC 9110 section 12.5.1).
 
 use axum::http::{HeaderMap, header::ACCEPT};
 
-/// How much a client likes a media type, from 0 to 1: by the most exact of what it names. 0 where it names none.
+/// Returns the quality value (0 to 1) of the most specific range that matches `media_type`, or 0 if none does.
 pub(crate) fn liking(headers: &HeaderMap, media_type: &str) -> f32 {
     let group = media_type.split('/').next().unwrap_or_default();
     let values = headers.get_all(ACCEPT).iter().filter_map(|value| value.to_str().ok());
@@ -20,7 +20,7 @@ pub(crate) fn liking(headers: &HeaderMap, media_type: &str) -> f32 {
     best.map_or(0.0, |(_, quality)| quality)
 }
 
-/// A media range without its parameters, and its weight.
+/// Splits a media range into the range without parameters and its weight.
 fn range(text: &str) -> (&str, f32) {
     let mut parts = text.split(';').map(str::trim);
     let range = parts.next().unwrap_or_default();

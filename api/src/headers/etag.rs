@@ -19,15 +19,15 @@ use crate::{
     state::ApiState,
 };
 
-/// Ends the tag of a row that nobody can update any more.
+/// Suffix for the tag of a row whose shard is not making progress.
 const STALE: &str = ".stale";
 
-/// What a row looked like: its declaration and its last change.
+/// Version of a row: the generation of its declaration and the revision of its last change.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct EntityTag {
     generation: Generation,
     revision: Revision,
-    /// Whether nobody can update it any more: a copy from before says nothing of that.
+    /// True if the row's shard is not making progress. Part of the tag, because an earlier copy would not show it.
     stale: bool,
 }
 
@@ -45,7 +45,7 @@ impl EntityTag {
         HeaderValue::from_str(&self.to_string()).expect("digits, letters and quotes are visible")
     }
 
-    /// Reads the inside of the quotes.
+    /// Parses the text between the quotes.
     fn read(opaque: &str) -> Option<Self> {
         let (generation, revision) = opaque.strip_prefix('g')?.split_once(".r")?;
         let fresh = revision.strip_suffix(STALE);
@@ -65,27 +65,27 @@ impl fmt::Display for EntityTag {
     }
 }
 
-/// What a conditional header names.
+/// The value of a conditional header.
 #[derive(Debug, PartialEq, Eq)]
 enum Tags {
     Any,
     These(Vec<Option<EntityTag>>),
 }
 
-/// What a write expects to find: `If-Match` compares the generation, `If-None-Match: *` means
-/// that nothing may be there.
+/// Extractor for the precondition of a write. `If-Match` compares the generation; `If-None-Match: *` requires that the
+/// resource does not exist.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct WriteCondition(pub(crate) Expected);
 
-/// The same; of several generations it depends on what is there.
+/// The precondition of a write. One with several generations must first be resolved against the current state.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(untagged)]
 pub(crate) enum Expected {
-    /// A shard decides it.
+    /// A precondition that the shard can evaluate directly.
     This(Precondition),
-    /// One of these is in force.
+    /// The current generation must be one of these.
     OneOf(Vec<u64>),
-    /// None of these is.
+    /// The current generation must not be one of these.
     NoneOf {
         /// The generations.
         none_of: Vec<u64>,
@@ -99,8 +99,7 @@ impl From<Precondition> for Expected {
 }
 
 impl Expected {
-    /// What a shard is to compare, after a look at the present generation. Who changes that meanwhile is found out by
-    /// the shard.
+    /// Resolves to a single precondition by reading the current generation. The shard detects any concurrent change.
     pub(crate) async fn precondition(
         &self,
         api: &ApiState,
@@ -124,7 +123,7 @@ impl Expected {
                 Precondition::Generation(present)
             }
             (Self::NoneOf { .. }, None) => Precondition::Absent,
-            // No generation is 0, so that nothing meets it, and the shard says what is there.
+            // No resource has generation 0, so the shard rejects the write and reports the current generation.
             _ => Precondition::Generation(0),
         }
     }
@@ -151,11 +150,11 @@ fn write_condition(headers: &HeaderMap) -> Result<Expected, ApiError> {
         }
         (Some(Tags::Any), None) => Precondition::Exists.into(),
         (Some(Tags::These(tags)), None) => match generations(&tags)[..] {
-            // A tag of another form is nobody's here, so nothing can match it.
+            // Tags in another format were not issued here and cannot match.
             [] => {
                 return Err(ApiError::new(
                     Kind::Precondition,
-                    "If-Match names no entity tag of this system; send the ETag of a former answer",
+                    "If-Match contains no entity tag issued by Bellwether; send the ETag of an earlier response",
                 ));
             }
             [one] => Precondition::Generation(one).into(),
@@ -168,7 +167,7 @@ fn generations(tags: &[Option<EntityTag>]) -> Vec<u64> {
     tags.iter().flatten().map(|tag| tag.generation.0).collect()
 }
 
-/// Whether a read can be answered by "not modified": `If-None-Match` names the row as it is.
+/// Returns true if `If-None-Match` matches the current tag, so that the response is 304.
 pub(crate) fn unchanged(headers: &HeaderMap, current: EntityTag) -> Result<bool, ApiError> {
     Ok(match tags(headers, &IF_NONE_MATCH)? {
         None => false,
@@ -181,7 +180,7 @@ fn tags(headers: &HeaderMap, name: &HeaderName) -> Result<Option<Tags>, ApiError
     let mut found = Vec::new();
     for value in headers.get_all(name) {
         let bad = || {
-            let detail = "is `*` or a list of quoted entity tags such as \"g41.r77\"";
+            let detail = "expected `*` or a list of quoted entity tags such as \"g41.r77\"";
             ApiError::invalid_at(
                 if *name == IF_MATCH { "If-Match" } else { "If-None-Match" },
                 detail,
@@ -196,7 +195,8 @@ fn tags(headers: &HeaderMap, name: &HeaderName) -> Result<Option<Tags>, ApiError
     Ok((!found.is_empty()).then_some(Tags::These(found)))
 }
 
-/// Reads a list of tags; those of others may hold commas, and a list may have empty places (RFC 9110 section 5.6.1).
+/// Parses a list of tags. Tags from other servers may contain commas, and a list may have empty elements (RFC 9110
+/// section 5.6.1).
 fn listed(mut text: &str) -> Option<Vec<Option<EntityTag>>> {
     let mut tags = Vec::new();
     loop {
@@ -260,7 +260,7 @@ mod tests {
         let these = "\"g40.r1\", \"other, of another\",W/\"g41.r7\"";
         let met = Precondition::Generation;
         assert_eq!(given(IF_MATCH, these, Some(41)), met(41));
-        assert_eq!(given(IF_MATCH, these, Some(42)), met(0), "which nothing meets");
+        assert_eq!(given(IF_MATCH, these, Some(42)), met(0), "generation 0 never matches");
         assert_eq!(given(IF_MATCH, these, None), met(0));
         assert_eq!(given(IF_NONE_MATCH, these, Some(41)), met(0));
         assert_eq!(given(IF_NONE_MATCH, these, Some(42)), met(42));

@@ -1,6 +1,6 @@
-//! Where the API is for who asks: a proxy may show it below a path of its own, and says so.
+//! The path prefix under which a reverse proxy serves the API (`X-Forwarded-Prefix`).
 //!
-//! Invariant: what a proxy says goes into references of the answer to the same request, and nowhere else.
+//! Invariant: the prefix is used only for links in the response to the same request.
 
 use std::convert::Infallible;
 
@@ -12,12 +12,12 @@ use axum::{
 pub(crate) const FORWARDED_PREFIX: HeaderName = HeaderName::from_static("x-forwarded-prefix");
 const MAX: usize = 500;
 
-/// The path that a proxy has taken off that of the request; empty where there is none.
+/// The prefix that a proxy stripped from the request path; empty if there is none.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct Outside(String);
 
 impl Outside {
-    /// A path of the API as who asks can follow it.
+    /// Returns an API path as the client must request it.
     pub(crate) fn path(&self, path: &str) -> String {
         format!("{}{path}", self.0)
     }
@@ -26,7 +26,7 @@ impl Outside {
         !self.0.is_empty()
     }
 
-    /// Several proxies have added theirs one after the other, the outermost first. What is no path is nobody's.
+    /// Joins the prefixes of all proxies, outermost first. An invalid prefix is ignored.
     fn read(headers: &HeaderMap) -> Self {
         let mut whole = String::new();
         for value in headers.get_all(FORWARDED_PREFIX) {
@@ -39,7 +39,7 @@ impl Outside {
     }
 }
 
-/// Two slashes would begin the name of another host.
+/// Validates a prefix. `//` is rejected because it would start a host name.
 fn is_path(text: &str) -> bool {
     let plain = |c: char| c.is_ascii_alphanumeric() || "/-._~%@:+".contains(c);
     text.starts_with('/') && !text.contains("//") && text.len() <= MAX && text.chars().all(plain)
@@ -80,6 +80,6 @@ mod tests {
         {
             assert_eq!(outside(&[bad]), "/docs", "{bad}");
         }
-        assert_eq!(outside(&["/", "/evil.example"]), "/evil.example/docs", "a path of this host");
+        assert_eq!(outside(&["/", "/evil.example"]), "/evil.example/docs", "still a path on this host");
     }
 }

@@ -1,4 +1,4 @@
-//! Where an answer stands: its revision, how fresh it is, and which shards are missing.
+//! Response headers that report the revision, the staleness and any missing shards.
 
 use std::convert::Infallible;
 
@@ -11,7 +11,7 @@ use raft::{Consistency, Read, Served, Shards};
 
 use super::{CONSISTENCY, MISSING_SHARDS, REVISION, STALE_SINCE};
 
-/// The headers that every answer carries.
+/// The revision and consistency headers of a response.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Stamp {
     revision: Revision,
@@ -20,24 +20,24 @@ pub(crate) struct Stamp {
 }
 
 impl Stamp {
-    /// Of an answer that was read.
+    /// Returns the headers for the result of a read.
     pub(crate) fn of<T>(read: &Read<T>) -> Self {
         Self { revision: read.revision, served: read.served, missing: read.missing.clone() }
     }
 
-    /// Of a write that was committed at `revision`.
+    /// Returns the headers for a write that was committed at `revision`.
     pub(crate) fn committed(revision: Revision) -> Self {
         let served =
             Served { consistency: Consistency::Linearizable, age: Millis(0), stale_since: None };
         Self { revision, served, missing: Vec::new() }
     }
 
-    /// Of what a node has of all shards.
+    /// Returns the headers for data read from this node's replicas of all shards.
     pub(crate) fn replicated(revision: Revision, shards: &Shards) -> Self {
         Self { revision, served: shards.freshness(), missing: Vec::new() }
     }
 
-    /// Of what a node says of itself: its own view, as of now.
+    /// Returns the headers for the node's own, current state.
     pub(crate) fn own(revision: Revision) -> Self {
         let served = Served { consistency: Consistency::Stale, age: Millis(0), stale_since: None };
         Self { revision, served, missing: Vec::new() }
@@ -78,7 +78,7 @@ impl IntoResponseParts for Stamp {
     }
 }
 
-/// Shards as `3,7`.
+/// Formats shard ids as `3,7`.
 pub(crate) fn joined(shards: &[ShardId]) -> String {
     shards.iter().map(ToString::to_string).collect::<Vec<_>>().join(",")
 }

@@ -1,22 +1,22 @@
-//! The conditions behind the health calls, and how they are shown.
+//! The checks behind the health probes, and their text format.
 
 use model::ShardId;
 use raft::GroupName;
 
 use crate::state::{ApiState, ReadinessCheck};
 
-/// The process answers: that is all there is to check.
+/// Returns the liveness checks. Responding at all is sufficient.
 pub(super) fn live() -> Vec<ReadinessCheck> {
-    vec![check("process", true, "answers")]
+    vec![check("process", true, "is responding")]
 }
 
-/// The node serves, which it does once it has loaded what it keeps. It waits for no others here: whoever restarted it for
-/// that would make their absence longer.
+/// Returns the startup checks. The node serves requests once it has loaded its data. This must not wait for other
+/// nodes: restarting this node because of them would prolong the outage.
 pub(super) fn started() -> Vec<ReadinessCheck> {
-    vec![check("started", true, "has loaded what it keeps")]
+    vec![check("started", true, "has loaded its data")]
 }
 
-/// The node may be asked now.
+/// Returns the readiness checks.
 pub(super) fn ready(api: &ApiState) -> Vec<ReadinessCheck> {
     let stopping = api.shutdown().is_cancelled();
     let led = api.shards().is_led();
@@ -29,7 +29,7 @@ pub(super) fn ready(api: &ApiState) -> Vec<ReadinessCheck> {
         check(
             "quorum",
             led,
-            if led { "a shard is led and loaded" } else { "no shard is led and loaded yet" },
+            if led { "at least one shard is loaded and has a leader" } else { "no shard is loaded and has a leader yet" },
         ),
         level(&api.shards().behind()),
     ];
@@ -39,14 +39,14 @@ pub(super) fn ready(api: &ApiState) -> Vec<ReadinessCheck> {
     checks
 }
 
-/// One line for each check.
+/// Formats the checks, one per line.
 pub(super) fn listed(checks: &[ReadinessCheck]) -> String {
     let mut text: String = checks.iter().map(|check| line(check) + "\n").collect();
     text.push_str("ok\n");
     text
 }
 
-/// What is not well; all checks where the caller wants to see them.
+/// Formats the failed checks, or all checks if `verbose` is set.
 pub(super) fn failures(checks: &[ReadinessCheck], verbose: bool) -> String {
     let shown = checks.iter().filter(|check| verbose || !check.ok);
     shown.map(line).collect::<Vec<_>>().join("; ")
@@ -61,12 +61,12 @@ fn line(check: &ReadinessCheck) -> String {
     format!("{mark} {}: {}", check.name, check.detail)
 }
 
-const LACKS: &str = "lacks what was committed when it started";
+const LACKS: &str = "is still catching up with the log";
 
-/// A node that was started has to catch up with the others first, once.
+/// Checks that the node has applied everything that was committed when it started.
 fn level(behind: &[GroupName]) -> ReadinessCheck {
     let detail = match behind {
-        [] => "has what was committed when it started".to_owned(),
+        [] => "has caught up with the log".to_owned(),
         [first, rest @ ..] => {
             let others = match rest.len() {
                 0 => String::new(),
@@ -87,7 +87,7 @@ fn leaderless(shard: ShardId) -> ReadinessCheck {
         name: format!("shard {shard}"),
         ok: false,
         required: false,
-        detail: "nobody leads it".to_owned(),
+        detail: "has no leader".to_owned(),
     }
 }
 
@@ -97,10 +97,10 @@ mod tests {
 
     #[test]
     fn semantics_16_a_lost_shard_is_shown_and_not_fatal() {
-        let checks = [check("quorum", true, "a shard is led"), leaderless(ShardId(3))];
+        let checks = [check("quorum", true, "a shard has a leader"), leaderless(ShardId(3))];
         assert_eq!(
             listed(&checks),
-            "[+] quorum: a shard is led\n[!] shard 3: nobody leads it\nok\n"
+            "[+] quorum: a shard has a leader\n[!] shard 3: has no leader\nok\n"
         );
     }
 

@@ -1,4 +1,4 @@
-//! `POST /-/reload`: reads the configuration again.
+//! `POST /-/reload`: reloads the configuration.
 
 use std::time::Duration;
 
@@ -19,26 +19,26 @@ use crate::{
     query::NoQuery,
 };
 
-/// A document of 64 MiB is staged in every shard before it is adopted.
+/// Long enough to stage a 64 MiB document in every shard before it is adopted.
 const PATIENCE: Duration = Duration::from_secs(120);
 
-/// The configuration was read again.
+/// Result of a successful reload.
 #[derive(Serialize, ToSchema)]
 pub(crate) struct Reloaded {
     /// Always true.
     reloaded: bool,
-    /// What this node's last load has changed: `version` tells whether that was this one. Absent where it has
-    /// changed nothing since it started.
+    /// Changes made by this node's last load; check `version` to see if that was this reload. Absent if no load has
+    /// changed anything since the node started.
     #[serde(skip_serializing_if = "Option::is_none")]
     last_change: Option<ConfigChanges>,
 }
 
-/// Reads the configuration again. One that is not valid changes nothing.
+/// Reloads the configuration. If it is invalid, nothing changes.
 #[utoipa::path(
     post, path = "/-/reload", tag = "operations", operation_id = "reload",
     responses(
-        (status = 200, description = "In force", body = Reloaded),
-        (status = 422, description = "Not reloaded: `errors` says why",
+        (status = 200, description = "The configuration is active", body = Reloaded),
+        (status = 422, description = "The configuration was not reloaded; `errors` lists the problems",
             body = crate::error::ProblemView, content_type = "application/problem+json"),
     )
 )]
@@ -46,7 +46,7 @@ pub(crate) async fn reload(Asked(api): Asked, _: NoQuery) -> Result<Response, Ap
     api.remember(Object::default()).await?;
     let outcome = timeout(PATIENCE, (api.hooks().reload)()).await;
     let outcome = outcome.map_err(|_| {
-        ApiError::new(Kind::Unavailable, "the reload goes on; /api/v1/config shows where it is")
+        ApiError::new(Kind::Unavailable, "the reload is still in progress; /api/v1/config shows its state")
     })?;
     outcome.map_err(refused)?;
     let last_change = (api.hooks().config)().changes;
@@ -55,7 +55,7 @@ pub(crate) async fn reload(Asked(api): Asked, _: NoQuery) -> Result<Response, Ap
 }
 
 fn refused(problems: Vec<String>) -> ApiError {
-    let detail = "the configuration was not reloaded; `errors` says why";
+    let detail = "the configuration was not reloaded; `errors` lists the problems";
     let problem = |detail| Problem { pointer: String::new(), detail };
     ApiError::new(Kind::Unprocessable, detail)
         .with_errors(problems.into_iter().map(problem).collect())

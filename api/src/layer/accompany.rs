@@ -1,4 +1,4 @@
-//! The outermost layer: gives a request its id and completes its answer.
+//! The outermost layer: assigns a request id and finalizes the response.
 
 use axum::{
     extract::{Request, State},
@@ -19,7 +19,7 @@ use crate::{
 
 const MAX_ID: usize = 128;
 
-/// Renders the errors of a request, and adds the headers that every answer has.
+/// Renders errors and adds the headers that every response has.
 pub(crate) async fn accompany(
     State(api): State<ApiState>,
     request: Request,
@@ -33,7 +33,7 @@ pub(crate) async fn accompany(
     let response = next.run(request).instrument(span.clone()).await;
     let mut response = error::render(response, &id);
     span.in_scope(|| {
-        tracing::debug!(status = response.status().as_u16(), took = ?began.elapsed(), "answered");
+        tracing::debug!(status = response.status().as_u16(), took = ?began.elapsed(), "request completed");
     });
     complete(response.headers_mut(), &id, &api);
     response
@@ -47,7 +47,7 @@ fn complete(headers: &mut HeaderMap, id: &str, api: &ApiState) {
     }
 }
 
-/// The caller's own id where it is one, else one of ours.
+/// Returns the client's request id if it is valid, or else generates one.
 fn request_id(headers: &HeaderMap) -> String {
     headers
         .get(REQUEST_ID)

@@ -1,4 +1,4 @@
-//! Refuses what is beyond the number of requests that one node works on at once.
+//! Limits the number of requests that a node processes concurrently.
 
 use axum::{
     extract::{Request, State},
@@ -12,7 +12,7 @@ use crate::{
     state::ApiState,
 };
 
-/// Lets a request pass while there is room.
+/// Rejects the request if the node is at its concurrency limit.
 pub(crate) async fn admit(State(api): State<ApiState>, request: Request, next: Next) -> Response {
     match admitted(&api) {
         Ok(_permit) => next.run(request).await,
@@ -20,10 +20,10 @@ pub(crate) async fn admit(State(api): State<ApiState>, request: Request, next: N
     }
 }
 
-/// Room for one more request, where there is any.
+/// Acquires a permit for one request.
 pub(crate) fn admitted(api: &ApiState) -> Result<SemaphorePermit<'_>, ApiError> {
     api.in_flight().try_acquire().map_err(|_| {
         let most = api.limits().in_flight;
-        ApiError::new(Kind::TooMany, format!("{most} requests are in flight; try again"))
+        ApiError::new(Kind::TooMany, format!("{most} requests are in flight, which is the limit; retry in a moment"))
     })
 }

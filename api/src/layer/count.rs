@@ -1,5 +1,5 @@
-//! Counts and times requests by their route. Those over gRPC are counted by their method: their streams last for
-//! days, and their errors have the status 200.
+//! Records the count and duration of HTTP requests by route. gRPC calls are recorded separately, by method, because
+//! their streams last for days and their errors have HTTP status 200.
 
 use axum::{
     extract::{MatchedPath, Request, State},
@@ -10,10 +10,10 @@ use tokio::time::Instant;
 
 use crate::state::ApiState;
 
-/// All paths that are none of ours are one route.
+/// Label for all unknown paths, which keeps the cardinality bounded.
 const UNMATCHED: &str = "unmatched";
 
-/// Where a request goes.
+/// The route that a request matched.
 pub(super) struct Route(Option<MatchedPath>);
 
 impl Route {
@@ -26,7 +26,7 @@ impl Route {
     }
 }
 
-/// See the module.
+/// Records the metrics of one request.
 pub(crate) async fn count(State(api): State<ApiState>, request: Request, next: Next) -> Response {
     let (began, route) = (Instant::now(), Route::of(&request));
     let response = next.run(request).await;

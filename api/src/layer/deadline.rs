@@ -1,4 +1,4 @@
-//! Ends what takes too long.
+//! Request timeouts.
 
 use axum::{
     extract::{Request, State},
@@ -12,7 +12,7 @@ use crate::{
     state::ApiState,
 };
 
-/// Gives a request its time.
+/// Fails the request if it exceeds the request timeout.
 pub(crate) async fn deadline(
     State(api): State<ApiState>,
     request: Request,
@@ -22,11 +22,10 @@ pub(crate) async fn deadline(
     let answer = timeout(limit, next.run(request)).await;
     answer.unwrap_or_else(|_| {
         let error = if writes {
-            let detail = "outcome unknown; it is safe to repeat the request with the same \
-                          Idempotency-Key";
+            let detail = "outcome unknown; it is safe to retry the request with the same Idempotency-Key";
             ApiError::new(Kind::OutcomeUnknown, detail)
         } else {
-            ApiError::new(Kind::Unavailable, format!("no answer within {limit:?}; try again"))
+            ApiError::new(Kind::Unavailable, format!("timed out after {limit:?}; retry the request"))
         };
         error.into_response()
     })

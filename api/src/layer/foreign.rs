@@ -1,5 +1,5 @@
-//! Refuses changes that a page of another site has a browser ask for: a form without a body, or with a plain
-//! one, is sent wherever a page likes, and nobody is asked first.
+//! CSRF protection: rejects state-changing requests from other sites. A page can submit an empty or plain-text form to
+//! any URL without a CORS preflight.
 
 use axum::{
     extract::{Request, State},
@@ -16,10 +16,10 @@ use crate::{
     hosts::Hosts,
 };
 
-/// What a browser says of who asks (W3C Fetch Metadata), where it trusts the connection.
+/// W3C Fetch Metadata header, which browsers send only to trustworthy origins.
 const FETCH_SITE: HeaderName = HeaderName::from_static("sec-fetch-site");
 
-/// Lets pass what changes nothing, and what a page of this node or no page at all asks for.
+/// Allows safe methods, same-origin requests and clients that are not browsers.
 pub(crate) async fn refuse_foreign_pages(
     State(hosts): State<Hosts>,
     request: Request,
@@ -31,17 +31,17 @@ pub(crate) async fn refuse_foreign_pages(
     }
 }
 
-/// Refuses what a page of another site asks for.
+/// Rejects a cross-site request.
 pub(crate) fn check_site(hosts: &Hosts, headers: &HeaderMap, uri: &Uri) -> Result<(), ApiError> {
     if !is_foreign(hosts, headers, uri) {
         return Ok(());
     }
-    let detail = "a page of another site has sent this request; send it without a browser, or from a \
-                  page of this node; a proxy in between must pass `Host` on";
+    let detail = "this request came from a page on another site; send it without a browser or from a page on this node; a \
+     reverse proxy must forward `Host`";
     Err(ApiError::new(Kind::ForeignSite, detail))
 }
 
-/// Whether a browser asks for a page that did not come from here. Others than browsers say nothing of either.
+/// Returns true if a browser sent the request for a page from another origin. Other clients send neither header.
 fn is_foreign(hosts: &Hosts, headers: &HeaderMap, uri: &Uri) -> bool {
     if let Some(site) = headers.get(FETCH_SITE) {
         return site != "same-origin" && site != "none";
@@ -51,10 +51,10 @@ fn is_foreign(hosts: &Hosts, headers: &HeaderMap, uri: &Uri) -> bool {
     if hosts.external().is_some_and(|external| origin == external.origin.as_str()) {
         return false;
     }
-    // HTTP/2 has the host beside the path, and then the header does not count.
+    // In HTTP/2 the host is in the URI's authority, which takes precedence over the header.
     let beside = uri.authority().map(|authority| authority.as_str().as_bytes());
     let Some(host) = beside.or(headers.get(HOST).map(HeaderValue::as_bytes)) else { return true };
-    // One that is `null` names nobody.
+    // `Origin: null` counts as cross-site.
     let page = origin.to_str().ok().and_then(|origin| origin.split_once("://"));
     page.is_none_or(|(_, page)| !page.as_bytes().eq_ignore_ascii_case(host))
 }
@@ -103,7 +103,7 @@ mod tests {
         ] {
             assert_eq!(foreign(&[("host", host), ("origin", origin)]), is_so, "{origin}");
         }
-        // HTTP/2 has the host beside the path.
+        // In HTTP/2 the host is in the URI's authority.
         let target = "http://n1:7420/-/reload";
         assert!(!foreign_to(target, &[("origin", "http://n1:7420")]));
         let odd = [("origin", "http://elsewhere.example"), ("host", "elsewhere.example")];

@@ -1,4 +1,4 @@
-//! Refuses who asks by a name that is none of this node's: [`Hosts`] says why, and which are.
+//! Rejects requests for unknown host names. See [`Hosts`] for the reason and the accepted names.
 
 use axum::{
     extract::{Request, State},
@@ -12,10 +12,10 @@ use crate::{
     hosts::Hosts,
 };
 
-/// As much of a name as is told of one that is refused.
+/// Maximum length of a rejected name in the error message.
 const SHOWN: usize = 253;
 
-/// Lets pass who asks by a name of this node, by its address, or by no name.
+/// Allows requests for an accepted name or an IP address, and those without a host.
 pub(crate) async fn refuse_unknown_hosts(
     State(hosts): State<Hosts>,
     request: Request,
@@ -27,10 +27,11 @@ pub(crate) async fn refuse_unknown_hosts(
     }
 }
 
-/// The same for those who answer in another form.
+/// Validates the host of a request. Also used by gRPC.
 ///
 /// # Errors
-/// Which name it is, and what to do.
+///
+/// Fails if the host is unknown or malformed.
 pub(crate) fn check_host(hosts: &Hosts, request: &Request) -> Result<(), ApiError> {
     let Some(host) = asked(request)? else { return Ok(()) };
     match hosts.include(host) {
@@ -47,15 +48,15 @@ pub(crate) fn check_host(hosts: &Hosts, request: &Request) -> Result<(), ApiErro
     }
 }
 
-/// The host that a request names, without its port (RFC 9110, section 7.2). Only HTTP/1.1 has to name one, and nobody
-/// may name two (RFC 9112, section 3.2).
+/// Returns the requested host without its port (RFC 9110, section 7.2). `Host` is required only in HTTP/1.1, and must
+/// not be repeated (RFC 9112, section 3.2).
 fn asked(request: &Request) -> Result<Option<&str>, ApiError> {
     let mut lines = request.headers().get_all(HOST).iter();
     let line = lines.next();
     if lines.next().is_some() || (line.is_none() && request.version() == Version::HTTP_11) {
         return Err(ApiError::invalid_at("Host", "expected this header once"));
     }
-    // Where the request's target names the host, as with HTTP/2, the header does not count.
+    // If the request target includes the host, as in HTTP/2, the header is ignored.
     if let Some(authority) = request.uri().authority() {
         return Ok(Some(authority.host()));
     }
@@ -66,7 +67,7 @@ fn asked(request: &Request) -> Result<Option<&str>, ApiError> {
 
 fn without_port(text: &str) -> Option<&str> {
     match text.rsplit_once(':') {
-        // A colon within the brackets of an IPv6 address is none before a port.
+        // A colon inside the brackets of an IPv6 address is not a port separator.
         Some((host, port)) if !port.ends_with(']') => {
             port.bytes().all(|digit| digit.is_ascii_digit()).then_some(host)
         }

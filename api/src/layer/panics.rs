@@ -1,4 +1,4 @@
-//! Turns a panic of a handler into an answer, so that it ends one request and nothing more.
+//! Converts a handler's panic into a response, so that it fails only that request.
 
 use std::panic::AssertUnwindSafe;
 
@@ -10,9 +10,9 @@ use axum::{
 };
 use futures_util::FutureExt;
 
-/// Answers 500 where the handler panics; the panic hook has logged it by then.
+/// Returns 500 if the handler panics. The panic hook has already logged it.
 pub(crate) async fn catch_panics(request: Request, next: Next) -> Response {
-    // Nothing of a handler outlives its panic but the shared state, whose locks do not poison.
+    // Unwind-safe: only the shared state outlives a panicking handler, and its locks do not poison.
     let answer = AssertUnwindSafe(next.run(request)).catch_unwind().await;
     answer.unwrap_or_else(|panic| {
         let text = panic

@@ -1,9 +1,8 @@
-//! Refuses reads that take much memory while the node is short of it, so that writes, single
-//! rows and health checks go on.
+//! Load shedding: rejects memory-intensive reads under memory pressure, so that writes, single-resource reads and
+//! health checks keep working.
 //!
-//! Invariant: many reads that come at once are not let in on the memory that each of them finds
-//! free: until its answer begins, a read counts with the most that it may take by then. From then
-//! on the process's own size tells.
+//! Invariant: concurrent reads are not all admitted against the same free memory. Until its response starts, each read
+//! reserves the maximum that it may need. After that, it is included in the process's memory usage.
 
 use std::sync::atomic::{AtomicU64, Ordering::SeqCst};
 
@@ -18,12 +17,12 @@ use crate::{
     state::ApiState,
 };
 
-/// A page of rows or events, one piece of its text, and what compresses it, in bytes.
+/// Bytes reserved for a streamed response: a page of rows or events, one chunk of text and the compressor.
 const PIECEWISE: u64 = 2 << 20;
-/// The same, and its message, which is there as a whole before its first byte goes.
+/// Bytes reserved for a response that is fully encoded before its first byte is sent.
 pub(crate) const AT_ONCE: u64 = 8 << 20;
 
-/// Lets a read pass while there is memory.
+/// Rejects the read under memory pressure.
 pub(crate) async fn shed(State(api): State<ApiState>, request: Request, next: Next) -> Response {
     match spared(&api, PIECEWISE) {
         Ok(_under_way) => next.run(request).await,
@@ -31,33 +30,33 @@ pub(crate) async fn shed(State(api): State<ApiState>, request: Request, next: Ne
     }
 }
 
-/// Counts a read that takes up to `most` bytes, where there is memory.
+/// Reserves `most` bytes for a read, or fails under memory pressure.
 pub(crate) fn spared(api: &ApiState, most: u64) -> Result<UnderWay<'_>, ApiError> {
     let (under_way, expected) = api.large_reads().begin(most);
     match (api.hooks().short_of_memory)(expected) {
         None => Ok(under_way),
         Some(found) => {
             let detail = format!(
-                "{found}; lists, watches, histories, coverage and the configuration are refused \
-                 until there is memory again; single resources and writes are not"
+                "{found}; lists, watches, histories, coverage and the configuration are unavailable until memory \
+                 is freed; single resources and writes still work"
             );
             Err(ApiError::new(Kind::ShortOfMemory, detail))
         }
     }
 }
 
-/// How many bytes those may take that have no answer yet.
+/// Total bytes reserved by reads whose response has not started yet.
 #[derive(Debug, Default)]
 pub(crate) struct LargeReads(AtomicU64);
 
-/// One of them; it is over when this is dropped.
+/// The reservation of one read, released on drop.
 pub(crate) struct UnderWay<'a> {
     reads: &'a LargeReads,
     most: u64,
 }
 
 impl LargeReads {
-    /// Counts one more, and says how many bytes all of them may yet take.
+    /// Adds a reservation and returns it with the new total.
     fn begin(&self, most: u64) -> (UnderWay<'_>, u64) {
         let before = self.0.fetch_add(most, SeqCst);
         (UnderWay { reads: self, most }, before.saturating_add(most))

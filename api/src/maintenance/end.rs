@@ -21,13 +21,13 @@ use crate::{
     delete, path = "/api/v1/infrastructure/maintenance/{name}", tag = "maintenance",
     operation_id = "deleteMaintenance",
     params(
-        ("name" = String, Path, description = "The window's name", max_length = 200,
+        ("name" = String, Path, description = "Window name", max_length = 200,
             pattern = "^[A-Za-z0-9._:@-]{1,200}$"),
-        ("Idempotency-Key" = Option<String>, Header, description = "Repeats with the same key within 10 minutes get the first answer", pattern = "^[!-~]{1,200}$"),
+        ("Idempotency-Key" = Option<String>, Header, description = "A retry with the same key within 10 minutes returns the original response", pattern = "^[!-~]{1,200}$"),
     ),
     responses(
-        (status = 204, description = "Ended in every shard"),
-        (status = 503, description = "Recorded, but the named shards have not taken it over yet",
+        (status = 204, description = "The window has ended in every shard"),
+        (status = 503, description = "Recorded, but not yet applied by the shards that the error lists",
             body = crate::error::ProblemView, content_type = "application/problem+json"),
     )
 )]
@@ -40,14 +40,14 @@ pub(crate) async fn delete_maintenance(
     Ok((StatusCode::NO_CONTENT, end(&api, &name, &key).await?).into_response())
 }
 
-/// Ends a window. Returns the headers of the answer.
+/// Ends a window and returns the response headers.
 pub(crate) async fn end(
     api: &ApiState,
     name: &str,
     key: &IdempotencyKey,
 ) -> Result<HeaderMap, ApiError> {
-    // A repeat under the caller's key goes through although the window is gone by then: the
-    // first try may have left shards behind.
+    // A retry with the client's key proceeds even if the window is already gone, because the first attempt may not have
+    // reached every shard.
     if !key.is_chosen() {
         let read = api.shards().maintenance().await?;
         if !read.value.iter().any(|view| view.window.name == name) {

@@ -1,4 +1,4 @@
-//! What a window covers now: one that covers nothing is a mistake more often than not.
+//! Counts the resources that a window currently covers. A window that covers nothing is usually a mistake.
 
 use std::{
     collections::{BTreeSet, HashSet},
@@ -11,16 +11,16 @@ use tokio::task::yield_now;
 
 use crate::state::ApiState;
 
-/// A window and what it covers.
+/// A window with the resources that it covers.
 pub(crate) struct Window {
     pub(crate) found: MaintenanceView,
-    /// How many resources there are that it covers.
+    /// Number of existing resources that the window covers.
     pub(crate) covers: u64,
-    /// Ids that it names and that no resource has.
+    /// Listed ids that match no resource.
     pub(crate) unknown: Vec<ResourceId>,
 }
 
-/// Looks at the resources as this node has them.
+/// Evaluates the windows against this node's replicas.
 pub(super) async fn reach(api: &ApiState, windows: Vec<MaintenanceView>) -> Vec<Window> {
     if windows.is_empty() {
         return Vec::new();

@@ -1,5 +1,4 @@
-//! `PUT …/maintenance/{name}`: once it has answered 200, no later transition of a matching
-//! resource is anything but MAINTENANCE.
+//! `PUT …/maintenance/{name}`. After it returns 200, every later transition of a matching resource is to MAINTENANCE.
 
 use axum::{
     Json,
@@ -26,18 +25,18 @@ use crate::{
     query::NoQuery, state::ApiState,
 };
 
-/// Sets a maintenance window, in every shard.
+/// Creates or replaces a maintenance window in every shard.
 #[utoipa::path(
     put, path = "/api/v1/infrastructure/maintenance/{name}", tag = "maintenance",
     operation_id = "putMaintenance", request_body = WindowRequest,
     params(
-        ("name" = String, Path, description = "The window's name", max_length = 200,
+        ("name" = String, Path, description = "Window name", max_length = 200,
             pattern = "^[A-Za-z0-9._:@-]{1,200}$"),
-        ("Idempotency-Key" = Option<String>, Header, description = "Repeats with the same key within 10 minutes get the first answer", pattern = "^[!-~]{1,200}$"),
+        ("Idempotency-Key" = Option<String>, Header, description = "A retry with the same key within 10 minutes returns the original response", pattern = "^[!-~]{1,200}$"),
     ),
     responses(
-        (status = 200, description = "In force in every shard", body = WindowView),
-        (status = 503, description = "Recorded, but the named shards have not taken it over yet",
+        (status = 200, description = "The window is applied in every shard", body = WindowView),
+        (status = 503, description = "Recorded, but not yet applied by the shards that the error lists",
             body = crate::error::ProblemView, content_type = "application/problem+json"),
     )
 )]
@@ -69,7 +68,7 @@ pub(crate) fn backdated(api: &ApiState, body: &Value, window: &Maintenance) -> O
     Some(warning.to_owned())
 }
 
-/// Sets a window by a document. Returns the headers of the answer, too.
+/// Sets a window from a JSON document. Also returns the response headers.
 pub(crate) async fn set(
     api: &ApiState,
     name: &str,
@@ -80,11 +79,11 @@ pub(crate) async fn set(
     within::check_size(api, &window).await?;
     let (outcome, headers) = settle(api, key, name, Some(window.clone()), body).await?;
     let MaintenanceOutcome { version, window: kept, missing } = outcome;
-    // One that begins now began when its first request came.
+    // Prefer the stored window: on a retry, a default start time is that of the first request.
     let window = kept.unwrap_or(window);
     let within = api.caller().reach().selector().clone();
     let set = MaintenanceView { window, within, version, missing };
-    let set = reach(api, vec![set]).await.pop().expect("one window is one");
+    let set = reach(api, vec![set]).await.pop().expect("one result per window");
     Ok((set, headers))
 }
 

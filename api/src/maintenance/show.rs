@@ -22,7 +22,7 @@ pub(crate) async fn list_maintenance(Asked(api): Asked, _: NoQuery) -> Result<Re
     Ok((stamp, Json(views)).into_response())
 }
 
-/// All windows, by name.
+/// Returns all windows visible to the caller, sorted by name.
 pub(crate) async fn all(api: &ApiState) -> Result<(Stamp, Vec<Window>), ApiError> {
     let mut read = api.shards().maintenance().await?;
     let mut windows = std::mem::take(&mut read.value);
@@ -36,7 +36,7 @@ pub(crate) async fn all(api: &ApiState) -> Result<(Stamp, Vec<Window>), ApiError
 #[utoipa::path(
     get, path = "/api/v1/infrastructure/maintenance/{name}", tag = "maintenance",
     operation_id = "getMaintenance",
-    params(("name" = String, Path, description = "The window's name", max_length = 200,
+    params(("name" = String, Path, description = "Window name", max_length = 200,
         pattern = "^[A-Za-z0-9._:@-]{1,200}$")),
     responses((status = 200, description = "The window", body = WindowView))
 )]
@@ -49,7 +49,7 @@ pub(crate) async fn get_maintenance(
     Ok((stamp, Json(WindowView::of(window))).into_response())
 }
 
-/// One window.
+/// Returns the window named `name`.
 pub(crate) async fn one(api: &ApiState, name: &str) -> Result<(Stamp, Window), ApiError> {
     let (stamp, windows) = all(api).await?;
     let found = windows.into_iter().find(|window| window.found.window.name == name);

@@ -1,4 +1,4 @@
-//! A maintenance window as clients see it.
+//! API representation of a maintenance window.
 
 use raft::MaintenanceView;
 use serde::{Deserialize, Serialize};
@@ -11,28 +11,28 @@ use super::Window;
 #[schema(as = Maintenance)]
 #[graphql(name = "Maintenance")]
 pub struct WindowView {
-    /// Its name.
+    /// Window name.
     pub name: String,
-    /// Resources with matching labels.
+    /// Label selector for the resources to cover.
     #[schema(required)]
     pub selector: Option<String>,
-    /// Resources by id.
+    /// Ids of the resources to cover.
     pub resource_ids: Vec<String>,
-    /// When it begins.
+    /// Start time.
     #[schema(format = DateTime)]
     pub starts_at: String,
-    /// When it ends.
+    /// End time.
     #[schema(format = DateTime)]
     pub ends_at: String,
-    /// Why.
+    /// Reason for the maintenance.
     pub reason: String,
-    /// Raised with every change.
+    /// Incremented on every change.
     pub version: u64,
-    /// Shards that have not taken it over yet.
+    /// Shards that have not applied the window yet.
     pub missing_shards: Vec<u32>,
-    /// How many resources there are that it covers.
+    /// Number of existing resources that the window covers.
     pub covers: u64,
-    /// Ids that it names and that no resource has yet; one that is declared later is covered, too.
+    /// Listed ids that match no resource yet. A resource that is created later is covered too.
     pub unknown_ids: Vec<String>,
     /// Only in the response to a PUT whose `starts_at` is in the past: that time does not count for uptime.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -64,23 +64,23 @@ impl WindowView {
     }
 }
 
-/// A maintenance window as it is asked for: `selector`, `resource_ids` or both.
+/// The window to create or replace. Set `selector`, `resource_ids` or both.
 #[derive(ToSchema)]
 #[schema(as = MaintenanceRequest, examples(json!({
     "selector": "team=shop", "ends_at": "2026-11-21T12:00:00Z", "reason": "database upgrade"
 })))]
 #[expect(dead_code, reason = "describes what the model's decoder reads")]
 pub(crate) struct WindowRequest {
-    /// Resources with matching labels.
+    /// Label selector for the resources to cover.
     selector: Option<String>,
-    /// Resources by id.
+    /// Ids of the resources to cover.
     resource_ids: Option<Vec<String>>,
-    /// When it begins; now where absent. Time in the past does not count as maintenance.
+    /// Start time. Default: now. Time in the past does not count as maintenance.
     #[schema(value_type = Option<String>, format = DateTime)]
     starts_at: Option<String>,
-    /// When it ends.
+    /// End time.
     #[schema(value_type = String, format = DateTime)]
     ends_at: String,
-    /// Why.
+    /// Reason for the maintenance.
     reason: Option<String>,
 }

@@ -1,4 +1,5 @@
-//! Windows of somebody who reaches a part of the resources: they cover no others, and those of others stay.
+//! Maintenance windows of callers with a limited scope: their windows cover nothing outside it, and they cannot change
+//! other windows.
 
 use model::{ResourceId, maintenance::Maintenance};
 use raft::MaintenanceView;
@@ -11,28 +12,30 @@ use crate::{
     state::ApiState,
 };
 
-/// Resources that all windows may name together, but for those that name few.
+/// Maximum number of resource ids in all windows together. Windows with few ids are always accepted.
 const MOST_NAMED: usize = 200_000;
 const FEW: usize = 100;
 
-/// The window as its author may have it: by labels it covers only what they reach, also later.
+/// Restricts a window to the caller's scope. The scope is added to its selector, so this also holds for future
+/// resources.
 pub(super) fn bounded(api: &ApiState, window: Maintenance) -> Result<Maintenance, ApiError> {
     let reach = api.caller().reach();
     if reach.is_all() {
         return Ok(window);
     }
     if let Some(beyond) = window.resource_ids.iter().find(|id| !is_there(api, reach, id)) {
-        let detail = format!("{beyond}: there is no such resource within your reach");
+        let detail = format!("{beyond}: there is no such resource in your scope");
         return Err(ApiError::invalid_at("/resource_ids", detail));
     }
     let selector = window.selector.map(|selector| selector.and(reach.selector()));
     Ok(Maintenance { selector, ..window })
 }
 
-/// Every shard keeps a copy of what windows name.
+/// Checks the total number of listed ids, because every shard stores a copy of them.
 ///
 /// # Errors
-/// They would name too much together.
+///
+/// Fails if the limit would be exceeded.
 pub(super) async fn check_size(api: &ApiState, window: &Maintenance) -> Result<(), ApiError> {
     if window.resource_ids.len() <= FEW {
         return Ok(());
@@ -44,12 +47,13 @@ pub(super) async fn check_size(api: &ApiState, window: &Maintenance) -> Result<(
         return Ok(());
     }
     let detail = format!(
-        "maintenance windows name {named} resources already, and {MOST_NAMED} is the most; select by labels, or end one"
+        "maintenance windows already list {named} resources, and the limit is {MOST_NAMED}; use a label \
+         selector, or end a window"
     );
     Err(ApiError::new(Kind::Full, detail))
 }
 
-/// Refuses to change a window that covers, or may cover, what its author does not reach.
+/// Rejects changes to a window that covers, or could cover, resources outside the caller's scope.
 pub(super) async fn check(api: &ApiState, name: &str) -> Result<(), ApiError> {
     let reach = api.caller().reach();
     if reach.is_all() {
@@ -60,14 +64,14 @@ pub(super) async fn check(api: &ApiState, name: &str) -> Result<(), ApiError> {
         Some(present) if !is_own(reach, &present) => Err(ApiError::new(
             Kind::Forbidden,
             format!(
-                "{name} is a window of others, or covers more than you reach; choose another name"
+                "the window {name} belongs to someone else or covers resources outside your scope; choose another name"
             ),
         )),
         _ => Ok(()),
     }
 }
 
-/// A window as it is, for the audit log.
+/// Returns the current state of a window, for the audit log.
 pub(super) async fn present(api: &ApiState, name: &str) -> Value {
     if !api.remembers() {
         return Value::Null;
@@ -77,7 +81,7 @@ pub(super) async fn present(api: &ApiState, name: &str) -> Value {
     present.map_or(Value::Null, |view| written(&view.window))
 }
 
-/// A window as it was asked for.
+/// Serializes a window for the audit log.
 pub(super) fn written(window: &Maintenance) -> Value {
     json!({
         "selector": window.selector.as_ref().map(ToString::to_string),
@@ -88,7 +92,7 @@ pub(super) fn written(window: &Maintenance) -> Value {
     })
 }
 
-/// The window as far as the caller sees it; none if it covers nothing there.
+/// Returns the part of a window that the caller may see, or `None` if it covers nothing in the caller's scope.
 pub(super) fn seen(api: &ApiState, mut window: Window) -> Option<Window> {
     let reach = api.caller().reach();
     if reach.is_all() {
@@ -100,7 +104,7 @@ pub(super) fn seen(api: &ApiState, mut window: Window) -> Option<Window> {
     (window.covers > 0 || is_own).then_some(window)
 }
 
-/// Whether it can cover nothing that somebody with this reach does not reach.
+/// Returns true if the window can only cover resources within this scope.
 fn is_own(reach: &Reach, MaintenanceView { window, within, .. }: &MaintenanceView) -> bool {
     let selects = window.selector.as_ref().filter(|_| window.resource_ids.is_empty());
     within.implies(reach.selector())

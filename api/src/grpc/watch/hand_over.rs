@@ -1,8 +1,8 @@
-//! Hands chunks of a watch over as they are asked for, and ends one that nobody asks for more.
+//! Yields a watch's messages on demand, and ends the watch if the client stops reading.
 //!
-//! A stream that is not polled would not notice by itself. Who has window left is polled with each heartbeat
-//! at least; whoever is not for so long takes nothing, or is gone. Its place is free then, and it is told so
-//! if it comes back.
+//! A stream that is not polled cannot detect that itself, so a watchdog task does. A client with flow-control window
+//! left is polled at least once per heartbeat; one that is not has stalled or disconnected. Its watch is then released,
+//! and it gets an error if it reads again.
 
 use std::{
     pin::Pin,
@@ -26,24 +26,24 @@ use crate::{
 
 type Chunk = Vec<Result<Message, Status>>;
 
-/// See the module.
+/// A watch stream with a stall watchdog.
 pub(in crate::grpc) struct HandedOver {
     source: Arc<Mutex<Source>>,
-    /// What is left of the last chunk.
+    /// Remaining messages of the last chunk.
     rest: vec::IntoIter<Result<Message, Status>>,
     _watchdog: AbortOnDropHandle<()>,
 }
 
 struct Source {
-    /// Until the watch ends.
+    /// `None` once the watch has ended.
     chunks: Option<BoxStream<'static, Chunk>>,
-    /// When it was asked for more last.
+    /// Time of the last poll.
     asked: Instant,
     stalled: bool,
 }
 
 impl HandedOver {
-    /// The source wakes more often than it has patience for, also where it has nothing to tell.
+    /// Wraps a watch. `chunks` must wake more often than the timeout, even when it has nothing to send.
     pub(in crate::grpc) fn new(
         chunks: impl Stream<Item = Chunk> + Send + 'static,
         patience: Duration,
@@ -86,7 +86,7 @@ impl Source {
         Poll::Ready(std::mem::take(&mut self.stalled).then(|| vec![Err(slow().into())]))
     }
 
-    /// How long it may go on, unless it has ended.
+    /// Returns the time until the watch counts as stalled. Ends it and returns `None` if that time has passed.
     fn patience_left(&mut self, patience: Duration) -> Option<Duration> {
         self.chunks.as_ref()?;
         let left = patience.saturating_sub(self.asked.elapsed());
@@ -101,7 +101,7 @@ impl Source {
 async fn watch(source: Weak<Mutex<Source>>, patience: Duration) {
     loop {
         let Some(held) = source.upgrade() else { return };
-        // Who holds it asks for more at this moment.
+        // If the lock is held, the stream is being polled right now.
         let left = held.try_lock().map(|mut source| source.patience_left(patience));
         drop(held);
         match left {
@@ -122,7 +122,7 @@ mod tests {
 
     const PATIENCE: Duration = Duration::from_secs(30);
 
-    /// Chunks without end, and what is gone with them.
+    /// Returns an endless watch, and a reference that expires when the watch is released.
     fn endless() -> (HandedOver, Weak<()>) {
         let held = Arc::new(());
         let gone = Arc::downgrade(&held);
@@ -138,8 +138,8 @@ mod tests {
         let (mut messages, gone) = endless();
         assert!(messages.next().await.unwrap().is_ok());
         tokio::time::sleep(Duration::from_secs(100)).await;
-        assert!(gone.upgrade().is_none(), "the watch holds its place");
-        assert!(messages.next().await.unwrap().is_ok(), "what is with the client is its own");
+        assert!(gone.upgrade().is_none(), "the watch was not released");
+        assert!(messages.next().await.unwrap().is_ok(), "the rest of the current chunk is still delivered");
         assert!(messages.next().await.unwrap().unwrap_err().message().contains("too slow"));
         assert!(messages.next().await.is_none());
     }
@@ -151,11 +151,11 @@ mod tests {
         let mut messages = HandedOver::new(chunks, PATIENCE);
         tell.send(vec![Ok(message(WatchKind::Synced, None))]).await.unwrap();
         assert!(messages.next().await.unwrap().is_ok());
-        // As the library does, which has a frame then that the client does not take.
+        // Poll once more, as the library does while it holds a frame that the client does not read.
         assert!(messages.next().now_or_never().is_none());
         tell.send(vec![Ok(message(WatchKind::Bookmark, None))]).await.unwrap();
         tokio::time::sleep(PATIENCE * 2).await;
-        assert!(tell.is_closed(), "the watch holds its place");
+        assert!(tell.is_closed(), "the watch was not released");
     }
 
     #[tokio::test(start_paused = true)]
@@ -165,7 +165,7 @@ mod tests {
             assert!(messages.next().await.unwrap().is_ok());
             tokio::time::sleep(PATIENCE / 3).await;
         }
-        // A heartbeat wakes it and tells nothing.
+        // A heartbeat wakes the stream without yielding a message.
         let mut beats = tokio::time::interval(PATIENCE / 2);
         let silent = stream::poll_fn(move |context| {
             while beats.poll_tick(context).is_ready() {}
