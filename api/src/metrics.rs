@@ -1,6 +1,6 @@
-//! Figures for Prometheus, in OpenMetrics 1.0 text format or, for who asks for it, the one before.
+//! Prometheus metrics, in OpenMetrics 1.0 text format or, on request, in text format 0.0.4.
 //!
-//! All names of this crate's own metrics stand in this file.
+//! All metric names of this crate are defined in this file.
 
 mod census;
 mod export;

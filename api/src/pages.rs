@@ -1,4 +1,4 @@
-//! `/ui/`: the pages that people look at, from files that the node has compressed in its binary.
+//! `/ui/`: the web UI, served from compressed files embedded in the binary.
 
 use std::io::Read;
 
@@ -22,16 +22,16 @@ use crate::{
     state::ApiState,
 };
 
-/// Files by their paths below `/ui/`, compressed with gzip.
+/// Gzip-compressed files, by path relative to `/ui/`.
 pub type Pages = &'static [(&'static str, &'static [u8])];
 
-/// Where people begin.
+/// Start page of the UI.
 pub(crate) const HOME: &str = "/ui/";
-/// The pages may use what this node serves, and nothing else.
+/// Allows the UI to load resources only from this node.
 const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; \
     connect-src 'self'; worker-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'";
 
-/// Each route, with the call that it is.
+/// Returns the routes, each with its call.
 pub(crate) fn routes() -> Vec<(Call, &'static str, MethodRouter<ApiState>)> {
     vec![
         (Call::GetPages, "/", get(root)),
@@ -45,7 +45,7 @@ fn home(outside: &Outside) -> Response {
     Redirect::to(&outside.path(HOME)).into_response()
 }
 
-/// Programs find nothing here.
+/// Redirects browsers to the UI. Other clients get 404.
 async fn root(outside: Outside, headers: HeaderMap) -> Response {
     if liking(&headers, "text/html") > liking(&headers, "application/json") {
         home(&outside)
@@ -68,9 +68,9 @@ async fn file(
         (REFERRER_POLICY, "same-origin"),
     ];
     if path.starts_with("assets/") {
-        let detail = "this version has no such file; load the page again";
+        let detail = "this version has no such file; reload the page";
         let (_, packed) = find(path).ok_or_else(|| ApiError::new(Kind::NotFound, detail))?;
-        // Their names have a digest of their content.
+        // Asset names contain a content hash, so they can be cached forever.
         let kept = if path.ends_with(".txt") { "no-cache" } else { "max-age=31536000, immutable" };
         let about = [(CONTENT_TYPE, kind(path)), (CACHE_CONTROL, kept), (VARY, "accept-encoding")];
         return Ok(if takes_gzip(&headers) {
@@ -79,9 +79,9 @@ async fn file(
             (guarded, about, unpacked(packed)?).into_response()
         });
     }
-    // Every other path is a page, which the script tells apart.
-    let detail = "this binary was built without its pages; install Node.js 20.19 or newer, \
-                  then build it again with `make run` or `make package`";
+    // All other paths are routed on the client.
+    let detail = "this binary was built without the web UI; install Node.js 20.19 or newer, then rebuild with `make run` or \
+     `make package`";
     let (_, index) = find("index.html").ok_or_else(|| ApiError::new(Kind::NotFound, detail))?;
     let index = String::from_utf8_lossy(&unpacked(index)?)
         .replace("\"./", &format!("\"{}", outside.path(HOME)));

@@ -1,4 +1,4 @@
-//! The variable parts of paths, percent-decoded and checked before anything is looked up.
+//! Extractors for path parameters, which are percent-decoded and validated before any lookup.
 
 use axum::{
     extract::{FromRequestParts, MatchedPath, Path},
@@ -9,21 +9,21 @@ use model::ResourceId;
 use crate::error::ApiError;
 
 const MAX_NAME: usize = 200;
-const NOT_TEXT: &str = "is not UTF-8 once its percent signs are decoded";
+const NOT_TEXT: &str = "is not UTF-8 after percent-decoding";
 
 /// The id of a resource.
 #[derive(Debug, Clone)]
 pub(crate) struct ResourcePath(pub(crate) ResourceId);
 
-/// The name of a maintenance window; it obeys the rules of ids.
+/// The name of a maintenance window, which follows the rules for resource ids.
 #[derive(Debug, Clone)]
 pub(crate) struct WindowPath(pub(crate) String);
 
-/// The name of a cluster or a node, as its resources give it.
+/// A free-form name, such as that of a cluster or node.
 #[derive(Debug, Clone)]
 pub(crate) struct NamePath(pub(crate) String);
 
-/// A name, and another of something in it.
+/// Two names: of a parent and of an item in it.
 #[derive(Debug, Clone)]
 pub(crate) struct TwoNames(pub(crate) String, pub(crate) String);
 
@@ -70,10 +70,10 @@ impl<S: Send + Sync> FromRequestParts<S> for TwoNames {
     }
 }
 
-/// A name as people give it. `field` is where it stands.
+/// Validates a free-form name. `field` is the location to report in errors.
 pub(crate) fn name<'a>(text: &'a str, field: &str) -> Result<&'a str, ApiError> {
     if text.is_empty() || text.chars().count() > MAX_NAME || text.chars().any(char::is_control) {
-        let detail = format!("has 1 to {MAX_NAME} characters without control characters");
+        let detail = format!("must have 1 to {MAX_NAME} characters, without control characters");
         return Err(ApiError::invalid_at(field, detail));
     }
     Ok(text)
@@ -90,7 +90,7 @@ async fn only_part<S: Send + Sync>(parts: &mut Parts, state: &S) -> Result<Strin
     }
 }
 
-/// The variable part of the route that was taken, as the description of the API names it.
+/// Returns the first parameter of the matched route, as the OpenAPI document names it.
 fn variable(parts: &Parts) -> String {
     variables(parts).into_iter().next().unwrap_or_else(|| "{id}".to_owned())
 }

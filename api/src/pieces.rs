@@ -1,7 +1,6 @@
-//! Long JSON arrays, written while they are sent.
+//! Streams long JSON arrays, serializing them while they are sent.
 //!
-//! Invariant: however slow a client is, its answer holds one piece of text beside the items that
-//! are yet to be written.
+//! Invariant: however slow the client is, a response holds only one chunk of text and the items not yet serialized.
 
 use axum::{
     body::{Body, Bytes},
@@ -10,11 +9,11 @@ use axum::{
 };
 use futures_util::stream;
 
-/// A piece is full with so many bytes; the item that fills it goes beyond.
+/// Target size of a chunk, in bytes. The last item may exceed it.
 const PIECE: usize = 64 * 1024;
 
-/// An answer with one array of what `write` makes of each item. Where it fits into one piece, its
-/// length is told.
+/// Builds a response with a JSON array, using `write` for each item. An array that fits into one chunk gets a
+/// `Content-Length`.
 pub(crate) fn array<T, W>(items: Vec<T>, write: W) -> Response
 where
     T: Send + 'static,
@@ -22,7 +21,7 @@ where
 {
     let mut pieces = Pieces { items: items.into_iter(), write, at: At::Begin };
     let body = match pieces.next() {
-        // Nothing is sent yet, so that an error can still be a status.
+        // Nothing has been sent yet, so an error can still set the status code.
         None | Some(Err(_)) => return StatusCode::INTERNAL_SERVER_ERROR.into_response(),
         Some(Ok(all)) if matches!(pieces.at, At::End) => Body::from(all),
         Some(Ok(first)) => {
@@ -38,7 +37,7 @@ struct Pieces<T, W> {
     at: At,
 }
 
-/// What was written last.
+/// Position in the array.
 #[derive(Clone, Copy)]
 enum At {
     Begin,
@@ -62,7 +61,7 @@ impl<T, W: Fn(&mut Vec<u8>, &T) -> serde_json::Result<()>> Iterator for Pieces<T
 }
 
 impl<T, W: Fn(&mut Vec<u8>, &T) -> serde_json::Result<()>> Pieces<T, W> {
-    /// Writes one item, or the end.
+    /// Writes one item, or the closing bracket.
     fn step(&mut self, piece: &mut Vec<u8>) -> serde_json::Result<()> {
         let (before, after) = match (self.at, self.items.as_slice().is_empty()) {
             (At::Begin, _) => (&b"["[..], At::Item),

@@ -1,7 +1,7 @@
-//! Prometheus's HTTP API, remote write and OTLP, over the history.
+//! Prometheus's HTTP API, remote write and OTLP, backed by the history.
 //!
-//! These have the parameters, answers and errors that their own specifications give them, so the description of this
-//! node's API leaves them out. Unknown parameters are passed over, as Prometheus does.
+//! These follow their own specifications for parameters, responses and errors, and are therefore not part of the
+//! OpenAPI document. Unknown parameters are ignored, as in Prometheus.
 
 mod failure;
 mod json;
@@ -29,7 +29,7 @@ use failure::Failure;
 use params::Params;
 pub(crate) use params::time;
 
-/// Each route, with the call that it is.
+/// Returns the routes, each with its call.
 pub(crate) fn routes() -> Vec<(Call, &'static str, MethodRouter<ApiState>)> {
     let reads = [
         ("/api/v1/query", get(query::instant).post(query::instant)),
@@ -54,15 +54,16 @@ pub(crate) fn routes() -> Vec<(Call, &'static str, MethodRouter<ApiState>)> {
     reads.map(|(path, route)| (Call::QuerySamples, path, route)).into_iter().chain(others).collect()
 }
 
-/// The history of the node.
+/// Returns the node's history service.
 pub(crate) fn history(api: &ApiState) -> Result<&History, ApiError> {
     api.hooks()
         .history
         .as_ref()
-        .ok_or_else(|| ApiError::new(Kind::NotFound, "this node keeps no history"))
+        .ok_or_else(|| ApiError::new(Kind::NotFound, "history is not enabled on this node"))
 }
 
-/// Answers by the store, or has the engine of `history.read_url` answer. `question` gives the JSON of `data`.
+/// Runs a query on the local store, or forwards it to `history.read_url` if that is set. `question` produces the JSON
+/// for `data`.
 async fn answer(
     api: &ApiState,
     params: Params,
@@ -84,7 +85,7 @@ async fn answer(
     here(api, params, question).await
 }
 
-/// The same by the store, whatever is configured.
+/// Runs a query on the local store, even if `history.read_url` is set.
 async fn here(
     api: &ApiState,
     params: Params,

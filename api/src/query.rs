@@ -1,4 +1,4 @@
-//! Strict reading of query parameters: unknown, repeated and bad ones are errors, all at once.
+//! Strict parsing of query parameters. Unknown, repeated and invalid ones are all reported in one error.
 
 mod filter;
 mod page;
@@ -16,12 +16,12 @@ use crate::error::ApiError;
 pub(crate) use filter::{FieldsParam, FilterParams, filter};
 pub(crate) use page::{PageParams, PageStart, page, page_link};
 
-/// The most values of one parameter.
+/// Maximum number of values for one parameter.
 const VALUES: usize = 50;
 const NOT_TEXT: &str =
-    "is not UTF-8 once its percent signs are decoded; in UTF-8 ü is %C3%BC, and not %FC";
+    "is not UTF-8 after percent-decoding; in UTF-8, ü is %C3%BC, not %FC";
 
-/// The parameters of a request, taken one by one. Call [`Query::finish`] last.
+/// The query parameters of a request, consumed one by one. Call [`Query::finish`] last.
 #[derive(Debug, Default)]
 pub(crate) struct Query {
     pairs: Vec<(String, String)>,
@@ -30,7 +30,7 @@ pub(crate) struct Query {
 }
 
 impl Query {
-    /// Of parameters that came in another way; empty ones are absent.
+    /// Builds a query from gRPC or GraphQL arguments. Empty values are treated as absent.
     pub(crate) fn of(pairs: impl IntoIterator<Item = (&'static str, String)>) -> Self {
         let given = pairs.into_iter().filter(|(_, value)| !value.is_empty());
         let pairs = given.map(|(name, value)| (name.to_owned(), value)).collect();
@@ -49,7 +49,7 @@ impl Query {
         query
     }
 
-    /// A parameter that may be absent.
+    /// Parses an optional parameter.
     pub(crate) fn take<T, E: Display>(
         &mut self,
         name: &'static str,
@@ -65,7 +65,7 @@ impl Query {
         outcome.map_err(|detail| self.problem(name, detail)).ok()
     }
 
-    /// A parameter that may be given several times.
+    /// Parses a parameter that may be repeated.
     pub(crate) fn several<T: Ord, E: Display>(
         &mut self,
         name: &'static str,
@@ -82,7 +82,7 @@ impl Query {
         all.into_iter().flatten().flatten().collect()
     }
 
-    /// How fresh the answer must be.
+    /// Parses the `consistency` parameter.
     pub(crate) fn consistency(&mut self) -> Consistency {
         let read = |text: &str| match text {
             "linearizable" => Ok(Consistency::Linearizable),
@@ -92,19 +92,20 @@ impl Query {
         self.take("consistency", read).unwrap_or_default()
     }
 
-    /// Whether shards may be missing from the answer.
+    /// Parses the `partial` parameter. Returns true if shards may be missing from the response.
     pub(crate) fn partial(&mut self) -> bool {
         let read = |text: &str| match text {
             "allow" => Ok(true),
-            _ => Err("expected `allow`; leave it out if every shard must answer"),
+            _ => Err("expected `allow`; omit it to require all shards"),
         };
         self.take("partial", read).unwrap_or_default()
     }
 
-    /// Ends the reading.
+    /// Finishes parsing.
     ///
     /// # Errors
-    /// Names every bad and every unknown parameter.
+    ///
+    /// Lists every invalid or unknown parameter.
     pub(crate) fn finish(mut self) -> Result<(), ApiError> {
         let unknown: Vec<String> = self
             .pairs
@@ -134,7 +135,7 @@ impl<S: Sync> FromRequestParts<S> for Query {
     }
 }
 
-/// For calls that take no parameters.
+/// Extractor that rejects all query parameters.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct NoQuery;
 
@@ -146,7 +147,7 @@ impl<S: Sync> FromRequestParts<S> for NoQuery {
     }
 }
 
-/// A whole number from `min` to `max`.
+/// Returns a parser for an integer from `min` to `max`.
 pub(crate) fn number(min: u64, max: u64) -> impl Fn(&str) -> Result<u64, String> {
     move |text| {
         let number = text.parse::<u64>().ok().filter(|n| (min..=max).contains(n));
@@ -154,12 +155,12 @@ pub(crate) fn number(min: u64, max: u64) -> impl Fn(&str) -> Result<u64, String>
     }
 }
 
-/// `true` or `false`.
+/// Parses `true` or `false`.
 pub(crate) fn truth(text: &str) -> Result<bool, &'static str> {
     text.parse().map_err(|_| "expected `true` or `false`")
 }
 
-/// A text of 1 to `max` bytes.
+/// Returns a parser for a string of 1 to `max` bytes.
 pub(crate) fn text(max: usize) -> impl Fn(&str) -> Result<String, String> {
     move |text| {
         if text.is_empty() || text.len() > max {
@@ -204,7 +205,7 @@ mod tests {
                 "?name: expected 1 to 10 bytes, found 0",
                 "?x: is given twice",
                 "?consistency: expected `linearizable` or `stale`",
-                "?partial: expected `allow`; leave it out if every shard must answer",
+                "?partial: expected `allow`; omit it to require all shards",
             ]
         );
     }

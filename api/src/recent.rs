@@ -1,7 +1,7 @@
-//! `GET /api/v1/infrastructure/events`: what happened to all resources, newest first.
+//! `GET /api/v1/infrastructure/events`: the events of all resources, newest first.
 //!
-//! Each shard keeps its events in order; a page is merged from their ends by time. What a page may look at is bounded,
-//! so that one that finds little is short, and links to where the next goes on.
+//! Each shard stores its events in order, and a page merges their tails by time. The number of events scanned per page
+//! is limited, so a page with few matches is short and links to where the scan continues.
 
 mod tail;
 
@@ -34,50 +34,50 @@ use tail::{Tails, was};
 const PATH: &str = "/api/v1/infrastructure/events";
 const DEFAULT: u64 = 100;
 const MAX: u64 = 1_000;
-/// The most events that a page looks at.
+/// Maximum number of events scanned per page.
 const EXAMINED: usize = 20_000;
 
-/// The parameters, for the description of the API.
+/// OpenAPI description of the parameters.
 #[derive(IntoParams)]
 #[into_params(parameter_in = Query)]
-#[expect(dead_code, reason = "describes what `Question` reads")]
+#[expect(dead_code, reason = "describes the parameters that the handler reads")]
 struct RecentParams {
-    /// How far back, such as `1h`; all that is kept where absent.
+    /// How far back to list, such as `1h`. Default: all retained events.
     #[param(format = "bellwether-span")]
     since: Option<String>,
-    /// Only `declared`, `changed`, `transition` or `removed`.
+    /// Event type: `declared`, `changed`, `transition` or `removed`.
     #[param(pattern = "^(declared|changed|transition|removed)$")]
     r#type: Option<String>,
-    /// Only of resources of this type.
+    /// Only events of resources of this type.
     #[param(schema_with = resource_types)]
     resource_type: Option<String>,
-    /// Only what led to this health.
+    /// Only events that resulted in this health status.
     #[param(schema_with = health_statuses)]
     health_status: Option<String>,
-    /// Only of resources with these labels, such as `team=shop,!test`.
+    /// Only events of resources that match this label selector, such as `team=shop,!test`.
     #[param(format = "label-selector", max_length = 8192)]
     labels: Option<String>,
-    /// Only of resources of this namespace.
+    /// Only events of resources in this namespace.
     #[param(min_length = 1, max_length = 253)]
     namespace: Option<String>,
-    /// Only of resources of this owner: `config`, `api` or a source's id.
+    /// Only events of resources with this owner: `config`, `api` or the id of a source.
     #[param(min_length = 1, max_length = 253)]
     managed_by: Option<String>,
-    /// The most events of a page: 100 unless told.
+    /// Maximum number of events per page. Default: 100.
     #[param(minimum = 1, maximum = 1000)]
     limit: Option<u64>,
-    /// Where the page begins: from the `Link` of the page before.
+    /// Page token, from the `Link` header of the previous page.
     #[param(format = "bellwether-cursor")]
     r#continue: Option<String>,
 }
 
-/// Lists what happened to all resources, newest first, in CloudEvents 1.0 JSON format. `data.managed_by` says whose
-/// the resource was, where that is still known.
+/// Lists the events of all resources, newest first, in CloudEvents 1.0 JSON format. `data.managed_by` is the owner of
+/// the resource, if it is still known.
 #[utoipa::path(
     get, path = "/api/v1/infrastructure/events", tag = "events", operation_id = "listRecentEvents",
     params(RecentParams),
     responses((status = 200, description = "CloudEvents, newest first", body = Vec<Object>,
-        headers(("Link" = String, description = "The next page, of older events, `rel=\"next\"`; a short page can have one"))))
+        headers(("Link" = String, description = "Link to the next page of older events (`rel=\"next\"`). A short page is not necessarily the last"))))
 )]
 pub(crate) async fn list_recent_events(
     Asked(api): Asked,
@@ -101,7 +101,7 @@ pub(crate) async fn list_recent_events(
     Ok((Stamp::replicated(api.own_revision(), api.shards()), link, shown).into_response())
 }
 
-/// The last transitions that the caller may see, the latest first.
+/// Returns the latest transitions visible to the caller, newest first.
 pub(crate) async fn transitions(api: &ApiState, most: usize) -> Result<Vec<Event>, ApiError> {
     let (question, ..) = Question::read(Query::parse("type=transition"), api)?;
     let mut tails = Tails::open(api.shards(), None).await?;
@@ -109,13 +109,13 @@ pub(crate) async fn transitions(api: &ApiState, most: usize) -> Result<Vec<Event
     Ok(found.into_iter().map(|(event, _)| event).collect())
 }
 
-/// Which events are wanted.
+/// Filter for events.
 struct Question {
     since: WallTime,
     kind: Option<EventKind>,
     resource_type: Option<ResourceType>,
     health: Option<HealthStatus>,
-    /// What is asked of the resource as it was.
+    /// Filter for the event's resource.
     resource: Filter,
 }
 
@@ -140,14 +140,14 @@ impl Question {
         let limit = query.take("limit", number(1, MAX)).unwrap_or(DEFAULT);
         let start = query.take("continue", |token| {
             let invalid =
-                "is no token of this list; follow the `Link` of the page before, unchanged";
+                "is not a page token of this list; follow the `Link` of the previous page unchanged";
             token.parse::<Cursor>().map_err(|_| invalid)
         });
         query.finish()?;
         Ok((question, usize::try_from(limit).unwrap_or(usize::MAX), start))
     }
 
-    /// Up to `limit` answers among so many events.
+    /// Returns up to `limit` matching events, scanning at most `among`.
     async fn newest(
         &self,
         api: &ApiState,
@@ -164,7 +164,7 @@ impl Question {
         Ok(found)
     }
 
-    /// The event and the owner of its resource, if it is wanted.
+    /// Returns the event and the owner of its resource if it matches the filter.
     async fn answer(&self, api: &ApiState, mut event: Event) -> Option<(Event, Option<String>)> {
         let is_other = self.kind.is_some_and(|kind| kind != event.kind)
             || self.resource_type.is_some_and(|wanted| wanted != event.resource_type)
@@ -192,7 +192,7 @@ fn kind(name: &str) -> Result<EventKind, &'static str> {
     }
 }
 
-/// The same question, from where this page has ended.
+/// Builds the link to the next page: the same query, continuing where this page ended.
 fn link(outside: &Outside, uri: &Uri, rest: &Cursor) -> HeaderValue {
     let raw = uri.query().unwrap_or_default();
     let kept = form_urlencoded::parse(raw.as_bytes()).filter(|(key, _)| key != "continue");

@@ -1,6 +1,6 @@
-//! How many resources of each type are in each health.
+//! Counts resources by type and health status.
 //!
-//! Invariant: however many scrapers ask, the rows are counted at most once in [`KEPT`].
+//! Invariant: rows are counted at most once per [`KEPT`], however many scrapers there are.
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -10,15 +10,15 @@ use tokio::{sync::Mutex, time::Instant};
 
 const KEPT: Duration = Duration::from_secs(1);
 
-/// Resources by type and health; every health of a type that occurs is there.
+/// Resource counts by type and health status. Each type that occurs has an entry for every status.
 pub(super) type Counts = BTreeMap<(ResourceType, HealthStatus), u64>;
 
-/// The last count and when it was made.
+/// Cache of the last counts and their time.
 #[derive(Debug, Default)]
 pub(crate) struct Census(Mutex<Option<(Instant, Counts)>>);
 
 impl Census {
-    /// The counts as this node has them.
+    /// Returns the counts from this node's replicas.
     pub(super) async fn counts(&self, shards: &Shards, page: usize) -> Result<Counts, ReadError> {
         let mut last = self.0.lock().await;
         if let Some((made, counts)) = &*last

@@ -1,7 +1,7 @@
-//! `GET /metrics/resources`: every resource's health and measurements.
+//! `GET /metrics/resources`: the health and metrics of every resource.
 //!
-//! Invariants: one page of rows is in memory at a time; an exposition that breaks off has no
-//! end mark, so that a scraper discards it.
+//! Invariants: only one page of rows is in memory at a time; an interrupted exposition has no `# EOF`, so that scrapers
+//! discard it.
 
 use axum::{
     body::{Body, Bytes},
@@ -25,11 +25,11 @@ use crate::{
     query::{FilterParams, Query, filter},
 };
 
-/// Shows every resource's health as a state set, and its measurements, with the resource's labels as `label_NAME`.
+/// Exports every resource's health as a state set, and its metrics. Resource labels are added as `label_NAME`.
 #[utoipa::path(
     get, path = "/metrics/resources", tag = "operations", operation_id = "getResourceMetrics",
     params(FilterParams),
-    responses((status = 200, description = "The figures", content(
+    responses((status = 200, description = "The metrics", content(
         (String = "text/plain"),
         (String = "application/openmetrics-text"),
     )))
@@ -46,7 +46,7 @@ pub(crate) async fn get_resource_metrics(
         ..ListQuery::default()
     };
     query.finish()?;
-    // Read here, while an error can still be a status.
+    // Read the first page now, while an error can still set the status code.
     let first = api.shards().list(&question).await?;
     let stamp = Stamp::of(&first);
     let pass = Pass { family: Family::Health, begun: false };
@@ -63,12 +63,12 @@ pub(crate) async fn get_resource_metrics(
 struct Export {
     shards: Shards,
     question: ListQuery,
-    /// A page that was read already.
+    /// A page that has already been read.
     page: Option<Page>,
     pass: Pass,
 }
 
-/// All samples of a family must stand together, so the rows are read once for each.
+/// One pass over the rows. The samples of a metric family must be contiguous, so each family needs its own pass.
 struct Pass {
     family: Family,
     begun: bool,
@@ -82,7 +82,7 @@ enum Family {
 }
 
 impl Export {
-    /// Pieces that end with a line.
+    /// Streams the exposition in chunks that end at a line boundary.
     fn into_stream(self) -> impl Stream<Item = Result<String, ReadError>> {
         stream::try_unfold(self, |mut export| async move {
             Ok(export.next().await?.map(|text| (text, export)))
@@ -125,7 +125,7 @@ impl Family {
 fn head(out: &mut String, of: Family) {
     match of {
         Family::Health => family(out, RESOURCE_HEALTH, "stateset", "The health of a resource"),
-        Family::Metrics => family(out, RESOURCE_METRIC, "gauge", "What was measured last"),
+        Family::Metrics => family(out, RESOURCE_METRIC, "gauge", "Latest metric values of a resource"),
         Family::Over => {}
     }
 }
@@ -149,7 +149,7 @@ fn health(out: &mut String, row: &Row) {
             ("namespace", spec.namespace.as_deref().unwrap_or_default()),
             ("cluster_id", spec.cluster_id.as_deref().unwrap_or_default()),
             ("region", spec.region.as_deref().unwrap_or_default()),
-            // A state set names its states in a label that is called like itself.
+            // A state set uses the metric's name as the label for its states.
             (RESOURCE_HEALTH, status.as_str()),
         ];
         labels.extend(own.iter().map(|(name, value)| (name.as_str(), *value)));

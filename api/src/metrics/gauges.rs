@@ -1,4 +1,4 @@
-//! Gauges that are computed when somebody asks.
+//! Gauges that are computed at scrape time.
 
 use model::NodeId;
 use raft::ShardStatus;
@@ -25,12 +25,12 @@ pub(super) fn watches(out: &mut String, open: usize) {
 
 pub(super) fn shards(out: &mut String, shards: &[ShardStatus], own: NodeId) {
     let length = |s: &ShardStatus| (s.outbox_head + 1).saturating_sub(s.outbox_floor.max(1));
-    family(out, OUTBOX_LENGTH, "gauge", "Events that the outboxes keep");
+    family(out, OUTBOX_LENGTH, "gauge", "Events retained in the outboxes");
     sample(out, OUTBOX_LENGTH, &[], shards.iter().map(length).sum::<u64>());
-    per_shard(out, RAFT_TERM, "The shard's term", shards, |s| s.term.0);
+    per_shard(out, RAFT_TERM, "Current Raft term of the shard", shards, |s| s.term.0);
     let help = "The last committed log index that this node has applied";
     per_shard(out, RAFT_COMMIT_INDEX, help, shards, |s| s.applied.0);
-    let help = "Log entries that this node has still to apply";
+    let help = "Log entries that this node has not applied yet";
     per_shard(out, RAFT_APPLY_LAG, help, shards, |s| s.last_log.saturating_sub(s.applied.0));
     let help = "1 if this node leads the shard and reaches a majority";
     per_shard(out, RAFT_LEADER, help, shards, |s| u64::from(s.leader == Some(own)));

@@ -1,4 +1,4 @@
-//! How many calls there were over gRPC, and how long they took.
+//! Count and duration of gRPC calls.
 
 use std::{fmt, time::Duration};
 
@@ -11,8 +11,7 @@ use tonic::Code;
 
 use super::{GRPC_CALLS, GRPC_DURATION, http::buckets};
 
-/// The figures of the gRPC side. Methods are those of the description, so that the number of series does
-/// not depend on what clients ask for.
+/// gRPC metrics. Method labels come from the service descriptors, so clients cannot increase the cardinality.
 pub(crate) struct GrpcMetrics {
     registry: Registry,
     calls: Family<MethodCode, Counter>,
@@ -38,7 +37,7 @@ impl GrpcMetrics {
         registry.register(GRPC_CALLS, "Calls by method and status code", calls.clone());
         registry.register_with_unit(
             GRPC_DURATION,
-            "Time to the end of the call by method; streams that go on are not counted",
+            "Call duration by method, excluding streams",
             Unit::Seconds,
             durations.clone(),
         );

@@ -1,4 +1,4 @@
-//! How many requests there were, and how long they took.
+//! Count and duration of HTTP requests.
 
 use std::{fmt, time::Duration};
 
@@ -14,8 +14,7 @@ use super::{HTTP_DURATION, HTTP_REQUESTS};
 const BUCKETS: [f64; 14] =
     [0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 2.5, 5.0, 10.0];
 
-/// The figures of the HTTP side. A route is the path's pattern, so that the number of series
-/// does not depend on what clients ask for.
+/// HTTP metrics. The route label is the path pattern, so clients cannot increase the cardinality.
 pub(crate) struct HttpMetrics {
     registry: Registry,
     requests: Family<RouteCode, Counter>,
@@ -41,7 +40,7 @@ impl HttpMetrics {
         registry.register(HTTP_REQUESTS, "Requests by route and status code", requests.clone());
         registry.register_with_unit(
             HTTP_DURATION,
-            "Time to the answer's head by route",
+            "Time until the response headers are sent, by route",
             Unit::Seconds,
             durations.clone(),
         );

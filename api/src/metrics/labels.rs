@@ -1,10 +1,11 @@
-//! A resource's labels as those of a metric, whose names have letters, digits and `_` alone.
+//! Converts resource labels to metric labels, whose names may only contain letters, digits and `_`.
 
 use std::collections::BTreeMap;
 
 use model::Labels;
 
-/// `label_NAME` and the value of each. Where two names become one, each gets a number, as kube-state-metrics does it.
+/// Returns `label_NAME` and the value for each label. Names that collide get a numeric suffix, as in
+/// kube-state-metrics.
 pub(super) fn labels(labels: &Labels) -> Vec<(String, &str)> {
     let mut shown: Vec<(String, &str)> =
         labels.iter().map(|(key, value)| (name(key), &**value)).collect();

@@ -1,4 +1,4 @@
-//! `GET /metrics`: the node's own figures.
+//! `GET /metrics`: the node's own metrics.
 
 use axum::{
     http::HeaderMap,
@@ -18,11 +18,11 @@ use crate::{
     query::NoQuery,
 };
 
-/// Shows the node's own figures: in OpenMetrics text format, or in Prometheus' 0.0.4 where `Accept` prefers
+/// Exports the node's own metrics in OpenMetrics text format, or in Prometheus text format 0.0.4 if `Accept` prefers
 /// `text/plain`.
 #[utoipa::path(
     get, path = "/metrics", tag = "operations", operation_id = "getMetrics",
-    responses((status = 200, description = "The figures", content(
+    responses((status = 200, description = "The metrics", content(
         (String = "text/plain"),
         (String = "application/openmetrics-text"),
     )))
@@ -50,5 +50,5 @@ pub(crate) async fn get_metrics(
 }
 
 fn unwritable(_: std::fmt::Error) -> ApiError {
-    ApiError::new(Kind::Internal, "a metric cannot be written; the log of its crate says why")
+    ApiError::new(Kind::Internal, "cannot encode a metric; see the node's log")
 }

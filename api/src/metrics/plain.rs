@@ -1,24 +1,24 @@
-//! The same figures in Prometheus' text format 0.0.4, for those who ask for it: made line by line from OpenMetrics.
+//! Converts OpenMetrics to Prometheus text format 0.0.4, line by line.
 
 use axum::http::HeaderMap;
 
 use crate::headers::liking;
 
-/// Whether a client would rather have this than OpenMetrics, which is also for who does not say.
+/// Returns true if the client prefers this format. The default is OpenMetrics.
 pub(super) fn is_asked_for(headers: &HeaderMap) -> bool {
     liking(headers, "text/plain") > liking(headers, "application/openmetrics-text")
 }
 
-/// Where the writing is: a family's help comes before or after its type.
+/// Conversion state. A family's `HELP` line can come before or after its `TYPE` line.
 #[derive(Debug, Default)]
 pub(super) struct Plain {
-    /// The family's name, and the one that its samples have here.
+    /// The family's OpenMetrics name, and its name in this format.
     family: (String, String),
     help: Option<(String, String)>,
 }
 
 impl Plain {
-    /// Writes whole lines anew.
+    /// Converts a chunk of complete lines.
     pub(super) fn write(&mut self, lines: &str) -> String {
         let mut out = String::with_capacity(lines.len());
         lines.lines().for_each(|line| self.line(line, &mut out));
@@ -27,7 +27,7 @@ impl Plain {
 
     fn line(&mut self, line: &str, out: &mut String) {
         let Some(comment) = line.strip_prefix("# ") else {
-            // Samples without examples are the same in both.
+            // Samples without exemplars are the same in both formats.
             out.push_str(line);
             out.push('\n');
             return;
@@ -35,7 +35,7 @@ impl Plain {
         let mut parts = comment.splitn(3, ' ');
         match (parts.next(), parts.next(), parts.next()) {
             (Some("HELP"), Some(name), text) => {
-                // Here quotes stand for themselves.
+                // Quotes are not escaped in this format.
                 let text = text.unwrap_or_default().replace("\\\"", "\"");
                 if self.family.0 == name {
                     help(&self.family.1, &text, out);
@@ -81,7 +81,7 @@ mod tests {
             # TYPE b stateset\n# HELP b Is \\\"it\\\".\n# UNIT b seconds\nb{b=\"A\"} 1\n\
             # TYPE c info\nc_info 1\n# EOF\n";
         let mut plain = Plain::default();
-        // Pieces of a stream end with a line.
+        // Chunks of a stream end at a line boundary.
         let (first, rest) = open.split_at(open.find("# TYPE a").unwrap());
         assert_eq!(
             plain.write(first) + &plain.write(rest),

@@ -2,7 +2,7 @@
 
 use std::fmt::{self, Display, Write};
 
-/// Starts a family: what it is and what it tells.
+/// Writes the `TYPE` and `HELP` lines of a family.
 pub(super) fn family(out: &mut String, name: &str, kind: &str, help: &str) {
     push(out, format_args!("# TYPE {name} {kind}\n# HELP {name} "));
     escape(out, help);
@@ -24,11 +24,10 @@ pub(super) fn sample(out: &mut String, name: &str, labels: &[(&str, &str)], valu
     push(out, format_args!(" {value}\n"));
 }
 
-/// The end of an exposition; without it a scraper discards what it has.
+/// End marker. Scrapers discard an exposition without it.
 pub(super) const EOF: &str = "# EOF\n";
 
-/// Backslashes, quotes and line breaks are the three that the format escapes; any other
-/// character stands for itself.
+/// Escapes backslashes, quotes and line breaks, the only characters that the format escapes.
 fn escape(out: &mut String, text: &str) {
     for c in text.chars() {
         match c {
@@ -41,7 +40,7 @@ fn escape(out: &mut String, text: &str) {
 }
 
 fn push(out: &mut String, text: fmt::Arguments<'_>) {
-    out.write_fmt(text).expect("a string takes any text");
+    out.write_fmt(text).expect("writing to a String cannot fail");
 }
 
 #[cfg(test)]

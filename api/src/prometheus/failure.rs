@@ -1,4 +1,4 @@
-//! Errors in the shape that clients of Prometheus read.
+//! Errors in the format of Prometheus's API.
 
 use axum::{
     Json,
@@ -17,7 +17,7 @@ pub(super) struct Failure {
     error: String,
 }
 
-/// An answer whose body stays, even if it is an error.
+/// Marks a response so that its body is not replaced by problem details.
 pub(super) fn as_it_is(answer: impl IntoResponse) -> Response {
     let mut response = answer.into_response();
     response.extensions_mut().insert(OwnBody);

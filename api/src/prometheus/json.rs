@@ -1,4 +1,4 @@
-//! Answers as Prometheus writes them. Samples are written by hand, since there may be millions.
+//! Responses in Prometheus's JSON format. Samples are serialized by hand, because there may be millions.
 
 use std::fmt::Write;
 
@@ -6,7 +6,7 @@ use promql::{Answer, Series};
 use serde_json::{Value, json};
 use series::{Histogram, Labels};
 
-/// What an answer says beside its data.
+/// Warnings and infos that accompany the data.
 #[derive(Debug)]
 pub(super) struct Notes {
     pub(super) warnings: Vec<String>,
@@ -14,7 +14,7 @@ pub(super) struct Notes {
 }
 
 impl Notes {
-    /// Cuts a list to its limit, and says so.
+    /// Truncates a list to its limit and adds a warning.
     pub(super) fn limit<T>(&mut self, all: &mut Vec<T>, most: Option<usize>) {
         if let Some(most) = most.filter(|most| all.len() > *most) {
             all.truncate(most);
@@ -73,7 +73,7 @@ fn put_histogram(out: &mut String, time: i64, histogram: &Histogram) {
     let _ = write!(out, "{shown}]");
 }
 
-/// `"key":[item,…]`, or `"key":item` for an instant; nothing if there is none.
+/// Writes `"keys":[item,…]` for a range or `"key":item` for an instant, and nothing if there are no items.
 fn put_all<T>(
     out: &mut String,
     (key, is_range): (&str, bool),
@@ -92,7 +92,7 @@ fn put_all<T>(
     out.extend((is_range && count > 0).then_some(']'));
 }
 
-/// The type comes first, because Grafana reads the answer as it arrives.
+/// Serializes a query result. `resultType` comes first, because Grafana parses the response as a stream.
 pub(super) fn result(answer: &Answer, time: i64) -> String {
     let (kind, all, is_range): (_, &[Series], _) = match answer {
         Answer::Scalar(value) => return single("scalar", time, &promql::text(*value)),

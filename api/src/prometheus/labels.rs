@@ -1,4 +1,4 @@
-//! Which series, labels and metrics there are.
+//! Metadata endpoints: series, label names, label values and metric metadata.
 
 use std::collections::BTreeSet;
 
@@ -8,7 +8,7 @@ use serde_json::{Map, Value, json};
 use super::{Failure, Params, answer, json};
 use crate::access::Asked;
 
-/// About what a series takes on its way into an answer.
+/// Approximate memory needed per series in a response.
 const SERIES_BYTES: usize = 512;
 
 fn listed(
@@ -44,7 +44,7 @@ pub(super) async fn values(
     .await
 }
 
-/// `U__http_2e_method` is `http.method`; none if it is not so escaped.
+/// Unescapes a name such as `U__http_2e_method` to `http.method`. Returns `None` if it is not escaped.
 fn unescaped(name: &str) -> Option<String> {
     let (mut rest, mut plain) = (name.strip_prefix("U__")?, String::new());
     while let Some((before, after)) = rest.split_once('_') {
@@ -72,7 +72,7 @@ pub(super) async fn series(Asked(api): Asked, params: Params) -> Result<Response
         notes.limit(&mut found, limit);
         if found.len() > most {
             return Err(Failure::execution(format!(
-                "the selectors find more than {most} series: narrow them, or set a limit"
+                "the selectors match more than {most} series: narrow them, or set a limit"
             )));
         }
         Ok(format!(
@@ -94,7 +94,7 @@ pub(super) async fn metadata(Asked(api): Asked, params: Params) -> Result<Respon
             .metadata()
             .into_iter()
             .filter(|(name, _)| params.text("metric").is_none_or(|metric| metric == name));
-        // A negative limit is none.
+        // A negative limit means no limit.
         let shown = wanted
             .take(params.limit().ok().flatten().unwrap_or(usize::MAX))
             .map(|(name, about)| (name, json!([about])));

@@ -1,4 +1,4 @@
-//! The parameters of a question: those of the URL, and those of a form in the body.
+//! Request parameters, from the URL and from a form body.
 
 use std::ops::RangeInclusive;
 
@@ -14,7 +14,8 @@ use super::Failure;
 use crate::{body, state::ApiState};
 
 const MOST_SELECTORS: usize = 64;
-/// Times further from 1970 are taken to be this far, in milliseconds: clients send the ends of their range for "always".
+/// Timestamps are clamped to this many milliseconds from 1970, because clients send extreme values for an unbounded
+/// range.
 const FURTHEST: i64 = 1_000_000_000_000_000;
 
 #[derive(Debug)]
@@ -51,13 +52,13 @@ fn seconds(text: &str) -> Option<i64> {
     Some(((seconds * 1_000.0).round() as i64).clamp(-FURTHEST, FURTHEST))
 }
 
-/// Milliseconds since 1970, from seconds or RFC 3339.
+/// Parses Unix seconds or RFC 3339 into Unix milliseconds.
 pub(crate) fn time(text: &str) -> Option<i64> {
-    // A plus that was not escaped has become a space.
+    // An unescaped `+` was decoded as a space.
     seconds(text).or_else(|| WallTime::parse_rfc3339(&text.replace(' ', "+")).map(|time| time.0))
 }
 
-/// From seconds, or such as `1h30m`.
+/// Parses seconds, or a duration such as `1h30m`, into milliseconds.
 fn span(text: &str) -> Option<i64> {
     seconds(text).or_else(|| {
         let span = Millis::parse_saturating(text.strip_prefix('+').unwrap_or(text))?;
@@ -87,7 +88,7 @@ impl Params {
     }
 
     pub(super) fn time(&self, name: &str) -> Result<Option<i64>, Failure> {
-        // Prometheus's own client writes "always" with years of nine digits.
+        // Prometheus's own client uses nine-digit years for an unbounded range.
         let endless = |text: &str| {
             (text.find('T')? > 13).then(|| if text.starts_with('-') { -FURTHEST } else { FURTHEST })
         };
@@ -98,17 +99,17 @@ impl Params {
         self.read(name, "duration", span)
     }
 
-    /// `limit`, if it is there and not zero.
+    /// Returns `limit`, unless it is absent or zero.
     pub(super) fn limit(&self) -> Result<Option<usize>, Failure> {
         Ok(self.read("limit", "number", |text| text.parse().ok())?.filter(|most| *most > 0))
     }
 
-    /// From `start` to `end`, each of which may be open.
+    /// Returns the range from `start` to `end`. Each bound is optional.
     pub(super) fn range(&self) -> Result<RangeInclusive<i64>, Failure> {
         Ok(self.time("start")?.unwrap_or(-FURTHEST)..=self.time("end")?.unwrap_or(FURTHEST))
     }
 
-    /// Each `match[]`, as written.
+    /// Returns the unparsed `match[]` parameters.
     pub(super) fn matches(&self) -> Result<Vec<&str>, Failure> {
         let all: Vec<&str> = self
             .pairs
@@ -117,13 +118,13 @@ impl Params {
             .map(|(_, value)| &**value)
             .collect();
         if all.len() > MOST_SELECTORS {
-            Err(Failure::parameter("match[]", "there are more than 64"))
+            Err(Failure::parameter("match[]", "at most 64 selectors are allowed"))
         } else {
             Ok(all)
         }
     }
 
-    /// The same, parsed. It needs the stack of a thread of the history.
+    /// Parses the `match[]` parameters. Call it on a history thread, because the parser needs a large stack.
     pub(super) fn selectors(&self) -> Result<Vec<Vec<Matcher>>, Failure> {
         self.matches()?
             .into_iter()

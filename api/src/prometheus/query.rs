@@ -54,13 +54,13 @@ pub(super) async fn range(Asked(api): Asked, params: Params) -> Result<Response,
 
 fn steps(params: &Params) -> Result<Steps, Failure> {
     let given =
-        |name, value: Option<i64>| value.ok_or_else(|| Failure::parameter(name, "it is missing"));
+        |name, value: Option<i64>| value.ok_or_else(|| Failure::parameter(name, "it is required"));
     let (start, end) = (given("start", params.time("start")?)?, given("end", params.time("end")?)?);
     match given("step", params.span("step")?)? {
         _ if end < start => {
             Err(Failure::parameter("end", "end timestamp must not be before start time"))
         }
-        ..=0 => Err(Failure::parameter("step", "it must be a millisecond or more")),
+        ..=0 => Err(Failure::parameter("step", "it must be at least one millisecond")),
         step if (end - start) / step > MOST_STEPS => Err(Failure::bad(
             "exceeded maximum resolution of 11,000 points per timeseries: choose a wider step",
         )),
@@ -81,7 +81,7 @@ pub(super) async fn exemplars(Asked(api): Asked, params: Params) -> Result<Respo
     }).await
 }
 
-/// The newest float of each series that meets a selector, as a page for another server to scrape.
+/// Returns the latest float sample of each matching series, for another server to scrape.
 pub(super) async fn federate(Asked(api): Asked, params: Params) -> Result<Response, Failure> {
     let page = history(&api)?.ask(history::QUERY_TIME, move |asking| {
         let mut page = String::new();

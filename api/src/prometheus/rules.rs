@@ -1,4 +1,4 @@
-//! Rules and their alerts, as Prometheus's API has them.
+//! Prometheus-compatible endpoints for rules and their alerts.
 
 use alerts::{Alert, rules::Rule};
 use axum::response::Response;
@@ -10,7 +10,7 @@ use super::{
 };
 use crate::{access::Asked, alerting::pager, error::ApiError};
 
-/// What follows from a cause is no alert of its own.
+/// Returns true if the alert is listed. One that is suppressed by a root cause is not.
 fn counts(alert: &&Alert) -> bool {
     alert.is_firing() || alert.active.is_some() && alert.excuse.is_none()
 }

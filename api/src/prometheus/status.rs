@@ -1,4 +1,4 @@
-//! What the history says of itself.
+//! Status endpoints: build info, scrape targets and TSDB statistics.
 
 use axum::{
     Json,
@@ -14,9 +14,9 @@ use series::NAME;
 use super::{Failure, Params, here, history, json};
 use crate::access::Asked;
 
-/// The release of Prometheus whose language and API these are. Grafana chooses its calls by it.
+/// The Prometheus version whose query language and API are implemented. Grafana uses it to choose its calls.
 const LIKE: &str = "3.14.0";
-/// Without `start`, series count that had a sample within so many milliseconds.
+/// Without `start`, only series with a sample within this many milliseconds are counted.
 const ACTIVE: i64 = 3_600_000;
 
 pub(super) fn success(data: &Value) -> Response {
@@ -34,7 +34,7 @@ pub(super) async fn build() -> Response {
     )
 }
 
-/// Of a target that another node scrapes, `up` tells the health.
+/// Lists scrape targets. Health comes from the `up` series, which also covers targets that other nodes scrape.
 pub(super) async fn targets(Asked(api): Asked, params: Params) -> Result<Response, Failure> {
     let targets = history(&api)?.targets();
     here(&api, params, move |params, asking, _| {

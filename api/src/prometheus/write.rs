@@ -1,4 +1,4 @@
-//! Remote write and OTLP. Senders repeat a 503 and drop what gets a 4xx, so nothing that may pass is a 4xx.
+//! Remote write and OTLP ingestion. Senders retry on 503 and drop data on 4xx, so transient errors are never 4xx.
 
 use axum::{
     body::Bytes,
@@ -20,7 +20,7 @@ use crate::{
     state::ApiState,
 };
 
-/// The most bytes of a body of remote write, which unpacks to several times as many.
+/// Maximum compressed size of a remote-write body. It expands to several times as much.
 const MOST_PACKED: usize = 8 << 20;
 
 fn header(headers: &HeaderMap, name: HeaderName) -> String {

@@ -11,55 +11,55 @@ use crate::view::{health_statuses, resource_types};
 
 const MAX_TEXT: usize = 253;
 
-/// The filters, for the description of the API. Those that may be repeated are described as one value: as lists they
-/// would break programs whose client is generated anew.
+/// OpenAPI description of the filters. Repeatable ones are described as single values, because changing them to lists
+/// would break regenerated clients.
 #[derive(IntoParams)]
 #[into_params(parameter_in = Query)]
 #[expect(dead_code, reason = "describes what `filter` reads")]
 pub(crate) struct FilterParams {
-    /// The type, such as `HOST`; or several, with commas.
+    /// Resource type, such as `HOST`. Separate several with commas.
     #[param(schema_with = resource_types)]
     resource_type: Option<String>,
-    /// The namespace. It may be repeated.
+    /// Namespace. May be repeated.
     #[param(min_length = 1, max_length = 253)]
     namespace: Option<String>,
-    /// A label selector in Kubernetes syntax, such as `team=shop,tier in (web,api),!test`; other texts stand in
-    /// quotes: `team="Shop & Web"`.
+    /// Label selector in Kubernetes syntax, such as `team=shop,tier in (web,api),!test`. Quote values with special
+    /// characters: `team="Shop & Web"`.
     #[param(format = "label-selector", max_length = 8192)]
     labels: Option<String>,
-    /// The health: HEALTHY, WARNING, CRITICAL, UNKNOWN or MAINTENANCE; or several, with commas.
+    /// Health status: HEALTHY, WARNING, CRITICAL, UNKNOWN or MAINTENANCE. Separate several with commas.
     #[param(schema_with = health_statuses)]
     health_status: Option<String>,
-    /// The region. It may be repeated.
+    /// Region. May be repeated.
     #[param(min_length = 1, max_length = 253)]
     region: Option<String>,
-    /// The cluster that it is part of. It may be repeated.
+    /// Cluster id. May be repeated.
     #[param(min_length = 1, max_length = 253)]
     cluster_id: Option<String>,
-    /// Who declared it: `config`, `api` or a source's id. It may be repeated.
+    /// Owner of the declaration: `config`, `api` or the id of a source. May be repeated.
     #[param(min_length = 1, max_length = 253)]
     managed_by: Option<String>,
-    /// How the name begins.
+    /// Name prefix.
     #[param(min_length = 1, max_length = 253)]
     name: Option<String>,
 }
 
-/// `fields`, for the description of the API.
+/// OpenAPI description of `fields`.
 #[derive(IntoParams)]
 #[into_params(parameter_in = Query)]
 #[expect(dead_code, reason = "describes what `Fields` reads")]
 pub(crate) struct FieldsParam {
-    /// Only these fields of a resource and its id, such as `name,health_status`.
+    /// Return only the id and these fields of each resource, such as `name,health_status`.
     #[param(format = "bellwether-fields")]
     fields: Option<String>,
 }
 
-/// Names of the vocabulary may have commas between them. Other texts may have them within.
+/// Parses comma-separated enum values. Free-form values are not split, because they may contain commas.
 fn names<T: FromStr>(given: &str) -> Result<Vec<T>, T::Err> {
     given.split(',').map(str::parse).collect()
 }
 
-/// Reads the filters.
+/// Parses the filter parameters.
 pub(crate) fn filter(query: &mut Query) -> Filter {
     let one = |given: &str| text(MAX_TEXT)(given).map(|one| vec![one]);
     Filter {

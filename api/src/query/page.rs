@@ -1,7 +1,7 @@
-//! Paging: `limit`, and the opaque token that a page hands to the next.
+//! Pagination: `limit` and the opaque token for the next page.
 //!
-//! Invariant: the token carries the first page's cursor, taken back where a later page is of a node that
-//! lags, so that a watch from the last page's cursor completes the whole list (SEMANTICS 13).
+//! Invariant: the token carries the first page's cursor, moved back if a later page comes from a lagging node, so that
+//! a watch from the last page's cursor misses no change to the list (SEMANTICS 13).
 
 use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
 use model::{ResourceId, cursor::Cursor};
@@ -13,31 +13,31 @@ use crate::limits::Limits;
 
 const VERSION: &str = "1";
 
-/// The parameters of paging, for the description of the API.
+/// OpenAPI description of the pagination parameters.
 #[derive(IntoParams)]
 #[into_params(parameter_in = Query)]
 #[expect(dead_code, reason = "describes what `page` and its neighbours read")]
 pub(crate) struct PageParams {
-    /// The most rows of a page: 500 unless told, at most 5,000.
+    /// Maximum number of rows per page. Default: 500. Maximum: 5,000.
     #[param(minimum = 1, maximum = 5000)]
     limit: Option<u64>,
-    /// Where the page begins: from the `Link` of the page before.
+    /// Page token, from the `Link` header of the previous page.
     #[param(format = "bellwether-page")]
     r#continue: Option<String>,
-    /// `linearizable` (the default) or `stale`: what this node has, with its age.
+    /// `linearizable` (the default), or `stale` to read from this node's replica and report its age.
     #[param(pattern = "^(linearizable|stale)$")]
     consistency: Option<String>,
-    /// `allow`: answer with the shards that do, and name the others in `Bellwether-Missing-Shards`.
+    /// `allow`: return partial results if shards are unavailable, and list them in `Bellwether-Missing-Shards`.
     #[param(pattern = "^allow$")]
     partial: Option<String>,
 }
 
-/// Where a page begins.
+/// The start of a page.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct PageStart {
-    /// The last row of the page before.
+    /// The last id of the previous page.
     pub(crate) after: ResourceId,
-    /// The cursor of the pages before.
+    /// The cursor of the previous pages.
     pub(crate) cursor: Cursor,
 }
 
@@ -51,7 +51,7 @@ pub(crate) fn page(query: &mut Query, limits: &Limits) -> (usize, Option<PageSta
 
 impl PageStart {
     fn read(token: &str) -> Result<Self, &'static str> {
-        let invalid = "is no token of this list; follow the `Link` of the page before, unchanged";
+        let invalid = "is not a page token of this list; follow the `Link` of the previous page unchanged";
         let bytes = URL_SAFE_NO_PAD.decode(token).map_err(|_| invalid)?;
         let text = String::from_utf8(bytes).map_err(|_| invalid)?;
         let mut parts = text.split(' ');
@@ -69,7 +69,7 @@ impl PageStart {
     }
 }
 
-/// The `Link` to the next page (RFC 8288): the same question, with another `continue`.
+/// Builds the `Link` to the next page (RFC 8288): the same query with a new `continue`.
 pub(crate) fn page_link(path: &str, raw_query: &str, next: &PageStart) -> String {
     let kept = form_urlencoded::parse(raw_query.as_bytes()).filter(|(key, _)| key != "continue");
     let mut query = form_urlencoded::Serializer::new(String::new());

@@ -1,4 +1,4 @@
-//! The ends of all shards' outboxes, read backwards and merged by time.
+//! Reads the outboxes of all shards backwards and merges them by time.
 
 use std::sync::Arc;
 
@@ -10,26 +10,26 @@ use model::{
 use raft::{Consistency, ReadError, Shards};
 use tokio::task::yield_now;
 
-/// Events that are read of one shard at once.
+/// Number of events read from a shard at a time.
 const AT_ONCE: u64 = 64;
 
-/// The events of every shard up to some place.
+/// The events of all shards up to a position.
 pub(super) struct Tails<'a> {
     shards: &'a Shards,
     all: Vec<Tail>,
 }
 
-/// The events of one shard that are yet to be told.
+/// The events of one shard that have not been returned yet.
 struct Tail {
     shard: ShardId,
-    /// Those up to here are yet to be read.
+    /// Events up to this offset have not been read yet.
     upto: u64,
-    /// Those that were read, the newest last.
+    /// Buffered events, newest last.
     read: Vec<Event>,
 }
 
 impl<'a> Tails<'a> {
-    /// Where a page before has ended, or at the very end.
+    /// Starts where the previous page ended, or at the newest event.
     pub(super) async fn open(
         shards: &'a Shards,
         start: Option<&Cursor>,
@@ -40,7 +40,7 @@ impl<'a> Tails<'a> {
         let mut all = Vec::new();
         for shard in shards.shard_ids() {
             let head = shards.outbox(shard, Offset(u64::MAX), 0).await?.head.0;
-            // A shard that a page before was done with is not in its token.
+            // A shard that an earlier page exhausted is absent from the token.
             let upto = start.map_or(head, |start| {
                 start.shards.get(&shard).map_or(0, |position| position.index.min(head))
             });
@@ -49,7 +49,7 @@ impl<'a> Tails<'a> {
         Ok(Self { shards, all })
     }
 
-    /// The newest event that was not told yet, if it is not older than `since`.
+    /// Pops the newest remaining event, unless it is older than `since`.
     pub(super) async fn newest(&mut self, since: WallTime) -> Result<Option<Event>, ReadError> {
         self.fill(since).await?;
         let place = |tail: &Tail| tail.read.last().map(|event| (event.time, event.shard.0));
@@ -57,7 +57,7 @@ impl<'a> Tails<'a> {
         Ok(newest.and_then(|tail| tail.read.pop()))
     }
 
-    /// Where the next page goes on; none where there is nothing left.
+    /// Returns the cursor for the next page, or `None` if no events are left.
     pub(super) async fn rest(&mut self, since: WallTime) -> Result<Option<Cursor>, ReadError> {
         self.fill(since).await?;
         let next = |tail: &Tail| {
@@ -69,7 +69,7 @@ impl<'a> Tails<'a> {
         Ok((!cursor.shards.is_empty()).then_some(cursor))
     }
 
-    /// Reads on wherever there is nothing to compare.
+    /// Refills every empty buffer.
     async fn fill(&mut self, since: WallTime) -> Result<(), ReadError> {
         for tail in &mut self.all {
             while tail.read.is_empty() && tail.upto > 0 {
@@ -79,7 +79,7 @@ impl<'a> Tails<'a> {
                 let wanted = |event: &Event| event.offset.0 <= tail.upto && event.time >= since;
                 let is_old = page.events.first().is_none_or(|event| event.time < since);
                 tail.read = page.events.into_iter().filter(wanted).collect();
-                // What is older than was asked for, or than what is kept, is not looked for.
+                // Stop at `since`, or at the start of the retained events.
                 tail.upto = if is_old || after < page.floor.0 { 0 } else { after };
                 yield_now().await;
             }
@@ -88,8 +88,8 @@ impl<'a> Tails<'a> {
     }
 }
 
-/// The resource of an event: as it is, or as it was at the event where it is gone since. None where that is kept
-/// no more.
+/// Returns the resource of an event: its current state, or its state at the event if it has since been deleted. `None`
+/// if that state is no longer retained.
 pub(super) async fn was(shards: &Shards, event: &Event) -> Option<Arc<Resource>> {
     let now = shards.get(&event.resource_id, Consistency::Stale).await.ok()?.value;
     if let Some(row) = now.filter(|row| row.resource.identity.incarnation == event.incarnation) {
