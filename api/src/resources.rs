@@ -1,4 +1,4 @@
-//! The resources: listed, read, declared, removed, and told about.
+//! Endpoints to list, read, declare and delete resources, and to push observations.
 
 mod as_read;
 mod declaration;
@@ -37,10 +37,10 @@ use crate::{
     state::ApiState,
 };
 
-/// Where the resources are.
+/// Path of the resource collection.
 pub(crate) const RESOURCES: &str = "/api/v1/infrastructure/resources";
 
-/// Whether a resource is there for somebody who reports on it.
+/// Fails with 404 if the resource is outside the caller's scope.
 fn is_there(api: &ApiState, id: &ResourceId) -> Result<(), ApiError> {
     let reach = api.caller().reach();
     let is_there = || {
@@ -50,7 +50,7 @@ fn is_there(api: &ApiState, id: &ResourceId) -> Result<(), ApiError> {
     if reach.is_all() || is_there() { Ok(()) } else { Err(not_found(id)) }
 }
 
-/// There is no such resource.
+/// Builds the 404 error for a resource.
 pub(crate) fn not_found(id: &ResourceId) -> ApiError {
     ApiError::new(Kind::NotFound, format!("there is no resource {id}; {RESOURCES} lists them"))
 }

@@ -1,11 +1,11 @@
-//! What was read of a resource, as the declaration that it came from: clients change a key and send it back.
+//! Converts a resource as returned by the API back into a declaration, so that clients can read, modify and write it.
 
 use model::decode::{Problems, child};
 use serde_json::{Map, Value};
 
-/// What a resource's JSON calls otherwise than its declaration.
+/// Keys whose names differ between a resource and its declaration.
 const RENAMED: [(&str, &str); 2] = [("resource_id", "id"), ("resource_type", "type")];
-/// What only the node sets.
+/// Read-only keys, set by the node.
 const OF_THE_NODE: [&str; 17] = [
     "health_status",
     "reason",
@@ -26,14 +26,15 @@ const OF_THE_NODE: [&str; 17] = [
     "change",
 ];
 
-/// A declaration.
+/// A body converted to a declaration.
 pub(super) struct AsRead {
     pub(super) body: Value,
-    /// It was read of a resource, and is all that there is to say: `null` and what its lists lack are no defaults.
+    /// True if the body was a resource as returned by the API. It is then complete: defaults do not apply to `null`
+    /// values or to missing map entries.
     pub(super) was_read: bool,
 }
 
-/// Renames and leaves out what a declaration has not. Anything else is passed on as it is.
+/// Renames keys and removes read-only ones. Everything else is passed through.
 pub(super) fn declaration(body: Value, pointer: &str, problems: &Problems) -> AsRead {
     let Value::Object(mut fields) = body else { return AsRead { body, was_read: false } };
     let was_read = RENAMED.iter().any(|(shown, _)| fields.contains_key(*shown));
@@ -57,7 +58,7 @@ fn rename(
         Some(other) if *other == value => {}
         Some(_) => {
             problems
-                .report(child(pointer, shown), format!("differs from `{declared}`; leave it out"));
+                .report(child(pointer, shown), format!("differs from `{declared}`; remove it"));
         }
     }
 }
@@ -95,6 +96,6 @@ mod tests {
     fn two_names_of_one_thing_must_agree() {
         assert!(read(json!({"type": "HOST", "resource_type": "HOST"})).2.is_empty());
         let (.., problems) = read(json!({"id": "a", "resource_id": "b"}));
-        assert_eq!(problems, ["/0/resource_id: differs from `id`; leave it out"]);
+        assert_eq!(problems, ["/0/resource_id: differs from `id`; remove it"]);
     }
 }

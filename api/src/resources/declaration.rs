@@ -1,4 +1,4 @@
-//! What a declaration looks like, for the description of the API, and how one is read.
+//! The OpenAPI schema of a declaration, and its decoding.
 
 use std::collections::BTreeMap;
 
@@ -23,8 +23,8 @@ use crate::{
     view::{Check, FlappingView, ThresholdView, declared_types},
 };
 
-/// A declaration. Keys that are left out get the node's defaults; unknown keys are errors. What was read of a resource
-/// is one, too: keys that only the node sets are passed over.
+/// The declaration of a resource. Omitted keys get the node's defaults; unknown keys are errors. A resource as returned
+/// by the API is also accepted; its read-only keys are ignored.
 #[derive(ToSchema)]
 #[schema(as = Declaration, examples(json!({
     "type": "ENDPOINT", "name": "shop", "namespace": "web", "labels": {"team": "shop"},
@@ -32,58 +32,59 @@ use crate::{
 })))]
 #[expect(dead_code, reason = "describes what the model's decoder reads")]
 pub(crate) struct Declaration {
-    /// The id; must equal the one in the path.
+    /// Resource id. Must equal the one in the path.
     #[schema(pattern = "^[A-Za-z0-9._:@-]{1,200}$")]
     id: Option<String>,
-    /// What kind of thing it is, such as `ENDPOINT`.
+    /// Resource type, such as `ENDPOINT`.
     #[schema(schema_with = declared_types)]
     r#type: String,
-    /// A name for people.
+    /// Display name.
     #[schema(min_length = 1, max_length = 200)]
     name: String,
-    /// What people should know of it, in their own words and language.
+    /// Free-form description.
     #[schema(max_length = 2000)]
     description: Option<String>,
     /// A Kubernetes namespace, or any other grouping.
     #[schema(min_length = 1, max_length = 100)]
     namespace: Option<String>,
-    /// The cluster that it is part of.
+    /// The cluster that the resource belongs to.
     #[schema(min_length = 1, max_length = 100)]
     cluster_id: Option<String>,
     /// Labels for selectors.
     labels: Option<std::collections::BTreeMap<String, String>>,
-    /// Where it is; the region of the node that is asked where absent.
+    /// The region in which the resource runs. Default: the region of the node that receives the request.
     #[schema(min_length = 1, max_length = 100)]
     region: Option<String>,
-    /// Where it is checked from: a node of this region makes its checks. If absent, any node does.
+    /// The region whose nodes run the checks. Default: any node.
     #[schema(min_length = 1, max_length = 100)]
     probe_region: Option<String>,
-    /// What it cannot work without. While one of these is CRITICAL or in MAINTENANCE, nobody is to be paged for this one.
-    /// Cycles are refused in a configuration file, and suppress nothing.
+    /// Ids of the resources that this one depends on. While one of them is CRITICAL or in MAINTENANCE, notifications
+    /// for this one are suppressed. Cycles are rejected in a configuration file, and suppress nothing.
     #[schema(max_items = 64)]
     depends_on: Option<Vec<String>>,
     /// What to check, and how.
     #[schema(value_type = Check)]
     check: Value,
-    /// How often, such as `10s`.
+    /// Interval between checks, such as `10s`.
     #[schema(pattern = "^([0-9]+(y|w|d|h|m|s|ms))+$")]
     interval: Option<String>,
-    /// How long one check may take.
+    /// Timeout of one check.
     #[schema(pattern = "^([0-9]+(y|w|d|h|m|s|ms))+$")]
     timeout: Option<String>,
-    /// Failed checks in a row before the health falls.
+    /// Number of consecutive failed checks before the health status worsens.
     #[schema(minimum = 1, maximum = 1000)]
     failures: Option<u32>,
-    /// Passed checks in a row before it recovers.
+    /// Number of consecutive passed checks before it recovers.
     #[schema(minimum = 1, maximum = 1000)]
     successes: Option<u32>,
-    /// Silence longer than this is UNKNOWN; at least `interval` and `timeout` together, or the `ttl` of a push.
+    /// The resource becomes UNKNOWN after this long without an observation. Must be at least `interval` plus `timeout`,
+    /// or the `ttl` of a push check.
     #[schema(pattern = "^([0-9]+(y|w|d|h|m|s|ms))+$")]
     stale_after: Option<String>,
-    /// Limits by metric.
+    /// Thresholds by metric name.
     #[schema(schema_with = thresholds)]
     thresholds: Option<Value>,
-    /// When changes are one condition; `false` switches an inherited default off.
+    /// Flap detection settings; `false` disables an inherited default.
     #[schema(schema_with = flapping)]
     flapping: Option<Value>,
 }
@@ -93,7 +94,7 @@ fn thresholds() -> Schema {
     let limit = OneOfBuilder::new().item(Ref::from_schema_name(ThresholdView::name())).item(none);
     ObjectBuilder::new()
         .schema_type(SchemaType::Array(vec![Type::Object, Type::Null]))
-        .description(Some("Limits by metric; `false` switches one of the defaults off"))
+        .description(Some("Thresholds by metric name; `false` disables an inherited default"))
         .additional_properties(Some(Schema::from(limit.build())))
         .build()
         .into()
@@ -101,7 +102,7 @@ fn thresholds() -> Schema {
 
 fn flapping() -> Schema {
     OneOfBuilder::new()
-        .description(Some("When changes are one condition; `false` switches a default off"))
+        .description(Some("Flap detection settings; `false` disables an inherited default"))
         .item(Ref::from_schema_name(FlappingView::name()))
         .item(ObjectBuilder::new().schema_type(Type::Boolean))
         .item(ObjectBuilder::new().schema_type(Type::Null))
@@ -109,7 +110,7 @@ fn flapping() -> Schema {
         .into()
 }
 
-/// Reads the declaration of `id`.
+/// Decodes the declaration of `id`.
 pub(super) fn read(
     api: &ApiState,
     id: &ResourceId,
@@ -127,7 +128,7 @@ pub(super) fn read(
     }
 }
 
-/// Reads a declaration that stands at `pointer`, or what was read of a resource.
+/// Decodes the declaration at `pointer`, which may also be a resource as returned by the API.
 pub(super) fn read_one(
     (context, kinds): (&DeclarationContext, Kinds),
     body: Value,
@@ -144,7 +145,7 @@ pub(super) fn read_one(
     decoder.decode(&body, pointer, id, problems)
 }
 
-/// Refuses regions that nobody can check from. Each declaration has its pointer.
+/// Rejects probe regions in which no node can run checks. Each declaration is paired with its JSON pointer.
 pub(crate) fn check_regions<'a>(
     api: &ApiState,
     specs: impl Iterator<Item = (String, &'a ResourceSpec)>,
@@ -159,7 +160,7 @@ pub(crate) fn check_regions<'a>(
     Err(ApiError::new(Kind::Unprocessable, detail).with_errors(unserved))
 }
 
-/// The defaults, less those of keys that a body says all of.
+/// Removes the defaults for keys that the body specifies completely.
 fn without(defaults: Defaults, says: impl Fn(&str) -> bool) -> Defaults {
     Defaults {
         flapping: defaults.flapping.filter(|_| !says("flapping")),

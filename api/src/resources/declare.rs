@@ -29,21 +29,21 @@ use crate::{
     view::ResourceView,
 };
 
-/// Declares a resource, or declares it anew. Answered once it is durable on a majority.
+/// Creates or replaces a resource. Returns once the change is durable on a majority of replicas.
 #[utoipa::path(
     put, path = "/api/v1/infrastructure/resources/{id}", tag = "resources",
     operation_id = "putResource", request_body = Declaration,
     params(
-        ("id" = String, Path, description = "The resource's id", max_length = 200,
+        ("id" = String, Path, description = "Resource id", max_length = 200,
             pattern = "^[A-Za-z0-9._:@-]{1,200}$"),
-        ("If-Match" = Option<String>, Header, description = "An ETag: only while its generation is in force; `*`: only if it exists", format = "entity-tag"),
-        ("If-None-Match" = Option<String>, Header, description = "`*`: only if there is none yet", format = "asterisk"),
-        ("Idempotency-Key" = Option<String>, Header, description = "Repeats with the same key within 10 minutes get the first answer", pattern = "^[!-~]{1,200}$"),
+        ("If-Match" = Option<String>, Header, description = "An ETag: write only if the resource still has that generation. `*`: write only if it exists", format = "entity-tag"),
+        ("If-None-Match" = Option<String>, Header, description = "`*`: write only if the resource does not exist", format = "asterisk"),
+        ("Idempotency-Key" = Option<String>, Header, description = "A retry with the same key within 10 minutes returns the original response", pattern = "^[!-~]{1,200}$"),
     ),
     responses(
-        (status = 201, description = "Declared", body = ResourceView<'static>,
+        (status = 201, description = "The resource was created", body = ResourceView<'static>,
             headers(("ETag" = String), ("Location" = String), ("Idempotency-Key" = String))),
-        (status = 200, description = "Declared anew, or declared so already", body = ResourceView<'static>,
+        (status = 200, description = "The resource was replaced, or was already identical", body = ResourceView<'static>,
             headers(("ETag" = String), ("Idempotency-Key" = String))),
     )
 )]
@@ -68,14 +68,14 @@ pub(crate) async fn put_resource(
         .into_response())
 }
 
-/// A resource as it is declared now.
+/// The result of declaring a resource.
 pub(crate) struct Declared {
     pub(crate) outcome: DeclareOutcome,
     pub(crate) row: Row,
     pub(crate) headers: HeaderMap,
 }
 
-/// Declares a resource by a document.
+/// Declares a resource from a JSON document.
 pub(crate) async fn declare(
     api: &ApiState,
     id: &ResourceId,

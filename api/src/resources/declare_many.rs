@@ -1,7 +1,7 @@
-//! `PUT …/resources`: declares many resources at once, and removes those of the same set that are not among them.
+//! `PUT …/resources`: declares resources in bulk, and optionally prunes the other resources of the same set.
 //!
-//! Invariant: where one declaration is wrong or belongs to somebody else, nothing is changed. What breaks later leaves
-//! a part done, and a repeat does the rest: it needs no key.
+//! Invariant: if any declaration is invalid or has another owner, nothing is changed. A later failure leaves the
+//! request partly applied, and a retry completes it, so no idempotency key is needed.
 
 mod plan;
 mod work;
@@ -25,42 +25,42 @@ use crate::{
 };
 use plan::{MAX_SET, Plan};
 
-/// What was asked for beside the declarations.
+/// Options from the query string.
 struct Wish {
-    /// The set that they belong to.
+    /// The set that the resources belong to.
     set: Option<String>,
-    /// Whether others of the set go.
+    /// Remove the set's other resources.
     prune: bool,
-    /// Whether it is only told what would be done.
+    /// Report the changes without applying them.
     dry_run: bool,
 }
 
-/// What became of many declarations.
+/// Result of a bulk declaration.
 #[derive(Debug, Serialize, ToSchema)]
 #[schema(as = DeclaredResources)]
 pub(crate) struct DeclaredView {
-    /// The set that they belong to; null where none was named.
+    /// The set that the resources belong to; null if none was given.
     #[schema(required)]
     set: Option<String>,
-    /// Whether nothing was done, and this is what would be.
+    /// True if nothing was changed and the other fields describe what would change.
     dry_run: bool,
-    /// How many are new.
+    /// Number of created resources.
     created: usize,
-    /// How many are declared otherwise than before.
+    /// Number of changed resources.
     changed: usize,
-    /// How many were so already.
+    /// Number of unchanged resources.
     unchanged: usize,
-    /// How many are gone.
+    /// Number of removed resources.
     removed: usize,
-    /// Each of them, in the order of the request, and then those that are gone.
+    /// The result for each resource in request order, followed by the removed resources.
     resources: Vec<DeclaredOneView>,
 }
 
-/// What became of one of many declarations.
+/// The result for one resource of a bulk declaration.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, ToSchema)]
 #[schema(as = DeclaredResource)]
 pub(crate) struct DeclaredOneView {
-    /// The resource.
+    /// Resource id.
     #[schema(value_type = String)]
     resource_id: ResourceId,
     /// `created`, `changed`, `unchanged` or `removed`.
@@ -68,19 +68,19 @@ pub(crate) struct DeclaredOneView {
     change: Done,
 }
 
-/// Declares many resources at once. Answered once all are durable on a majority; repeat it where it fails half-way.
+/// Creates or replaces resources in bulk. Returns once all changes are durable on a majority of replicas. If the
+/// request fails partway, retry it.
 #[utoipa::path(
     put, path = "/api/v1/infrastructure/resources", tag = "resources",
     operation_id = "putResources", request_body = [Declaration],
     params(
-        ("set" = Option<String>, Query, description = "The set that they belong to: each gets the label \
-            `bellwether.dev/set` with this name", min_length = 1, max_length = 200),
-        ("prune" = Option<bool>, Query, description = "`true`: what else is in the set is removed"),
-        ("dry_run" = Option<bool>, Query, description = "`true`: says what would be done, and does nothing"),
+        ("set" = Option<String>, Query, description = "Name of the set that the resources belong to. Each gets it as the label `bellwether.dev/set`", min_length = 1, max_length = 200),
+        ("prune" = Option<bool>, Query, description = "`true`: remove the set's other resources"),
+        ("dry_run" = Option<bool>, Query, description = "`true`: report the changes without applying them"),
     ),
     responses(
-        (status = 200, description = "All are declared so", body = DeclaredView),
-        (status = 409, description = "Some belong to somebody else or to another set; nothing was changed",
+        (status = 200, description = "All resources are declared", body = DeclaredView),
+        (status = 409, description = "Some resources have another owner or belong to another set; nothing was changed",
             body = crate::error::ProblemView, content_type = "application/problem+json"),
     )
 )]
@@ -105,7 +105,7 @@ fn wish(query: &mut Query) -> Result<Wish, ApiError> {
     let prune = query.take("prune", truth).unwrap_or_default();
     let dry_run = query.take("dry_run", truth).unwrap_or_default();
     if prune && set.is_none() {
-        let detail = "removes what else is in a set; name it: `set=NAME`";
+        let detail = "requires the set to prune; add `set=NAME`";
         return Err(ApiError::invalid_at("?prune", detail));
     }
     Ok(Wish { set, prune, dry_run })

@@ -1,4 +1,4 @@
-//! What a client was not shown, secrets and parents, and that stays when it sends back what it has read.
+//! Preserves secrets and out-of-scope dependencies when a client writes back a resource in which they were redacted.
 
 use model::ResourceSpec;
 use raft::{Consistency, Precondition};
@@ -8,8 +8,8 @@ use crate::{
     state::ApiState,
 };
 
-/// Puts them in. What the write then expects is what they were taken from, unless it expects more already: who
-/// changes them meanwhile is found out by the shard.
+/// Restores redacted secrets from the current resource. Unless the write has a stricter precondition, it becomes
+/// conditional on that resource's generation, so that the shard detects a concurrent change.
 pub(super) async fn keep_hidden(
     api: &ApiState,
     spec: &mut ResourceSpec,
@@ -30,17 +30,18 @@ pub(super) async fn keep_hidden(
     })
 }
 
-/// Somebody who does not reach a parent did not read it either, and cannot mean to remove it.
+/// Restores dependencies outside the caller's scope: the caller could not see them, so cannot intend to remove them.
 ///
 /// # Errors
-/// The id is that of a resource that they do not reach.
+///
+/// Fails if the id belongs to a resource outside the caller's scope.
 pub(super) fn keep_parents(api: &ApiState, spec: &mut ResourceSpec) -> Result<(), ApiError> {
     let reach = api.caller().reach();
     let Some(present) = api.shards().here(&spec.id).filter(|_| !reach.is_all()) else {
         return Ok(());
     };
     if !reach.includes(&present.spec.labels) {
-        let detail = format!("{} is a resource beyond your reach; choose another id", spec.id);
+        let detail = format!("the resource {} is outside your scope; choose another id", spec.id);
         return Err(ApiError::new(Kind::Forbidden, detail));
     }
     let parents = present.spec.depends_on.iter();

@@ -21,15 +21,15 @@ use crate::{
     view::{Fields, ResourceView},
 };
 
-/// Lists resources, ordered by id. A watch from `Bellwether-Cursor` completes the list.
+/// Lists resources, sorted by id. To follow later changes, start a watch from `Bellwether-Cursor`.
 #[utoipa::path(
     get, path = "/api/v1/infrastructure/resources", tag = "resources",
     operation_id = "listResources", params(FilterParams, FieldsParam, PageParams),
     responses((status = 200, description = "A page of resources", body = [ResourceView<'static>],
         headers(
-            ("Bellwether-Cursor" = String, description = "Where a watch that completes the list begins: take that of the last page"),
-            ("Link" = String, description = "The next page, `rel=\"next\"`; a short page can have one"),
-            ("Bellwether-Missing-Shards" = String, description = "Shards that did not answer"),
+            ("Bellwether-Cursor" = String, description = "Cursor from which to watch for changes after the list. Use the one from the last page"),
+            ("Link" = String, description = "Link to the next page (`rel=\"next\"`). A short page is not necessarily the last"),
+            ("Bellwether-Missing-Shards" = String, description = "Shards that did not respond"),
         )))
 )]
 pub(crate) async fn list_resources(
@@ -51,22 +51,22 @@ pub(crate) async fn list_resources(
     Ok((stamp, places, rows).into_response())
 }
 
-/// A page, and where it stands.
+/// A page of resources with its position.
 pub(crate) struct Listed {
     pub(crate) stamp: Stamp,
     pub(crate) rows: Vec<Row>,
     pub(crate) place: Place,
 }
 
-/// What lies beside a page.
+/// The position after a page.
 pub(crate) struct Place {
-    /// Where a watch that completes the list up to here begins.
+    /// Cursor from which a watch misses no change to the pages so far.
     pub(crate) cursor: Cursor,
-    /// Where the next page begins.
+    /// Start of the next page.
     pub(crate) next: Option<PageStart>,
 }
 
-/// Answers the question that the parameters are.
+/// Parses the query and reads a page. Shared with gRPC and GraphQL.
 pub(crate) async fn listed(api: &ApiState, mut query: Query) -> Result<Listed, ApiError> {
     let (limit, start) = page(&mut query, api.limits());
     let question = ListQuery {
@@ -81,12 +81,12 @@ pub(crate) async fn listed(api: &ApiState, mut query: Query) -> Result<Listed, A
     let stamp = Stamp::of(&read);
     let Page { rows, cursor, next, .. } = read.value;
     let rows = api.caller().reach().all_shown(api.shards(), rows);
-    // A page of a node that lags, which `stale` allows, completes nothing beyond what that node has.
+    // With `stale`, a page may come from a lagging node. Move the cursor back to that node's position.
     let mut cursor = match start {
         Some(start) => start.cursor.back_to(&cursor),
         None => cursor,
     };
-    // Nothing of them was read: a watch from here tells their rows, or that it cannot.
+    // Drop the missing shards from the cursor, so that a watch from it sends their rows or fails.
     cursor.shards.retain(|shard, _| !read.missing.contains(shard));
     let next = next.map(|after| PageStart { after, cursor: cursor.clone() });
     Ok(Listed { stamp, rows, place: Place { cursor, next } })

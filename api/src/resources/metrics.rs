@@ -1,4 +1,4 @@
-//! `GET …/nodes/{node_id}/metrics`: the measurements of a node, by id or by name.
+//! `GET …/nodes/{node_id}/metrics`: the metrics of a node, by id or name.
 
 use axum::{
     Json,
@@ -21,7 +21,7 @@ use crate::{
 
 const NODES: [ResourceType; 2] = [ResourceType::KubernetesNode, ResourceType::Host];
 
-/// Reads the measurements of a node: a KUBERNETES_NODE or HOST with this id or name.
+/// Returns the metrics of the KUBERNETES_NODE or HOST with the given id or name.
 #[utoipa::path(
     get, path = "/api/v1/infrastructure/nodes/{node_id}/metrics", tag = "resources",
     operation_id = "getNodeMetrics",
@@ -30,7 +30,7 @@ const NODES: [ResourceType; 2] = [ResourceType::KubernetesNode, ResourceType::Ho
         ("consistency" = Option<String>, Query, description = "`linearizable` (the default) or `stale`", pattern = "^(linearizable|stale)$"),
         Span,
     ),
-    responses((status = 200, description = "What was measured last; with `from`, `to` or `step` also `resource_id` and `series`", body = MetricsView))
+    responses((status = 200, description = "The latest metrics. With `from`, `to` or `step`, the response also has `resource_id` and `series`", body = MetricsView))
 )]
 pub(crate) async fn get_node_metrics(
     Asked(api): Asked,
@@ -57,7 +57,7 @@ struct Both<M> {
     past: Option<SeriesView>,
 }
 
-/// The row of a node with this id or name.
+/// Finds a node's resource by id or name.
 pub(crate) async fn find_node(
     api: &ApiState,
     name: &str,

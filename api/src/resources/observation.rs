@@ -1,4 +1,4 @@
-//! What a client says of a push-fed resource, and how it is read.
+//! The OpenAPI schema of a pushed observation, and its decoding.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -16,7 +16,7 @@ use utoipa::{
 
 use crate::error::ApiError;
 
-/// The names of metrics that are not the contract's, for the description of the API.
+/// Pattern for custom metric names, for the OpenAPI document.
 const NAME: &str = "^[A-Za-z0-9_.:-]{1,100}$";
 const NAMED: [&str; 6] = [
     "cpu_usage_percent",
@@ -27,7 +27,7 @@ const NAMED: [&str; 6] = [
     "ready_replicas",
 ];
 
-/// An observation of a push-fed resource.
+/// An observation of a resource with a `push` check.
 #[derive(ToSchema)]
 #[schema(as = Observation, examples(json!({
     "outcome": "warning", "message": "queue is long", "metrics": {"queue_length": 912.0},
@@ -38,37 +38,37 @@ pub(crate) struct Observation {
     /// `ok`, `warning` or `critical`.
     #[schema(pattern = "^(ok|warning|critical)$")]
     outcome: String,
-    /// Why, for people; kept up to 300 bytes.
+    /// Human-readable reason; truncated to 300 bytes.
     message: Option<String>,
-    /// What was measured, by name; at most 64 beside the contract's six.
+    /// Measured values by name: the six standard metrics and at most 64 others.
     #[schema(schema_with = metrics_schema)]
     metrics: Option<BTreeMap<String, f64>>,
-    /// When it was seen: newer than the last one, from 1970 on, and at most 5 minutes ahead. Now
-    /// where absent, or just after the last one.
+    /// Time of the observation. Must be later than the previous one, not before 1970, and at most 5 minutes in the
+    /// future. Default: now, or just after the previous observation.
     #[schema(value_type = Option<String>, format = DateTime)]
     observed_at: Option<String>,
 }
 
-/// Numbers by name, of which the contract's counts are whole.
+/// Returns the schema of `metrics`: numbers by name, with integers for the standard counts.
 pub(super) fn metrics_schema() -> Object {
     let name = || ObjectBuilder::new().schema_type(Type::String).pattern(Some(NAME)).build();
     let extra = or_null(Type::Object)
-        .description(Some("More numbers by name, if a client keeps them apart"))
+        .description(Some("Custom metrics by name, for clients that send them separately"))
         .property_names(Some(name()))
         .additional_properties(Some(or_null(Type::Number)));
     or_null(Type::Object)
-        .description(Some("What was measured, by name; at most 64 beside the contract's six"))
+        .description(Some("Measured values by name: the six standard metrics and at most 64 others"))
         .property_names(Some(name()))
         .additional_properties(Some(or_null(Type::Number)))
         .property(
             "cpu_usage_percent",
-            percent("processors' time in use; more than 100 if one core is 100"),
+            percent("CPU time in use; can exceed 100 if it is relative to one core"),
         )
         .property("memory_usage_percent", percent("memory in use"))
         .property("disk_usage_percent", percent("fullest disk in use"))
         .property(
             "network_io_bytes_per_sec",
-            or_null(Type::Number).description(Some("Bytes received and sent a second")),
+            or_null(Type::Number).description(Some("Bytes received and sent per second")),
         )
         .property(
             "pod_count",
@@ -84,19 +84,19 @@ pub(super) fn metrics_schema() -> Object {
 }
 
 fn percent(of: &str) -> ObjectBuilder {
-    or_null(Type::Number).description(Some(format!("Share of the {of}")))
+    or_null(Type::Number).description(Some(format!("Percentage of the {of}")))
 }
 
 fn or_null(kind: Type) -> ObjectBuilder {
     ObjectBuilder::new().schema_type(SchemaType::from_iter([kind, Type::Null]))
 }
 
-/// Whether the client has said when it was made.
+/// Returns true if the client supplied `observed_at`.
 pub(super) fn is_timed(document: &Value) -> bool {
     document.get("observed_at").is_some_and(|at| !at.is_null())
 }
 
-/// Reads an observation of `id`; without `observed_at` it was made `now`.
+/// Decodes an observation of `id`. `observed_at` defaults to `now`.
 pub(super) fn read(id: &ResourceId, document: &Value, now: WallTime) -> Result<Push, ApiError> {
     let problems = Problems::default();
     match decode(id, document, now, "", &problems) {
@@ -105,7 +105,7 @@ pub(super) fn read(id: &ResourceId, document: &Value, now: WallTime) -> Result<P
     }
 }
 
-/// Reports what is wrong with an observation that stands at `pointer`.
+/// Validates the observation at `pointer`.
 pub(super) fn check(
     id: &ResourceId,
     document: &Value,
@@ -125,7 +125,7 @@ fn decode(
 ) -> Option<Push> {
     let mut fields = Fields::new(document, pointer, problems)?;
     let verdict = fields.required("outcome", verdict);
-    // What is too long to keep is cut below; the request as a whole has a bound.
+    // A long message is truncated below, and the body size is already limited.
     let message = fields.optional("message", body(usize::MAX)).unwrap_or_default();
     let observed_at = fields.optional("observed_at", wall_time).unwrap_or(now);
     let metrics = fields.object("metrics").map(|inner| (inner, fields.at("metrics")));
@@ -172,7 +172,7 @@ fn wall_time(value: &Value) -> Result<WallTime, String> {
     })
 }
 
-/// The contract's six by name, all others as extras, be they beside the six or in `extra`.
+/// Decodes the six standard metrics. All others, at the top level or in `extra`, become extra metrics.
 fn measured(mut fields: Fields<'_>, raw: &Value, pointer: &str, problems: &Problems) -> Metrics {
     let count = integer(0, u64::MAX);
     let mut metrics = Metrics {
@@ -209,11 +209,11 @@ fn extra(name: &str, value: &Value) -> Result<f64, String> {
     let allowed = |c: char| c.is_ascii_alphanumeric() || matches!(c, '_' | '.' | ':' | '-');
     if name.is_empty() || name.len() > MAX_NAME || !name.chars().all(allowed) {
         return Err(format!(
-            "a metric's name has 1 to {MAX_NAME} characters of A-Z a-z 0-9 _ . : -"
+            "a metric name must have 1 to {MAX_NAME} characters of A-Z a-z 0-9 _ . : -"
         ));
     }
     if NAMED.contains(&name) {
-        return Err(format!("`{name}` has its place beside `extra`"));
+        return Err(format!("`{name}` is a standard metric; move it out of `extra`"));
     }
     number(value)
 }

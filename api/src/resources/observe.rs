@@ -1,4 +1,4 @@
-//! `POST …/resources/{id}/observations`: what a client saw of a push-fed resource.
+//! `POST …/resources/{id}/observations`: ingests one observation of a resource with a `push` check.
 
 use axum::{
     Json,
@@ -20,38 +20,39 @@ use crate::{
     query::NoQuery,
 };
 
-/// How often an observation without a time is placed after one that came before it: others may come meanwhile.
+/// Maximum number of times that an observation without a timestamp is moved after the previous one. Concurrent
+/// observations can make several retries necessary.
 const MOST_AGAIN: u32 = 10;
 
-/// An observation that was taken in.
+/// Receipt for an accepted observation.
 #[derive(Serialize, ToSchema)]
 #[schema(as = ObservationReceipt)]
 pub(crate) struct Receipt {
-    /// The resource.
+    /// Resource id.
     #[schema(value_type = String)]
     resource_id: ResourceId,
-    /// When it was made.
+    /// Time of the observation.
     #[schema(value_type = String, format = DateTime)]
     observed_at: WallTime,
-    /// At which revision it was taken in.
+    /// Revision at which the observation was committed.
     #[schema(value_type = u64)]
     revision: Revision,
 }
 
-/// Takes in an observation of a resource with a `push` check, once it is durable.
+/// Ingests an observation of a resource with a `push` check. Returns once it is durable.
 #[utoipa::path(
     post, path = "/api/v1/infrastructure/resources/{id}/observations", tag = "resources",
     operation_id = "pushObservation", request_body = Observation,
     params(
-        ("id" = String, Path, description = "The resource's id", max_length = 200,
+        ("id" = String, Path, description = "Resource id", max_length = 200,
             pattern = "^[A-Za-z0-9._:@-]{1,200}$"),
-        ("Idempotency-Key" = Option<String>, Header, description = "Repeats with the same key within 10 minutes get the first answer", pattern = "^[!-~]{1,200}$"),
+        ("Idempotency-Key" = Option<String>, Header, description = "A retry with the same key within 10 minutes returns the original response", pattern = "^[!-~]{1,200}$"),
     ),
     responses(
-        (status = 202, description = "Taken in", body = Receipt),
-        (status = 409, description = "The resource is probed, or a newer observation was taken in", body = crate::error::ProblemView,
+        (status = 202, description = "The observation was accepted", body = Receipt),
+        (status = 409, description = "The resource has no `push` check, or a newer observation was already accepted", body = crate::error::ProblemView,
             content_type = "application/problem+json"),
-        (status = 422, description = "`observed_at` is more than 5 minutes ahead", body = crate::error::ProblemView,
+        (status = 422, description = "`observed_at` is more than 5 minutes in the future", body = crate::error::ProblemView,
             content_type = "application/problem+json"),
     )
 )]
@@ -71,8 +72,8 @@ pub(crate) async fn push_observation(
             let request = key.request(&name, id.as_str(), &body);
             let answer = api.shards().push(push.clone(), request).await?;
             match &answer.reply {
-                // Clocks of nodes differ, and two may come within a millisecond: nobody has said that this one
-                // is older.
+                // The client gave no timestamp, so this is not really older: node clocks differ, and two observations
+                // can arrive in the same millisecond.
                 Reply::Refused(Refusal::Older(last))
                     if again < MOST_AGAIN && !observation::is_timed(&body) =>
                 {

@@ -1,5 +1,5 @@
-//! One of many observations on a stream. No caller's key names it: it is known by its resource and its time
-//! (SEMANTICS 17), so that nothing has to be kept for its repeat.
+//! Ingests one observation of a batch or stream. It has no idempotency key: duplicates are detected by resource and
+//! timestamp (SEMANTICS 17), so no state is stored for retries.
 
 use std::time::Duration;
 
@@ -14,10 +14,10 @@ use crate::{
     state::ApiState,
 };
 
-/// Before an observation whose outcome is not known is sent again.
+/// Delay before retrying an observation whose outcome is unknown.
 const AGAIN: Duration = Duration::from_millis(20);
 
-/// Takes in what a document says of a resource, once it is durable.
+/// Ingests an observation. Returns once it is durable.
 pub(crate) async fn observe_by_time(
     api: &ApiState,
     id: &ResourceId,
@@ -35,16 +35,16 @@ pub(crate) async fn observe_by_time(
         Ok(Ok(Some(other))) => Err(unexpected(&other)),
         Ok(Err(ProposeError::Unknown(_))) | Err(_) => {
             let detail =
-                format!("outcome unknown; it is safe to send it again with `observed_at` {at}");
+                format!("outcome unknown; it is safe to retry with `observed_at` {at}");
             Err(ApiError::new(Kind::OutcomeUnknown, detail))
         }
         Ok(Err(error)) => Err(error.into()),
     }
 }
 
-/// Sends it until its outcome is known. Nothing where it was taken in the first time, whose outcome was not.
-/// Where its client has given no time, it comes after the last one: clocks of nodes differ, and two may come within
-/// a millisecond.
+/// Retries until the outcome is known. Returns `None` if an earlier attempt with an unknown outcome had succeeded. An
+/// observation without a client timestamp is moved after the previous one, because node clocks differ and two
+/// observations can arrive in the same millisecond.
 async fn until_known<P>(
     shard: ShardId,
     observed_at: &mut WallTime,
@@ -104,10 +104,10 @@ mod tests {
         Err(ProposeError::NotLeader { shard: ShardId(1), leader: None })
     }
 
-    /// What comes of an observation made at 5, where the shard answers so.
+    /// Pushes an observation with timestamp 5 to a mock shard that returns `outcomes`.
     async fn told(outcomes: impl Into<VecDeque<Outcome>>) -> Result<Option<Reply>, ProposeError> {
         let outcomes = RefCell::new(outcomes.into());
-        let next = |_| ready(outcomes.borrow_mut().pop_front().expect("it is known by now"));
+        let next = |_| ready(outcomes.borrow_mut().pop_front().expect("no further attempt is expected"));
         until_known(ShardId(1), &mut WallTime(5), true, next).await
     }
 
@@ -121,7 +121,7 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn one_that_is_too_old_is_refused() {
         let refused = |at| Ok(Some(Reply::Refused(Refusal::Older(WallTime(at)))));
-        assert_eq!(told([older(5)]).await, refused(5), "of another with its time");
+        assert_eq!(told([older(5)]).await, refused(5), "another observation has the same timestamp");
         assert_eq!(told([unknown(), older(6)]).await, refused(6));
     }
 

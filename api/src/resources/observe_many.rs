@@ -1,6 +1,7 @@
-//! `POST …/observations`: many observations at once.
+//! `POST …/observations`: ingests a batch of observations.
 //!
-//! Invariant: where one of them cannot be read, none is taken in; those of one resource are taken in in their order.
+//! Invariant: if any observation is malformed, none is ingested. Observations of the same resource are ingested in
+//! order.
 
 use std::collections::BTreeMap;
 
@@ -29,10 +30,10 @@ use crate::{
     state::ApiState,
 };
 
-/// Resources whose observations are worked on at once.
+/// Maximum number of resources processed concurrently.
 const AT_ONCE: usize = 256;
 
-/// An observation, and of which resource.
+/// An observation with the id of its resource.
 #[derive(ToSchema)]
 #[schema(as = ResourceObservation, examples(json!({
     "resource_id": "job:backup", "outcome": "ok", "metrics": {"cpu_usage_percent": 12.5},
@@ -40,60 +41,60 @@ const AT_ONCE: usize = 256;
 })))]
 #[expect(dead_code, reason = "describes what `read` reads")]
 pub(crate) struct OneOfMany {
-    /// The resource.
+    /// Resource id.
     #[schema(pattern = "^[A-Za-z0-9._:@-]{1,200}$")]
     resource_id: String,
     /// `ok`, `warning` or `critical`.
     #[schema(pattern = "^(ok|warning|critical)$")]
     outcome: String,
-    /// Why, for people; kept up to 300 bytes.
+    /// Human-readable reason; truncated to 300 bytes.
     message: Option<String>,
-    /// What was measured, by name; at most 64 beside the contract's six.
+    /// Measured values by name: the six standard metrics and at most 64 others.
     #[schema(schema_with = observation::metrics_schema)]
     metrics: Option<BTreeMap<String, f64>>,
-    /// When it was seen: newer than the last one, from 1970 on, and at most 5 minutes ahead. Now
-    /// where absent, or just after the last one.
+    /// Time of the observation. Must be later than the previous one, not before 1970, and at most 5 minutes in the
+    /// future. Default: now, or just after the previous observation.
     #[schema(value_type = Option<String>, format = DateTime)]
     observed_at: Option<String>,
 }
 
-/// What became of many observations.
+/// Result of a batch of observations.
 #[derive(Debug, Serialize, ToSchema)]
 #[schema(as = ObservationsReceipt)]
 pub(crate) struct ManyView {
-    /// How many were taken in: each is durable on a majority.
+    /// Number of accepted observations. Each is durable on a majority of replicas.
     accepted: usize,
-    /// Those that were not.
+    /// The rejected observations.
     refused: Vec<RefusedView>,
 }
 
-/// An observation that was not taken in.
+/// A rejected observation.
 #[derive(Debug, Serialize, ToSchema)]
 #[schema(as = RefusedObservation)]
 pub(crate) struct RefusedView {
-    /// Its place in the request, from 0.
+    /// Zero-based position in the request.
     index: usize,
-    /// The resource.
+    /// Resource id.
     #[schema(value_type = String)]
     resource_id: ResourceId,
-    /// The status that it would have got alone: with 429, 503 and 507 send it again later.
+    /// The HTTP status that the observation would have received on its own. Retry later on 429, 503 and 507.
     status: u16,
-    /// Which kind of problem, as in a problem's `type`.
+    /// Kind of the error, as in the `type` of problem details.
     r#type: String,
-    /// What is wrong, and what to do.
+    /// Explanation of the error and how to fix it.
     detail: String,
 }
 
-/// Takes in observations of resources with a `push` check, once they are durable. Give each its `observed_at`, and the
-/// request may be repeated as a whole: what was taken in is refused as 409.
+/// Ingests a batch of observations of resources with a `push` check. Returns once they are durable. Set `observed_at`
+/// on each to make retrying the whole request safe: duplicates are rejected with 409.
 #[utoipa::path(
     post, path = "/api/v1/infrastructure/observations", tag = "resources",
     operation_id = "pushObservations", request_body = [OneOfMany],
     responses(
-        (status = 202, description = "Taken in, but for those that `refused` lists", body = ManyView),
-        (status = 409, description = "None was taken in: newer ones were, or the resources are probed",
+        (status = 202, description = "The observations were accepted, except those listed in `refused`", body = ManyView),
+        (status = 409, description = "None was accepted: newer observations exist, or the resources have no `push` check",
             body = crate::error::ProblemView, content_type = "application/problem+json"),
-        (status = 422, description = "None was taken in: `observed_at` is more than 5 minutes ahead",
+        (status = 422, description = "None was accepted: `observed_at` is more than 5 minutes in the future",
             body = crate::error::ProblemView, content_type = "application/problem+json"),
     )
 )]
@@ -114,11 +115,11 @@ pub(crate) async fn push_observations(
     Ok((StatusCode::ACCEPTED, stamp, Json(ManyView { accepted, refused })).into_response())
 }
 
-/// Its place in the request, and what is said.
+/// An observation with its index in the request.
 type Placed = (usize, Value);
 type Refused = (usize, ResourceId, ApiError);
 
-/// Reads all of them, each resource's in their order.
+/// Validates all observations and groups them by resource, preserving their order.
 fn read(api: &ApiState, body: Value) -> Result<BTreeMap<ResourceId, Vec<Placed>>, ApiError> {
     let Value::Array(items) = body else {
         return Err(ApiError::invalid_at("", "expected a list of observations"));
@@ -142,12 +143,13 @@ fn read(api: &ApiState, body: Value) -> Result<BTreeMap<ResourceId, Vec<Placed>>
     if problems.is_empty() { Ok(found) } else { Err(ApiError::from_problems(problems)) }
 }
 
-/// Different resources side by side. Returns what was refused, in the order of the request.
+/// Processes different resources concurrently. Returns the rejections in request order.
 async fn work(api: &ApiState, observations: BTreeMap<ResourceId, Vec<Placed>>) -> Vec<Refused> {
     let until = Instant::now() + api.limits().write_timeout();
     let each = observations.into_iter().map(|(id, observations)| async move {
         let mut refused: Vec<Refused> = Vec::new();
-        // After one that may be sent again a later one would close the way to it: times only go forward.
+        // After a retryable failure, skip this resource's later observations. Timestamps must increase, so accepting
+        // one would make the retry impossible.
         let mut waits: Option<ApiError> = None;
         for (index, observation) in observations {
             let taken = match &waits {
@@ -173,7 +175,7 @@ async fn one(
     observation: &Value,
     until: Instant,
 ) -> Result<(), ApiError> {
-    let late = || ApiError::new(Kind::Unavailable, "not done in time; send it again");
+    let late = || ApiError::new(Kind::Unavailable, "timed out; send it again");
     if Instant::now() >= until {
         return Err(late());
     }
@@ -181,14 +183,14 @@ async fn one(
     taken.await.unwrap_or_else(|_| Err(late()))
 }
 
-/// A success would hide that nothing was done.
+/// Builds the error for a batch that was rejected entirely, which a 202 would hide.
 fn none_taken(refused: Vec<Refused>) -> ApiError {
     let (all, first) = (refused.len(), refused[0].2.clone());
     let errors = refused.into_iter().map(|(index, _, error)| Problem {
         pointer: format!("/{index}"),
         detail: error.detail().to_owned(),
     });
-    let detail = format!("none of {all} observations was taken in: {}", first.detail());
+    let detail = format!("none of {all} observations was accepted: {}", first.detail());
     ApiError::new(first.kind(), detail).with_errors(errors.collect())
 }
 

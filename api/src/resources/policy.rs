@@ -1,4 +1,4 @@
-//! `GET …/resources/{id}/policy`: the rules by which a resource is judged.
+//! `GET …/resources/{id}/policy`: the policy that determines a resource's health status.
 
 use axum::{
     Json,
@@ -20,39 +20,40 @@ use crate::{
     view::{FlappingView, ThresholdView},
 };
 
-/// The rules by which a resource is judged, all defaults filled in, as its declaration writes them.
+/// The effective policy that determines a resource's health status, with all defaults applied, in the format of a
+/// declaration.
 #[derive(Debug, Serialize, Deserialize, ToSchema)]
 #[schema(as = ResourcePolicy)]
 pub struct PolicyView {
-    /// The declaration that they are of.
+    /// Generation of the declaration.
     pub generation: u64,
-    /// Failed checks in a row before the health falls.
+    /// Number of consecutive failed checks before the health status worsens.
     pub failures: u32,
-    /// Passed checks in a row before it recovers.
+    /// Number of consecutive passed checks before it recovers.
     pub successes: u32,
-    /// Silence longer than this is UNKNOWN.
+    /// The resource becomes UNKNOWN after this long without an observation.
     #[schema(value_type = String, examples("30s"))]
     pub stale_after: Millis,
-    /// Limits by metric.
+    /// Thresholds by metric name.
     #[schema(value_type = std::collections::BTreeMap<String, ThresholdView>)]
     pub thresholds: serde_json::Value,
-    /// When changes are one condition; null where that is not looked for.
+    /// Flap detection settings; null if it is disabled.
     #[schema(value_type = Option<FlappingView>, required)]
     pub flapping: serde_json::Value,
-    /// What of the declaration does nothing, such as a limit on a metric that the check does not have.
+    /// Warnings about settings that have no effect, such as a threshold on a metric that the check does not report.
     pub concerns: Vec<String>,
 }
 
-/// Reads the rules by which a resource is judged.
+/// Returns the policy that determines a resource's health status.
 #[utoipa::path(
     get, path = "/api/v1/infrastructure/resources/{id}/policy", tag = "resources",
     operation_id = "getResourcePolicy",
     params(
-        ("id" = String, Path, description = "The resource's id", max_length = 200,
+        ("id" = String, Path, description = "Resource id", max_length = 200,
             pattern = "^[A-Za-z0-9._:@-]{1,200}$"),
         ("consistency" = Option<String>, Query, description = "`linearizable` (the default) or `stale`", pattern = "^(linearizable|stale)$"),
     ),
-    responses((status = 200, description = "The policy in force", body = PolicyView))
+    responses((status = 200, description = "The effective policy", body = PolicyView))
 )]
 pub(crate) async fn get_resource_policy(
     Asked(api): Asked,
@@ -65,7 +66,7 @@ pub(crate) async fn get_resource_policy(
     Ok((stamp, Json(policy)).into_response())
 }
 
-/// The policy in force, and where the answer stands.
+/// Returns the effective policy and the consistency headers.
 pub(crate) async fn policy(
     api: &ApiState,
     id: &ResourceId,
@@ -75,7 +76,7 @@ pub(crate) async fn policy(
     Ok((stamp, PolicyView::of(&row, api.kinds())))
 }
 
-/// A concern with its place, such as `thresholds.cpu: never fires`.
+/// Formats a warning with its path, such as `thresholds.cpu: never fires`.
 fn told(concern: &Problem) -> String {
     let place = concern.pointer.trim_start_matches('/').replace('/', ".");
     let place = place.replace("~1", "/").replace("~0", "~");

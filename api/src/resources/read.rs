@@ -1,4 +1,4 @@
-//! `GET …/resources/{id}`: one row.
+//! `GET …/resources/{id}`: reads one resource.
 
 use axum::{
     Json,
@@ -28,15 +28,15 @@ use crate::{
     get, path = "/api/v1/infrastructure/resources/{id}", tag = "resources",
     operation_id = "getResource",
     params(
-        ("id" = String, Path, description = "The resource's id", max_length = 200,
+        ("id" = String, Path, description = "Resource id", max_length = 200,
             pattern = "^[A-Za-z0-9._:@-]{1,200}$"),
         ("consistency" = Option<String>, Query, description = "`linearizable` (the default) or `stale`", pattern = "^(linearizable|stale)$"),
-        ("If-None-Match" = Option<String>, Header, description = "The ETag that the caller has: 304 if nothing changed", format = "entity-tag"),
+        ("If-None-Match" = Option<String>, Header, description = "ETag of a cached copy. The response is 304 if nothing has changed", format = "entity-tag"),
     ),
     responses(
         (status = 200, description = "The resource", body = ResourceView<'static>,
             headers(("ETag" = String, description = "`\"g<generation>.r<revision>\"`"))),
-        (status = 304, description = "The caller's copy is up to date"),
+        (status = 304, description = "The cached copy is up to date"),
     )
 )]
 pub(crate) async fn get_resource(
@@ -56,7 +56,7 @@ pub(crate) async fn get_resource(
     Ok((stamp, headers, Json(ResourceView::of(&row, api.kinds()))).into_response())
 }
 
-/// The row, and where the answer stands.
+/// Returns a resource in the caller's scope, and the consistency headers.
 pub(crate) async fn find(
     api: &ApiState,
     id: &ResourceId,

@@ -18,15 +18,15 @@ use crate::{
     state::ApiState,
 };
 
-/// Removes a resource. Answered once it is durable on a majority.
+/// Deletes a resource. Returns once the change is durable on a majority of replicas.
 #[utoipa::path(
     delete, path = "/api/v1/infrastructure/resources/{id}", tag = "resources",
     operation_id = "deleteResource",
     params(
-        ("id" = String, Path, description = "The resource's id", max_length = 200,
+        ("id" = String, Path, description = "Resource id", max_length = 200,
             pattern = "^[A-Za-z0-9._:@-]{1,200}$"),
-        ("If-Match" = Option<String>, Header, description = "An ETag: only while its generation is in force", format = "entity-tag"),
-        ("Idempotency-Key" = Option<String>, Header, description = "Repeats with the same key within 10 minutes get the first answer", pattern = "^[!-~]{1,200}$"),
+        ("If-Match" = Option<String>, Header, description = "An ETag: delete only if the resource still has that generation", format = "entity-tag"),
+        ("Idempotency-Key" = Option<String>, Header, description = "A retry with the same key within 10 minutes returns the original response", pattern = "^[!-~]{1,200}$"),
     ),
     responses((status = 204, description = "Removed", headers(("Idempotency-Key" = String))))
 )]
@@ -41,7 +41,7 @@ pub(crate) async fn delete_resource(
     Ok((StatusCode::NO_CONTENT, headers).into_response())
 }
 
-/// Removes a resource. Returns the headers of the answer.
+/// Deletes a resource and returns the response headers.
 pub(crate) async fn remove(
     api: &ApiState,
     id: &ResourceId,

@@ -1,4 +1,4 @@
-//! `GET /api/v1/dashboard/metrics/{id}`: what was measured of one resource over time.
+//! `GET /api/v1/dashboard/metrics/{id}`: the metric history of one resource.
 
 use std::collections::BTreeMap;
 
@@ -24,31 +24,31 @@ use crate::{
 
 const HOUR: i64 = 3_600_000;
 const MOST_POINTS: i64 = 11_000;
-/// Without a step, a span of up to so long has all its samples, and a longer one so many points.
+/// Without a step: the longest range that returns raw samples, and the number of points for longer ranges.
 const RAW: (i64, i64) = (24 * HOUR, 1_000);
 
-/// What was measured over time.
+/// The metric history of a resource.
 #[derive(Debug, Serialize, ToSchema)]
 #[schema(as = ResourceSeries)]
 pub(crate) struct SeriesView {
-    /// The resource.
+    /// Resource id.
     resource_id: String,
-    /// For each metric, pairs of seconds since 1970 and the value.
+    /// Time series by metric, as pairs of Unix seconds and value.
     #[schema(value_type = BTreeMap<String, Vec<Vec<f64>>>)]
     series: BTreeMap<String, Vec<(serde_json::Number, f64)>>,
 }
 
-/// Which time is asked for.
+/// The requested time range.
 #[derive(Debug, Default, PartialEq, IntoParams)]
 #[into_params(parameter_in = Query)]
 pub(crate) struct Span {
-    /// RFC 3339, or seconds since 1970; an hour before `to` if absent
+    /// Start of the range, in RFC 3339 or Unix seconds. Default: one hour before `to`
     #[param(value_type = Option<String>, pattern = r"^([0-9]{1,11}(\.[0-9]*)?|[0-9]{4}-.+)$")]
     from: Option<i64>,
-    /// The same; now if absent
+    /// End of the range, in RFC 3339 or Unix seconds. Default: now
     #[param(value_type = Option<String>, pattern = r"^([0-9]{1,11}(\.[0-9]*)?|[0-9]{4}-.+)$")]
     to: Option<i64>,
-    /// Between two points, in seconds or such as `5m`; if absent, each sample of up to a day
+    /// Resolution, in seconds or as a duration such as `5m`. Default: raw samples for ranges of up to a day
     #[param(value_type = Option<String>, pattern = "^([0-9]{1,9}|([0-9]+(y|w|d|h|m|s|ms))+)$")]
     step: Option<i64>,
 }
@@ -71,7 +71,7 @@ impl Span {
                 if digits(text, 9) { format!("{text}s").parse().ok() } else { text.parse().ok() };
             span.filter(|span| (1..1 << 48).contains(&span.0))
                 .map(|span| span.0.cast_signed())
-                .ok_or("expected seconds, or such as 5m")
+                .ok_or("expected seconds, or a duration such as 5m")
         };
         Self {
             from: query.take("from", time),
@@ -80,11 +80,11 @@ impl Span {
         }
     }
 
-    /// The query for a resource, and its steps.
+    /// Builds the PromQL query and its steps.
     fn question(&self, id: &ResourceId, now: i64) -> Result<(String, Steps), ApiError> {
         let end = self.to.unwrap_or(now);
         let start = self.from.unwrap_or(end - HOUR);
-        // An id has nothing that needs escaping.
+        // Resource ids contain no characters that need escaping.
         let selector = format!(
             r#"{{resource_id="{id}", __name__=~"{PREFIX}.+", __name__!~"{PREFIX}(health|metric)"}}"#
         );
@@ -101,7 +101,7 @@ impl Span {
         }
     }
 
-    /// The samples of a resource in this span that the caller may see.
+    /// Returns the samples of a resource in this range that the caller may see.
     pub(crate) async fn of(
         &self,
         api: &ApiState,
@@ -159,14 +159,14 @@ fn was_selected(selector: &Selector, series: &series::Labels, current: &Labels) 
     selector.matches(&former.collect())
 }
 
-/// Reads what was measured of a resource over time.
+/// Returns the metric history of a resource.
 #[utoipa::path(
     get, path = "/api/v1/dashboard/metrics/{id}", tag = "resources", operation_id = "getResourceSeries",
     params(
-        ("id" = String, Path, description = "The resource's id", max_length = 200, pattern = "^[A-Za-z0-9._:@-]{1,200}$"),
+        ("id" = String, Path, description = "Resource id", max_length = 200, pattern = "^[A-Za-z0-9._:@-]{1,200}$"),
         Span,
     ),
-    responses((status = 200, description = "Its metrics", body = SeriesView))
+    responses((status = 200, description = "The time series", body = SeriesView))
 )]
 pub(crate) async fn get_resource_series(
     Asked(api): Asked,
@@ -175,7 +175,7 @@ pub(crate) async fn get_resource_series(
 ) -> Result<Response, ApiError> {
     let span = Span::read(&mut query);
     query.finish()?;
-    // Charts are wanted most while a shard has no leader.
+    // Use a stale read, so that charts also work while the shard has no leader.
     let (stamp, row) = find(&api, &id, raft::Consistency::Stale).await?;
     Ok((stamp, Json(span.of(&api, &row.resource).await?)).into_response())
 }

@@ -1,4 +1,4 @@
-//! What all writes to a resource have in common.
+//! Helpers shared by all writes to a resource.
 
 use axum::http::HeaderMap;
 use model::{Owner, ResourceId, ResourceSpec};
@@ -12,18 +12,18 @@ use crate::{
     state::ApiState,
 };
 
-/// Who declares over the API.
+/// The owner of resources declared through the API.
 pub(super) const OWNER: Owner = Owner::Api;
 
-/// A write that a shard has done: the answer and its headers.
+/// A committed write: the shard's reply and the response headers.
 pub(crate) struct Written {
     pub(crate) answer: Answer,
     pub(crate) headers: HeaderMap,
 }
 
 impl Written {
-    /// Waits for a write and sorts refusals and failures from what was done. All of them carry
-    /// the key, so that the write can be repeated under it.
+    /// Awaits a write, and converts rejections and failures to errors. Every result carries the idempotency key, so
+    /// that the write can be retried.
     pub(super) async fn of(
         api: &ApiState,
         key: &IdempotencyKey,
@@ -40,7 +40,7 @@ impl Written {
     }
 }
 
-/// What is remembered of who declares a resource so, or removes it.
+/// Builds the audit record for declaring a resource, or for deleting it if `spec` is `None`.
 pub(super) fn audited(
     api: &ApiState,
     id: &ResourceId,
@@ -54,8 +54,8 @@ pub(super) fn audited(
     api.deed(Object { name: id.as_str(), before, after })
 }
 
-/// The shard answered a command by the reply of another.
+/// Builds the error for a shard's reply that does not match the command.
 pub(super) fn unexpected(reply: &Reply) -> ApiError {
     tracing::error!(?reply, "a command got the reply to another command");
-    ApiError::new(Kind::Internal, "the shard's answer makes no sense; read the resource again")
+    ApiError::new(Kind::Internal, "unexpected reply from the shard; read the resource to check its state")
 }

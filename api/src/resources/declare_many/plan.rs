@@ -1,4 +1,4 @@
-//! What is to be done, from what is declared and what there is.
+//! Computes the changes of a bulk declaration from the request and the current state.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -24,20 +24,20 @@ use crate::{
 
 /// The label that names the set of a resource.
 const SET: &str = "bellwether.dev/set";
-/// The longest name of a set, in bytes.
+/// Maximum length of a set name, in bytes.
 pub(super) const MAX_SET: usize = 200;
 
-/// See the module.
+/// The changes that a bulk declaration will make.
 pub(super) struct Plan {
     pub(super) declared: Vec<(ResourceSpec, Done)>,
-    /// What goes, by its present generation: who declares it anew meanwhile keeps it.
+    /// Resources to remove, with their current generation, so that one that is changed concurrently is not removed.
     pub(super) removed: Vec<(ResourceId, u64)>,
 }
 
 impl Plan {
     pub(super) async fn of(api: &ApiState, wish: &Wish, body: &Value) -> Result<Self, ApiError> {
         let specs = specs(api, wish.set.as_deref(), body)?;
-        // Every shard says first how far it is, so that what this node has by then is as new as the request.
+        // This linearizable read covers every shard, so the stale reads below are at least as new as the request.
         let set = members(api, wish.set.as_deref()).await?;
         let (mut declared, mut conflicts) = (Vec::with_capacity(specs.len()), Vec::new());
         let mut unknown = Vec::new();
@@ -65,7 +65,7 @@ impl Plan {
         }
         if !conflicts.is_empty() {
             let detail = format!(
-                "{} of the resources cannot be declared so, and nothing was changed; `errors` says why",
+                "{} of the resources cannot be declared, so nothing was changed; `errors` lists the reasons",
                 conflicts.len()
             );
             return Err(ApiError::new(Kind::Owned, detail).with_errors(conflicts));
@@ -74,7 +74,7 @@ impl Plan {
         Ok(Self { declared, removed })
     }
 
-    /// For the answer.
+    /// Returns the per-resource results for the response.
     pub(super) fn told(&self) -> Vec<DeclaredOneView> {
         let one = |id: &ResourceId, change| DeclaredOneView { resource_id: id.clone(), change };
         let declared = self.declared.iter().map(|(spec, change)| one(&spec.id, *change));
@@ -82,7 +82,7 @@ impl Plan {
     }
 }
 
-/// Reads all declarations, and names everything that is wrong with any of them.
+/// Decodes all declarations and reports the errors of all of them.
 fn specs(api: &ApiState, set: Option<&str>, body: &Value) -> Result<Vec<ResourceSpec>, ApiError> {
     let Value::Array(items) = body else {
         return Err(ApiError::invalid_at("", "expected a list of declarations"));
@@ -97,7 +97,7 @@ fn specs(api: &ApiState, set: Option<&str>, body: &Value) -> Result<Vec<Resource
             continue;
         };
         if let Some(first) = places.insert(spec.id.clone(), place) {
-            problems.report(&pointer, format!("declares {} again, after /{first}", spec.id));
+            problems.report(&pointer, format!("{} is already declared at /{first}", spec.id));
         }
         specs.push(spec);
     }
@@ -108,25 +108,25 @@ fn specs(api: &ApiState, set: Option<&str>, body: &Value) -> Result<Vec<Resource
     Ok(specs)
 }
 
-/// The declaration with the label of its set.
+/// Adds the set label to a declaration.
 fn labelled(mut item: Value, set: Option<&str>, pointer: &str, problems: &Problems) -> Value {
     let (Some(set), Some(fields)) = (set, item.as_object_mut()) else { return item };
     let labels = fields.entry("labels").or_insert(Value::Null);
     if labels.is_null() {
         *labels = Value::Object(Map::new());
     }
-    // What is no object is refused by who reads it.
+    // If `labels` is not an object, the decoder rejects it.
     if let Some(labels) = labels.as_object_mut()
         && let Some(other) = labels.insert(SET.to_owned(), json!(set)).filter(|other| other != set)
     {
         let place = child(&child(pointer, "labels"), SET);
         problems
-            .report(place, format!("names the set {other}, and the request {set:?}; leave it out"));
+            .report(place, format!("names the set {other}, but the request names {set:?}; remove this label"));
     }
     item
 }
 
-/// What is in a set now.
+/// Returns the current members of a set.
 async fn members(api: &ApiState, set: Option<&str>) -> Result<Vec<Row>, ApiError> {
     let mut question = ListQuery { limit: 1, ..ListQuery::default() };
     let Some(set) = set else {
@@ -134,7 +134,7 @@ async fn members(api: &ApiState, set: Option<&str>) -> Result<Vec<Row>, ApiError
         return Ok(Vec::new());
     };
     let labels = format!("{SET}={}", shown_value(set)).parse();
-    let labels = labels.expect("a quoted text is a value");
+    let labels = labels.expect("a quoted string is a valid label value");
     question.filter = api.caller().reach().narrow(Filter { labels, ..Filter::default() });
     question.limit = api.limits().list_max;
     let mut found = Vec::new();
@@ -148,17 +148,17 @@ async fn members(api: &ApiState, set: Option<&str>) -> Result<Vec<Row>, ApiError
     }
 }
 
-/// Whether the caller reaches what there is, and what is to be.
+/// Checks that both the current and the new resource are in the caller's scope.
 fn within(api: &ApiState, present: Option<&Row>, spec: &ResourceSpec) -> Result<(), String> {
     let reach = api.caller().reach();
     let is_there = present.is_none_or(|row| reach.includes(&row.resource.spec.labels));
     if is_there && reach.includes(&spec.labels) {
         return Ok(());
     }
-    Err(format!("{}: your rights end with resources that match {}", spec.id, reach.selector()))
+    Err(format!("{}: you can only change resources that match {}", spec.id, reach.selector()))
 }
 
-/// What declaring it does, or why it must not be.
+/// Returns the effect of a declaration, or the reason why it is not allowed.
 fn change(present: Option<&Row>, spec: &ResourceSpec, set: Option<&str>) -> Result<Done, String> {
     let Some(present) = present else { return Ok(Done::Created) };
     let (owner, former) = (&present.resource.identity.owner, &present.resource.spec);

@@ -1,4 +1,4 @@
-//! Does what is planned, many at once, and repeats what may help.
+//! Executes the plan of a bulk declaration concurrently, retrying transient failures.
 
 use std::time::Duration;
 
@@ -15,14 +15,14 @@ use crate::{
     view::Done,
 };
 
-/// Writes that are under way at once.
+/// Maximum number of concurrent writes.
 const AT_ONCE: usize = 256;
-/// How long all of them may take.
+/// Timeout for the whole plan.
 const ALL: Duration = Duration::from_secs(60);
-/// Before one is tried again.
+/// Delay before retrying a write.
 const AGAIN: Duration = Duration::from_millis(100);
 
-/// Declares first, and removes only where all was declared.
+/// Declares the resources first, and removes others only if all declarations succeeded.
 pub(super) async fn through(api: &ApiState, plan: &Plan) -> Result<(), ApiError> {
     let until = Instant::now() + ALL;
     let is_to_do = |place: &usize| plan.declared[*place].1 != Done::Unchanged;
@@ -61,7 +61,7 @@ async fn remove(
     repeated(id, until, write).await
 }
 
-/// Declaring or removing again what is so already does nothing, so that it may be tried until it is known.
+/// Retries a write until its outcome is known. This is safe because declaring and removing are idempotent.
 async fn repeated<W>(id: &ResourceId, until: Instant, write: impl Fn() -> W) -> Result<(), ApiError>
 where
     W: Future<Output = Result<Answer, ProposeError>>,
@@ -71,7 +71,7 @@ where
             Ok(Ok(answer)) => return outcome(id, &answer.reply),
             Ok(Err(error @ ProposeError::DiskFull { .. })) => return Err(error.into()),
             Ok(Err(error)) => error,
-            Err(_) => return Err(ApiError::new(Kind::Unavailable, "not done in time")),
+            Err(_) => return Err(ApiError::new(Kind::Unavailable, "the write timed out")),
         };
         if Instant::now() + AGAIN >= until {
             return Err(error.into());
@@ -83,7 +83,7 @@ where
 fn outcome(id: &ResourceId, reply: &Reply) -> Result<(), ApiError> {
     match reply {
         Reply::Declared { .. } | Reply::Removed { .. } => Ok(()),
-        // It is gone: the first try has removed it, or somebody else did.
+        // The resource is already gone, removed by an earlier attempt or by another client.
         Reply::Refused(Refusal::NotFound | Refusal::Precondition(None)) => Ok(()),
         Reply::Refused(found) => Err(refusal(found, id)),
         other => Err(unexpected(other)),
@@ -100,7 +100,7 @@ fn all_done(outcomes: Vec<(String, Result<(), ApiError>)>) -> Result<(), ApiErro
     let mut errors = vec![problem(place, &first)];
     errors.extend(failed.map(|(place, error)| problem(place, &error)));
     let detail = format!(
-        "{} of {all} were not done: {}; repeat the request, which leaves alone what is done",
+        "{} of {all} writes failed: {}; retry the request, which skips what is already applied",
         errors.len(),
         first.detail()
     );
