@@ -1,7 +1,7 @@
-//! Turns committed entries into state: the only place where anything is decided.
+//! The state machine: applies committed log entries. All replicated decisions are made here.
 //!
-//! Invariant: the result depends on the state and the entry alone. There is no clock, no
-//! randomness, no I/O but the reading of records that are due to be forgotten, no hash order.
+//! Invariant: the result depends only on the state and the entry. There is no clock, no randomness and no hash order,
+//! and the only I/O is reading records that are due to expire.
 
 mod adopt_config;
 mod audit;
@@ -44,13 +44,13 @@ use crate::{
 };
 pub(crate) use context::Context;
 
-/// Whether the next entry looks for old records first: `view` must then hold everything that
-/// was applied, so that every replica forgets the same.
+/// Returns true if the next entry runs retention first. `view` must then contain everything applied so far, so that
+/// every replica deletes the same records.
 pub(crate) fn reads_the_store(state: &State) -> bool {
     trim::is_due(state)
 }
 
-/// Applies one entry. What it changes in the store is added to `batch`.
+/// Applies one entry and adds its store writes to `batch`.
 pub(crate) fn apply(
     state: &mut State,
     view: &dyn View,
@@ -76,7 +76,7 @@ pub(crate) fn apply(
     Ok(replies)
 }
 
-/// Answers a repeated request from its kept outcome (SEMANTICS 17).
+/// Runs a command once per idempotency key; a retry gets the stored reply (SEMANTICS 17).
 fn once(context: &mut Context<'_>, envelope: &Envelope) -> std::io::Result<Reply> {
     let Some(request) = &envelope.request else {
         return Ok(dispatch(context, &envelope.command));
@@ -159,7 +159,7 @@ fn dispatch(context: &mut Context<'_>, command: &Command) -> Reply {
     }
 }
 
-/// Parts of a configuration that was applied are numbered from here on: those of a file are kept beside them.
+/// First part number of a configuration from `config apply`, so that its parts do not collide with those of a file.
 const APPLIED: u32 = 1 << 31;
 
 fn is_for_meta(command: &Command) -> bool {

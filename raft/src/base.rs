@@ -1,4 +1,4 @@
-//! What every layer stands on: clocks, errors, names, spans of time, fail points.
+//! Foundations of all layers: clocks, errors, group names, timing constants and fail points.
 
 #[cfg(feature = "chaos")]
 pub mod chaos;

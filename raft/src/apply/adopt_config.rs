@@ -1,7 +1,7 @@
-//! `StageConfig` and `AdoptConfig`: a shard takes a configuration over as a whole.
+//! `StageConfig` and `AdoptConfig`: a shard switches to a new configuration atomically.
 //!
-//! The parts are staged in the shard's own log first; the entry that adopts them reconciles the
-//! configuration's own resources at once and touches nobody else's (SEMANTICS 19).
+//! The parts are first staged in the shard's own log. The adopting entry then reconciles all resources owned by the
+//! configuration and leaves those of other owners untouched (SEMANTICS 19).
 
 use std::{collections::BTreeMap, ops::Range};
 
@@ -14,7 +14,7 @@ use crate::{
     store::keys::Kind,
 };
 
-/// Keeps one part of a version.
+/// Stores one part of a configuration version.
 pub(super) fn stage(
     context: &mut Context<'_>,
     version: u64,
@@ -25,7 +25,7 @@ pub(super) fn stage(
     if version <= present {
         return Reply::Version(present);
     }
-    // The first rules kept any.
+    // Rules version 1 accepted any version number.
     if context.rules() >= 2 && !context.state.can_have(version) {
         return Reply::Refused(Refusal::NotStaged(version));
     }
@@ -34,7 +34,7 @@ pub(super) fn stage(
     Reply::Version(version)
 }
 
-/// Reconciles the configuration's own resources with the staged parts, which belong to `owner` from then on.
+/// Reconciles the resources owned by the configuration with the staged parts, and assigns them to `owner`.
 pub(super) fn adopt(
     context: &mut Context<'_>,
     version: u64,
@@ -45,7 +45,7 @@ pub(super) fn adopt(
     if version <= present {
         return Reply::Version(present);
     }
-    // No replica has ever got past the highest, so that what becomes of it is for this version to say.
+    // Rejecting `u64::MAX` is safe under any rules version: no replica has ever applied such an entry successfully.
     if !context.state.can_have(version) {
         return Reply::Refused(Refusal::NotStaged(version));
     }
@@ -60,7 +60,7 @@ pub(super) fn adopt(
     remove_absent(context, &wanted);
     for (_, spec) in wanted {
         let present = context.resource(&spec.id);
-        // Ids that somebody else owns are skipped; the node reports them.
+        // Ids that have another owner are skipped; the node reports them.
         if present.is_none_or(|resource| resource.identity.owner.is_configuration()) {
             register::declare(context, spec, owner.clone());
         }
@@ -83,8 +83,7 @@ fn remove_absent(context: &mut Context<'_>, wanted: &BTreeMap<ResourceId, Resour
     }
 }
 
-/// Forgets the parts of a version and of those before it. Somebody may have staged a newer one,
-/// which is still to be adopted, unless nobody ever can.
+/// Deletes the staged parts of this and older versions. Parts of a newer version stay, unless its number is impossible.
 fn forget_staged(context: &mut Context<'_>, version: u64) {
     let (from, to) = context.keys.all(Kind::Staged);
     let next = version.saturating_add(1);

@@ -1,7 +1,7 @@
-//! `Audited`: does what somebody has asked for, and writes down who it was.
+//! `Audited`: applies a change and records the caller in the audit log.
 //!
-//! Each entry holds the SHA-256 digest of the one before: whoever changes one has to change all that follow, and the
-//! digest of the last one is known to others.
+//! Each entry contains the SHA-256 digest of the previous one. Tampering with an entry therefore requires rewriting all
+//! later entries, and the last digest is known elsewhere.
 
 use model::{Labels, hexadecimal, selector::Selector};
 use sha2::{Digest, Sha256};
@@ -14,12 +14,12 @@ use crate::{
     store::keys::Kind,
 };
 
-/// The most entries that a group keeps; beyond it the oldest goes.
+/// Maximum number of audit entries per group. The oldest is deleted first.
 pub(super) const MOST: u64 = 100_000;
 
 pub(super) fn apply(context: &mut Context<'_>, audited: &Audited) -> Reply {
     let Audited { deed, asked } = audited;
-    // One entry is one line, whatever a faulty node sends.
+    // An entry must be a single line, even if a faulty node sends control characters.
     if deed.text.bytes().any(|byte| byte < b' ') {
         return Reply::Refused(Refusal::WrongGroup);
     }
@@ -52,7 +52,7 @@ fn done(context: &mut Context<'_>, reach: &Selector, asked: &Asked) -> Reply {
     }
 }
 
-/// Whether what there is, and what is to be, lies within the author's reach.
+/// Checks that both the existing and the new resource are within the caller's scope.
 fn within(context: &Context<'_>, reach: &Selector, asked: &Asked) -> Result<(), Refusal> {
     let present = |id| context.resource(id).map(|row| &row.spec.labels);
     let (former, next) = match asked {
@@ -64,7 +64,7 @@ fn within(context: &Context<'_>, reach: &Selector, asked: &Asked) -> Result<(), 
     };
     let is_beyond = |labels: &Labels| !reach.matches(labels);
     match next {
-        // Who does not see it is not told of it.
+        // Do not reveal that a resource outside the scope exists.
         None if former.is_some_and(is_beyond) => Err(Refusal::NotFound),
         Some(next) if is_beyond(next) || former.is_some_and(is_beyond) => {
             Err(Refusal::OutOfReach(reach.to_string()))
@@ -73,7 +73,7 @@ fn within(context: &Context<'_>, reach: &Selector, asked: &Asked) -> Result<(), 
     }
 }
 
-/// Which declaration is about to be replaced or removed.
+/// Returns the generation that the action is about to replace or remove.
 fn generation(context: &Context<'_>, asked: &Asked) -> Option<u64> {
     let id = match asked {
         Asked::Register(registration) => &registration.spec.id,
@@ -86,7 +86,7 @@ fn generation(context: &Context<'_>, asked: &Asked) -> Option<u64> {
 fn has_changed(context: &Context<'_>, reply: &Reply) -> bool {
     match reply {
         Reply::Refused(_) | Reply::Declared { outcome: DeclareOutcome::Unchanged, .. } => false,
-        // A window that was so already keeps its version.
+        // An unchanged maintenance window retains its old version.
         Reply::Version(version) => *version == context.revision.0,
         _ => true,
     }

@@ -1,4 +1,4 @@
-//! `Book`: keeps what alerting has decided.
+//! Applies changes to the key-value store that holds the alerting state.
 
 use std::sync::Arc;
 

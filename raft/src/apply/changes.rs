@@ -1,4 +1,4 @@
-//! The change index behind watches: what is never coalesced is written here (SEMANTICS 13).
+//! Writes the change records for watches: the changes that are never coalesced (SEMANTICS 13).
 
 use std::sync::Arc;
 
@@ -17,7 +17,7 @@ pub(super) fn record(
     former: Option<FilterFields>,
     previous: Option<HealthStatus>,
 ) {
-    // Who is told this is not told the row once more as `updated`.
+    // A watcher that gets this record must not also get the row as `updated`.
     context.state.latest.remove(place_of(row));
     let position = context.next_position();
     let record = ChangeRecord {

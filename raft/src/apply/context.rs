@@ -1,4 +1,4 @@
-//! What one entry works with: the state, the batch, and its place in the log.
+//! The context in which one entry is applied: state, write batch and log position.
 
 use std::{collections::BTreeSet, io, sync::Arc};
 
@@ -15,7 +15,7 @@ use crate::{
     },
 };
 
-/// See the module. Rows that change are written once, when the entry is done.
+/// Context of the entry being applied. Changed rows are written once, when the entry finishes.
 pub(crate) struct Context<'a> {
     pub(crate) state: &'a mut State,
     pub(crate) view: &'a dyn View,
@@ -25,9 +25,9 @@ pub(crate) struct Context<'a> {
     pub(crate) revision: Revision,
     place: u32,
     dirty: BTreeSet<ResourceId>,
-    /// What the history is to learn of this entry.
+    /// The journal entry that this log entry produces for the TSDB.
     pub(super) journal: JournalEntry,
-    /// When the metrics of the row were measured that is updated next, if they are new.
+    /// Measurement time of the next updated row's metrics, if they are new.
     pub(super) measured: Option<WallTime>,
 }
 
@@ -47,7 +47,7 @@ impl<'a> Context<'a> {
         self.state.head.time
     }
 
-    /// The rules that the group goes by.
+    /// The group's current rules version.
     pub(crate) fn rules(&self) -> u32 {
         self.state.head.rules_version
     }
@@ -56,8 +56,8 @@ impl<'a> Context<'a> {
         self.state.head.wall
     }
 
-    /// What the leader's clock shows, which may have been ahead before. For what people say in times of
-    /// the clock; whatever is shown goes by [`Context::wall`].
+    /// The leader's raw wall clock, which can move backwards. Use it for comparisons with times given by users;
+    /// displayed times use the monotonic [`Context::wall`].
     pub(crate) fn clock(&self) -> WallTime {
         self.state.head.stamp.map_or(self.state.head.wall, |stamp| stamp.wall)
     }
@@ -70,7 +70,7 @@ impl<'a> Context<'a> {
         ShardId(u32::try_from(self.keys.group().saturating_sub(1)).unwrap_or(u32::MAX))
     }
 
-    /// A place for one more change within this entry.
+    /// Allocates the position of the next change within this entry.
     pub(crate) fn next_position(&mut self) -> Position {
         let position = Position { index: self.revision.0, place: self.place };
         self.place = self.place.saturating_add(1);
@@ -96,7 +96,7 @@ impl<'a> Context<'a> {
         self.batch.delete_range(Space::State, from, to);
     }
 
-    /// Stores a declaration; what changes with observations follows with the entry's end.
+    /// Stores a resource's spec. Its mutable state is written when the entry finishes.
     pub(crate) fn put_spec(&mut self, resource: &Resource) {
         let key = self.keys.resource(Kind::Spec, resource.id());
         let stored =
@@ -105,7 +105,7 @@ impl<'a> Context<'a> {
         self.dirty.insert(resource.id().clone());
     }
 
-    /// Replaces the row of a resource. Watchers are told the latest row (SEMANTICS 13).
+    /// Replaces the row of a resource. Watchers get the latest row (SEMANTICS 13).
     pub(crate) fn update(&mut self, mut resource: Resource) -> Arc<Resource> {
         let id = resource.id().clone();
         let former = place_of(&resource);
@@ -123,7 +123,7 @@ impl<'a> Context<'a> {
         row
     }
 
-    /// Stores a row whose change is of no interest to anybody.
+    /// Replaces a row without notifying watchers or the journal.
     pub(super) fn rewrite(&mut self, resource: Resource) {
         let id = resource.id().clone();
         self.set_timers(&resource);
@@ -137,7 +137,7 @@ impl<'a> Context<'a> {
         self.state.timers.set_step(resource.id(), step);
     }
 
-    /// Remembers, or forgets, that nobody was paged for a resource.
+    /// Sets or clears the record that paging for a resource was suppressed.
     pub(super) fn set_unpaged(&mut self, id: &ResourceId, unpaged: Option<Unpaged>) {
         let (key, due) =
             (self.keys.text(Kind::Unpaged, id.as_str()), unpaged.as_ref().and_then(|one| one.due));
@@ -151,7 +151,7 @@ impl<'a> Context<'a> {
         self.state.timers.set_alone(id, former.and_then(|one| one.due), due);
     }
 
-    /// Takes a resource out of the state and the store.
+    /// Removes a resource from the state and the store.
     pub(crate) fn drop_resource(&mut self, id: &ResourceId) -> Option<Arc<Resource>> {
         let resource = self.state.resources.remove(id)?;
         journal::changed(self, Some(&resource), None);
@@ -171,7 +171,7 @@ impl<'a> Context<'a> {
         Some(resource)
     }
 
-    /// What a request was answered, if it came before.
+    /// Returns the stored reply if this request was seen before.
     pub(crate) fn answered(&self, id: &str) -> io::Result<Option<Reply>> {
         let Some(id) = self.state.requests.held_as(id) else { return Ok(None) };
         Ok(self.state.requests.get(id, &self.keys.text(Kind::Request, id))?)
@@ -184,7 +184,7 @@ impl<'a> Context<'a> {
         self.batch.put(Space::State, key, stored);
     }
 
-    /// Writes what the entry changed in memory.
+    /// Writes the entry's in-memory changes to the batch.
     pub(super) fn finish(mut self) {
         while let Some(id) = self.state.requests.expire(self.state.head.time) {
             self.delete(self.keys.text(Kind::Request, &id));

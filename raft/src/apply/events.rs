@@ -1,4 +1,4 @@
-//! Decides, and tells the world: row, event, index entries and change record together.
+//! Evaluates health and publishes the result: row, event, index entries and change record are written together.
 
 use std::sync::Arc;
 
@@ -14,7 +14,7 @@ use crate::{
     store::keys::Kind,
 };
 
-/// Feeds one input to a resource's health and stores what follows from it.
+/// Feeds one input into a resource's health state and stores the result.
 pub(super) fn decide(
     context: &mut Context<'_>,
     mut resource: Resource,
@@ -46,7 +46,7 @@ pub(super) fn decide(
     row
 }
 
-/// Appends an event to the outbox and counts it in the resource's sequence (SEMANTICS 8).
+/// Appends an event to the outbox and advances the resource's sequence number (SEMANTICS 8).
 pub(super) fn publish(
     context: &mut Context<'_>,
     resource: &mut Resource,
@@ -90,7 +90,7 @@ fn previous_of(kind: EventKind, resource: &Resource) -> Option<HealthStatus> {
     }
 }
 
-/// What it was decided with; the last known measurements where the input had none.
+/// Returns the metrics of the input, or the last known metrics if the input has none.
 fn metrics_of(decided_from: Option<&DecidedFrom>, resource: &Resource) -> Metrics {
     match decided_from.map(|from| &from.input) {
         Some(Input::Observed(_, metrics)) => metrics.clone(),

@@ -1,7 +1,7 @@
-//! `Feed`: what a source has found in this shard, and what its feeds see (SEMANTICS 20).
+//! `Feed`: applies the resources that a source discovered for this shard, and the status of its feeds (SEMANTICS 20).
 //!
-//! A source that sees its resources as before says only so: their faults go on by their own times, and nothing of them
-//! is written unless one then counts for more.
+//! If nothing has changed, a source sends only a heartbeat. The faults of its resources continue to age, and a row is
+//! written only when a fault escalates.
 
 use model::{
     Owner, Resource, ResourceId, ResourceSpec, ShardTime, health::Input, sighting::Sighting,
@@ -20,7 +20,7 @@ pub(super) fn apply(context: &mut Context<'_>, feeding: &Feeding) -> Reply {
     let Feeding { source, epoch, number, findings, feeds } = feeding;
     let known = context.state.sources.get(source).cloned().unwrap_or_default();
     let begins = *number == 0;
-    // No log comes so far: a faulty node's number would refuse all that follow.
+    // No log grows this long. Accepting such an epoch from a faulty node would reject all later ones.
     let is_possible = *epoch < NEVER;
     if !is_possible || *epoch < known.epoch || (*epoch > known.epoch && !begins) {
         return Reply::Refused(Refusal::SourceReplaced);
@@ -42,7 +42,7 @@ pub(super) fn apply(context: &mut Context<'_>, feeding: &Feeding) -> Reply {
     Reply::Fed { revision: context.revision, skipped }
 }
 
-/// `DropSource`: whoever is told so has made sure that the source is declared no more.
+/// `DropSource`: the proposer must have verified that the source is no longer declared.
 pub(super) fn drop_source(context: &mut Context<'_>, source: &ResourceId) -> Reply {
     for id in context.state.fed_by(source, None) {
         remove::remove(context, &id);
@@ -65,7 +65,7 @@ fn keep(context: &mut Context<'_>, source: &ResourceId, record: SourceRecord) {
     context.state.sources.insert(source.clone(), record);
 }
 
-/// Takes in one finding. Returns the id where somebody else owns it.
+/// Applies one update. Returns the resource's id if it has another owner.
 fn take_in(
     context: &mut Context<'_>,
     source: &ResourceId,
@@ -81,7 +81,7 @@ fn take_in(
     }
     match finding {
         Finding::Declared(spec, sighting) => {
-            // Another object has taken the name.
+            // A different object now has this name.
             if present.is_some_and(|row| row.spec.check != spec.check) {
                 remove::remove(context, id);
             }
@@ -101,7 +101,7 @@ fn take_in(
     None
 }
 
-/// What is well when it is found is declared so, in one event.
+/// Declares a discovered resource. A healthy one starts as HEALTHY, so it produces only one event.
 fn declare(
     context: &mut Context<'_>,
     source: &ResourceId,
@@ -117,7 +117,7 @@ fn declare(
             *health = judged;
         }
     });
-    // A shard that is full takes no more.
+    // `None` means that the shard is full.
     if outcome.is_some() {
         look(context, (*row).clone(), sighting);
     }
@@ -129,7 +129,7 @@ fn look(context: &mut Context<'_>, mut resource: Resource, sighting: Sighting) {
     events::decide(context, resource, Input::Seen(sighting));
 }
 
-/// Takes in what a feed sees.
+/// Applies the status of one feed.
 fn see(
     context: &mut Context<'_>,
     source: &ResourceId,
@@ -146,7 +146,7 @@ fn see(
     record.feeds.insert(sight.feed.clone(), feed);
 }
 
-/// The resources of a feed look as before: those with a fault that may count for more by now are judged again.
+/// Handles a feed's heartbeat: re-evaluates its resources whose faults are due to escalate.
 fn go_on(context: &mut Context<'_>, source: &ResourceId, feed: &str) {
     let now: ShardTime = context.now();
     for id in context.state.timers.steps_due(now) {
@@ -158,7 +158,7 @@ fn go_on(context: &mut Context<'_>, source: &ResourceId, feed: &str) {
     }
 }
 
-/// Nothing was heard of a feed for too long.
+/// Marks a feed's resources UNKNOWN because the feed has timed out.
 pub(super) fn fall_silent(context: &mut Context<'_>, source: &ResourceId, name: &str) {
     let Some(mut record) = context.state.sources.get(source).cloned() else { return };
     make_unknown(context, source, name, &format!("no word from {source} for {FEED_SILENCE}"));

@@ -1,4 +1,4 @@
-//! `Found`: a group learns which cluster it belongs to. The first command of its log.
+//! Bootstraps a group: the first command of its log records which cluster it belongs to.
 
 use super::Context;
 use crate::command::{Founding, Refusal, Reply};

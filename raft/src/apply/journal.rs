@@ -1,4 +1,4 @@
-//! `Samples`, `Forwarded`, and what the history learns of resources.
+//! `Samples`, `Forwarded`, and the journal entries that feed resource metrics to the TSDB.
 
 use std::sync::Arc;
 
@@ -11,9 +11,9 @@ use crate::{
     store::keys::{Keys, Kind},
 };
 
-/// A resource of which nothing was heard for so long is noted again: PromQL looks back for five minutes.
+/// Interval at which an idle resource is journaled again, to stay within PromQL's five-minute lookback.
 const REPEAT: Millis = Millis::from_secs(90);
-/// Shards do that so many milliseconds apart, since one thread applies them all.
+/// Offset between shards for that refresh, in milliseconds, because one thread applies all shards.
 const STAGGER: i64 = 1_700;
 
 pub(super) fn samples(context: &mut Context<'_>, batch: &Arc<[u8]>) -> Reply {
@@ -26,7 +26,7 @@ pub(super) fn forwarded(context: &mut Context<'_>, receiver: &str, upto: &[u64])
     Reply::Done
 }
 
-/// Takes note of a row that replaces another, unless it is the same to the history.
+/// Journals a row change, unless it makes no difference to the TSDB.
 pub(super) fn changed(
     context: &mut Context<'_>,
     before: Option<&Resource>,
@@ -49,7 +49,7 @@ pub(super) fn changed(
     }
 }
 
-/// Notes the quiet resources again if it is time to. `former` is the wall clock of the entry before.
+/// Journals the idle resources again if the interval has passed. `former` is the wall clock of the previous entry.
 pub(super) fn repeat(context: &mut Context<'_>, former: WallTime) {
     let round = |wall: WallTime| {
         wall.0

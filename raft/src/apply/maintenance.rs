@@ -1,7 +1,7 @@
 //! `SetMaintenance` in `meta`, `AdoptMaintenance` in a shard (SEMANTICS 18).
 //!
-//! `meta` assigns versions; a shard keeps the highest version per name, deletions included, and
-//! applies the window to what it covers at once, or when its time comes.
+//! `meta` assigns versions. A shard stores the highest version per name, including deletions, and applies the window to
+//! the covered resources immediately or when it starts.
 
 use std::sync::Arc;
 
@@ -19,15 +19,15 @@ use crate::{
     store::keys::Kind,
 };
 
-/// The most windows that `meta` keeps, deleted ones included. Beyond it those that are over or deleted
-/// go, the oldest first: only a shard that was away all that time could still want to know of them.
+/// Maximum number of windows in `meta`, including deleted ones. At the limit the oldest ended or deleted window is
+/// evicted; only a shard that was unavailable all that time could still need it.
 pub(super) const MOST: usize = 10_000;
-/// Whoever is checked as often needs no check of its own when a maintenance ends.
+/// A resource with an interval up to this needs no extra check when its maintenance ends.
 const SOON: Millis = Millis::from_secs(10);
-/// A shard keeps more, so that it has all of `meta`'s whatever else it remembers.
+/// A shard's limit is higher, so that all of `meta`'s windows fit next to those that `meta` has evicted.
 const MOST_OF_A_SHARD: usize = 2 * MOST;
 
-/// `meta`: stores a window of somebody who reaches these resources, or its deletion, under a new version.
+/// `meta`: stores a window or its deletion under a new version. `within` is the caller's scope.
 pub(super) fn set(
     context: &mut Context<'_>,
     name: &str,
@@ -46,7 +46,7 @@ pub(super) fn set(
         return Reply::Refused(Refusal::NotFound);
     }
     if is_new && context.state.meta_maintenance.len() >= MOST && !forget_one(context) {
-        let full = format!("{MOST} maintenance windows hold or are to come, which is the most");
+        let full = format!("the limit of {MOST} active or scheduled maintenance windows is reached; delete one first");
         return Reply::Refused(Refusal::Full(full));
     }
     let within = window.map_or(Selector::ALL, |_| within.clone());
@@ -56,7 +56,7 @@ pub(super) fn set(
     Reply::Version(context.revision.0)
 }
 
-/// Makes room in `meta`, where anything is over.
+/// Evicts the oldest ended or deleted window from `meta`. Returns false if there is none.
 fn forget_one(context: &mut Context<'_>) -> bool {
     let wall = context.clock();
     let over = |held: &MetaMaintenance| held.window.as_ref().is_none_or(|w| w.ends_at <= wall);
@@ -68,7 +68,7 @@ fn forget_one(context: &mut Context<'_>) -> bool {
     true
 }
 
-/// The same in a shard.
+/// Evicts the oldest ended or deleted window from a shard.
 fn forget_one_here(context: &mut Context<'_>) {
     let now = context.now();
     let over =
@@ -81,7 +81,7 @@ fn forget_one_here(context: &mut Context<'_>) {
     }
 }
 
-/// A shard: takes a window over, unless it has a newer version of it.
+/// Shard: adopts a window, unless the shard already has this or a newer version.
 pub(super) fn adopt(
     context: &mut Context<'_>,
     name: &str,
@@ -92,7 +92,7 @@ pub(super) fn adopt(
         return Reply::Version(version);
     }
     if context.rules() >= 2 && !context.state.can_have(version) {
-        return Reply::Refused(Refusal::Full(format!("no window can have version {version}")));
+        return Reply::Refused(Refusal::Full(format!("invalid maintenance window version {version}")));
     }
     let held = &context.state.maintenance;
     if held.len() >= MOST_OF_A_SHARD && !held.contains_key(name) {
@@ -106,8 +106,8 @@ pub(super) fn adopt(
     let stored = ShardMaintenance { version, window, within: within.clone() };
     context.put(context.keys.text(Kind::Maintenance, name), &stored);
     let former = context.state.maintenance.insert(name.to_owned(), stored.clone());
-    // What is left of the former one would be due here and not on a replica that was restarted since, and they
-    // would decide in another order.
+    // Remove the old window's timers. A restarted replica would not have them, and the replicas would evaluate in
+    // different orders.
     let moments =
         |held: &ShardMaintenance| held.window.as_ref().map(|(_, span)| [span.starts, span.ends]);
     for at in former.as_ref().and_then(moments).into_iter().flatten() {
@@ -120,7 +120,7 @@ pub(super) fn adopt(
     Reply::Version(version)
 }
 
-/// A window begins or ends: looks at every resource that it covers.
+/// Re-evaluates every resource that a window covers, when the window starts or ends.
 pub(super) fn refresh_window(context: &mut Context<'_>, name: &str) {
     let Some(held) = context.state.maintenance.get(name).cloned() else { return };
     let covered: Vec<_> = context
@@ -142,7 +142,7 @@ fn refresh_all(context: &mut Context<'_>) {
     }
 }
 
-/// Brings one resource in line with the windows that hold now.
+/// Updates one resource to match the active windows.
 pub(super) fn refresh(context: &mut Context<'_>, resource: Arc<Resource>) -> Arc<Resource> {
     let wanted = context.state.window_for(&resource).map(str::to_owned);
     if wanted.as_deref() == resource.state.health.maintenance() {
@@ -151,7 +151,7 @@ pub(super) fn refresh(context: &mut Context<'_>, resource: Arc<Resource>) -> Arc
     let resource = (*resource).clone();
     let input = match wanted {
         Some(name) => Input::MaintenanceBegan(name),
-        // What is reported comes when it comes: the last report has to do.
+        // A resource that is not probed cannot be checked on demand, so its last report counts.
         None if context.rules() < 2 || !resource.spec.check.is_probed() => Input::MaintenanceEnded,
         None if resource.spec.interval > SOON => return check_soon(context, resource),
         None => Input::MaintenanceOver,
@@ -159,8 +159,8 @@ pub(super) fn refresh(context: &mut Context<'_>, resource: Arc<Resource>) -> Arc
     events::decide(context, resource, input)
 }
 
-/// The check that judges after a maintenance must not be an interval of hours away: a new schedule begins at once.
-/// The status waits for that check, so that there is no transition by which its actor would hear of it.
+/// Starts a new schedule, so that the first check after maintenance is not hours away. The status does not change until
+/// that check, so a `Declared` change notifies the resource's actor.
 fn check_soon(context: &mut Context<'_>, mut resource: Resource) -> Arc<Resource> {
     let former = FilterFields::of(&resource);
     register::start_epoch(context, &mut resource);

@@ -1,6 +1,6 @@
-//! `LetIn`, `DescribeNode`, `StandNode` and others: `meta` keeps who the nodes are.
+//! Cluster membership in `meta`: joining, describing, draining and removing nodes.
 //!
-//! Invariant: who was removed comes back only after somebody has allowed it, whatever it calls itself.
+//! Invariant: a removed node can rejoin, under any name, only after an operator has allowed it.
 
 use model::NodeId;
 
@@ -12,12 +12,12 @@ use crate::{
     store::keys::Kind,
 };
 
-/// The most nodes, those that have left included.
+/// Maximum number of node records, including removed nodes.
 const MOST: usize = 10_000;
-/// The most keys that are kept of a node, the latest: it gets one with each renewal.
+/// Number of most recent certificate keys stored per node. Each renewal can add one.
 const KEYS: usize = 8;
 
-/// Whoever was let in before gets the same answer again; any other must have a certificate that is not barred.
+/// Joins a node. A retry gets the same id; a new node must present a certificate that is not banned.
 pub(super) fn let_in(
     context: &mut Context<'_>,
     key: &str,
@@ -39,7 +39,7 @@ pub(super) fn let_in(
     reply
 }
 
-/// Who was allowed to come back has: the next one needs leave of its own.
+/// Consumes the permission to rejoin, so that it is valid for one node only.
 fn spend(context: &mut Context<'_>, shown: &Shown) {
     change(
         context,
@@ -64,7 +64,7 @@ pub(super) fn show_key(context: &mut Context<'_>, node: NodeId, key: KeyDigest) 
     Reply::Done
 }
 
-/// All that were removed under the name of the one that is meant: it may have been removed more than once.
+/// Allows rejoining for all removed records with this node's name, since it may have been removed more than once.
 pub(super) fn allow(context: &mut Context<'_>, node: NodeId) -> Reply {
     let Some(known) = context.state.nodes.get(&node) else {
         return Reply::Refused(Refusal::NoSuchNode(node));
@@ -92,7 +92,7 @@ fn change(
     }
 }
 
-/// As former versions let nodes in, which barred nobody: kept for their logs.
+/// Joins a node without the ban check. `AdmitNode` entries written by older versions use this directly.
 pub(super) fn admit(context: &mut Context<'_>, key: &str, facts: &NodeFacts) -> Reply {
     if let Some((id, known)) = context.state.nodes.iter().find(|(_, node)| node.key == key) {
         let (id, known) = (*id, known.clone());
@@ -105,18 +105,18 @@ pub(super) fn admit(context: &mut Context<'_>, key: &str, facts: &NodeFacts) -> 
         return Reply::Refused(Refusal::NodeName(facts.name.clone(), other));
     }
     if context.state.nodes.len() >= MOST {
-        return Reply::Refused(Refusal::Full(format!("at most {MOST} nodes are kept")));
+        return Reply::Refused(Refusal::Full(format!("the limit of {MOST} nodes, including removed ones, is reached")));
     }
     let last = context.state.nodes.keys().next_back().copied().unwrap_or(FOUNDER);
     let Some(id) = last.0.checked_add(1).map(NodeId) else {
-        return Reply::Refused(Refusal::Full("the ids of nodes are used up".to_owned()));
+        return Reply::Refused(Refusal::Full("no node ids are left".to_owned()));
     };
     let (facts, key) = (facts.clone(), key.to_owned());
     put(context, id, NodeRecord::new(facts, key));
     Reply::Node(id)
 }
 
-/// A request that was repeated, or a node that says where it is now.
+/// Handles a repeated join request, which may carry a new address.
 fn again(context: &mut Context<'_>, id: NodeId, known: NodeRecord, facts: &NodeFacts) -> Reply {
     if known.standing == NodeStanding::Removed {
         return Reply::Refused(Refusal::NodeRemoved(id));
@@ -168,7 +168,7 @@ pub(super) fn stand(
     }
 }
 
-/// What removing a node and allowing it again do, in one step: of the two, nobody is to be left with the first.
+/// Removes a node and allows it to rejoin in one entry, so that the removal cannot take effect alone.
 pub(super) fn replace(context: &mut Context<'_>, node: NodeId, seen: usize) -> Reply {
     match stand(context, node, NodeStanding::Removed, seen) {
         Reply::Done => allow(context, node),
@@ -176,7 +176,7 @@ pub(super) fn replace(context: &mut Context<'_>, node: NodeId, seen: usize) -> R
     }
 }
 
-/// Who has a name, of those that have not left.
+/// Returns the node with this name, ignoring removed nodes.
 fn holder(context: &Context<'_>, name: &str) -> Option<NodeId> {
     let mut nodes = context.state.nodes.iter();
     let held = nodes.find(|(_, node)| {

@@ -1,7 +1,7 @@
-//! `Observe`: what became of slots. Health is decided here, from raw observations (SEMANTICS 3).
+//! `Observe`: records the outcome of slots. Health is evaluated here, from raw observations (SEMANTICS 3).
 //!
-//! A second result for a slot, one of another life or declaration, and one of an older term
-//! are refused: they are counted by the caller and decide nothing (SEMANTICS 6).
+//! A duplicate result for a slot, or a result for another incarnation or generation or from an older term, is rejected.
+//! The caller counts it, and it does not affect health (SEMANTICS 6).
 
 use model::{
     Metrics, Miss, Outcome, Resource, WallTime,
@@ -21,13 +21,13 @@ pub(super) fn apply(context: &mut Context<'_>, reports: &[Report]) -> Reply {
 
 fn take_in(context: &mut Context<'_>, report: &Report) -> ReportReply {
     if report.term < context.term.0 && !bug!("bug-ignore-term") {
-        return ReportReply::Stale(format!("term {} is over", report.term));
+        return ReportReply::Stale(format!("term {} has ended", report.term));
     }
     let Some(resource) = context.resource(&report.resource).cloned() else {
-        return ReportReply::Stale("the resource is gone".to_owned());
+        return ReportReply::Stale("the resource was removed".to_owned());
     };
     if resource.identity.incarnation != report.incarnation {
-        return ReportReply::Stale("the resource was declared anew".to_owned());
+        return ReportReply::Stale("the resource was removed and declared again".to_owned());
     }
     let current = resource.identity.generation.0 == report.generation;
     let resource = (*resource).clone();
@@ -35,7 +35,7 @@ fn take_in(context: &mut Context<'_>, report: &Report) -> ReportReply {
     let outcome = match &report.body {
         ReportBody::Missed { reason } => missed(context, resource, slot, *reason),
         ReportBody::CaughtUp { reason } => caught_up(context, resource, slot, *reason),
-        // The slot has its end, but what was seen was seen by another declaration.
+        // The slot is closed, but the result belongs to a previous generation.
         ReportBody::Result { .. } | ReportBody::Parked { .. } | ReportBody::Unchecked { .. }
             if !current =>
         {
@@ -74,14 +74,14 @@ fn result(
     Ok(())
 }
 
-/// Remembers what was measured and when, for display and staleness.
+/// Stores the metrics and their time, for display and staleness.
 pub(super) fn note(
     context: &mut Context<'_>,
     resource: &mut Resource,
     metrics: &Metrics,
     observed_at: WallTime,
 ) {
-    // A prober's clock that runs ahead must not show times that have not come.
+    // Clamp the time, because the prober's clock may be ahead.
     let shown = observed_at.min(context.wall());
     context.measured = Some(shown);
     resource.state.metrics = metrics.clone();
@@ -105,7 +105,7 @@ fn missed(
     Ok(())
 }
 
-/// Why there was no result, for people.
+/// Explains to users why there is no result. The text is replicated state: changing it requires a new rules version.
 pub(super) fn why(resource: &Resource, reason: Miss) -> String {
     match resource.spec.check.node() {
         Some(node) if reason == Miss::NoProber => {
@@ -123,7 +123,7 @@ fn caught_up(
 ) -> Result<(), String> {
     let ledger = &resource.state.ledger;
     if ledger.epoch().number != epoch {
-        return Err(format!("epoch {epoch} is over"));
+        return Err(format!("epoch {epoch} has ended"));
     }
     if slot > ledger.epoch().first_at_or_after(context.state.head.time) {
         return Err(format!("slots before {slot} are not all due yet"));
@@ -144,8 +144,8 @@ fn parked(
     Ok(())
 }
 
-/// Ends all slots before this one: for the gap before this term those that fell into it, else for the
-/// reason.
+/// Marks all open slots before `slot` as missed: with the leaderless gap's reason if they precede this term, otherwise
+/// with `reason`.
 pub(super) fn end_earlier(
     context: &mut Context<'_>,
     resource: &mut Resource,
@@ -160,8 +160,7 @@ pub(super) fn end_earlier(
     store_runs(context, resource, &runs);
 }
 
-/// Ends a slot. Earlier ones that are still open fell into the gap before this term, or were
-/// overtaken within it.
+/// Closes a slot. Earlier open slots count as missed, due to the gap before this term or to overload within it.
 pub(super) fn end_slot(
     context: &mut Context<'_>,
     resource: &mut Resource,
@@ -183,7 +182,7 @@ pub(super) fn end_slot(
     Ok(())
 }
 
-/// Stores runs that cannot grow any more.
+/// Stores closed runs.
 pub(super) fn store_runs(context: &mut Context<'_>, resource: &Resource, runs: &[Run]) {
     for run in runs {
         if run.ended == Ended::Missed(Miss::Restart) && bug!("bug-restart-slots") {

@@ -1,7 +1,7 @@
-//! `Parents`: which parents are down on whose account nobody is paged for a resource (SEMANTICS 5).
+//! `Parents`: tracks which parents are down, to suppress paging for their dependents (SEMANTICS 5).
 //!
-//! Invariant: suppression changes no health. Rows and transitions say whom they follow from; and whoever was not
-//! paged for that reason is, if the resource does not recover with its parent.
+//! Invariant: suppression never changes health. Rows and transitions name the suppressing parent. If a suppressed
+//! resource does not recover with its parent, it gets an event of its own.
 
 use model::{HealthStatus, Millis, Resource, ResourceId, Revision, health::Input};
 
@@ -12,9 +12,9 @@ use crate::{
     store::keys::Kind,
 };
 
-/// How long a resource has at least to recover after the one that it follows from; two checks, if these take longer.
+/// Minimum time for a resource to recover after its parent, extended to two check intervals if those are longer.
 const GRACE: Millis = Millis::from_secs(60);
-/// The first rules by which it is told after that.
+/// First rules version that publishes an event when the grace period ends.
 const TOLD_SINCE: u32 = 4;
 
 pub(super) fn apply(context: &mut Context<'_>, told: &[ParentSight]) -> Reply {
@@ -50,7 +50,7 @@ fn refresh(context: &mut Context<'_>, id: &ResourceId) {
     }
 }
 
-/// Notes whether somebody has still to be paged for a resource, after an event of it or a change of its cause.
+/// Updates whether a page is still owed for a resource, after an event or a change of its suppressing parent.
 pub(super) fn remember(context: &mut Context<'_>, resource: &Resource, is_told: bool) {
     let id = resource.id();
     let former = context.state.unpaged.get(id).copied();
@@ -75,14 +75,14 @@ pub(super) fn remember(context: &mut Context<'_>, resource: &Resource, is_told: 
     }
 }
 
-/// A resource had its time to recover with the one that it followed from.
+/// Handles the end of the grace period of a resource that has not recovered with its parent.
 pub(super) fn stands_alone(context: &mut Context<'_>, id: &ResourceId) {
     if let Some(resource) = context.resource(id).cloned() {
         events::decide(context, (*resource).clone(), Input::Alone);
     }
 }
 
-/// On whose account nobody is paged for a resource as it is now.
+/// Returns the resource that currently suppresses paging for this one.
 pub(super) fn cause_of(
     context: &Context<'_>,
     resource: &Resource,

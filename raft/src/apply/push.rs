@@ -1,7 +1,7 @@
-//! `Push`: a report of a client for a push-fed resource.
+//! `Push`: applies a client's report for a resource with a push check.
 //!
-//! The first report ends the slot, later ones still decide (SEMANTICS 6). `observed_at` must
-//! move forward, and not run more than five minutes ahead (SEMANTICS 20).
+//! The first report closes the slot; later ones still affect health (SEMANTICS 6). `observed_at` must increase and be
+//! at most five minutes in the future (SEMANTICS 20).
 
 use model::{Millis, health::Input, slots::Ended};
 
@@ -26,7 +26,7 @@ fn take_in(context: &mut Context<'_>, push: &Push) -> Result<(), Refusal> {
     if push.observed_at > latest {
         return Err(Refusal::Ahead(context.clock()));
     }
-    // What came while a leader's clock was ahead would refuse everything until then.
+    // Ignore a timestamp accepted while a leader's clock was ahead; it would reject all reports until that time.
     let former = resource.state.pushed_at.filter(|at| context.rules() < 2 || *at <= latest);
     if let Some(former) = former.filter(|at| push.observed_at <= *at) {
         return Err(Refusal::Older(former));
@@ -39,9 +39,9 @@ fn take_in(context: &mut Context<'_>, push: &Push) -> Result<(), Refusal> {
     if let Some(slot) = epoch.current(context.now())
         && slot >= resource.state.ledger.next()
     {
-        // The slots before this one had their time and got no report.
+        // Earlier slots passed without a report.
         observe::end_earlier(context, &mut resource, slot, model::Miss::NoReport);
-        // The slot is due and open, so it cannot be refused.
+        // The slot is due and open, so this cannot fail.
         let _ = observe::end_slot(context, &mut resource, (epoch.number, slot), ended);
     }
     observe::note(context, &mut resource, &metrics, push.observed_at);

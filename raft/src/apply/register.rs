@@ -1,7 +1,7 @@
-//! `Register`: declares a resource, or declares it anew.
+//! `Register`: creates or replaces a resource.
 //!
-//! Declaring what is already so changes nothing (SEMANTICS 17). A new id gets a new incarnation
-//! and its first event; a changed declaration gets a new generation and keeps its health.
+//! An identical declaration changes nothing (SEMANTICS 17). A new id gets a new incarnation and its first event. A
+//! changed declaration gets a new generation and retains its health.
 
 use std::sync::Arc;
 
@@ -21,7 +21,7 @@ use crate::{
     state::{ChangeKind, FilterFields},
 };
 
-/// The most resources of one shard.
+/// Maximum number of resources per shard.
 const MOST: usize = 1_000_000;
 
 pub(super) fn apply(context: &mut Context<'_>, registration: &Registration) -> Reply {
@@ -37,7 +37,7 @@ pub(super) fn apply(context: &mut Context<'_>, registration: &Registration) -> R
     }
 }
 
-/// Whether a writer may change what is there, and finds it as expected.
+/// Checks the writer's ownership and precondition.
 pub(super) fn check(
     present: Option<&Resource>,
     owner: &Owner,
@@ -58,7 +58,7 @@ pub(super) fn check(
     if met { Ok(()) } else { Err(Refusal::Precondition(generation)) }
 }
 
-/// Declares without looking at owners. `None` where the shard is full.
+/// Declares a resource without checking ownership. The outcome is `None` if the shard is full.
 pub(super) fn declare(
     context: &mut Context<'_>,
     spec: ResourceSpec,
@@ -67,7 +67,7 @@ pub(super) fn declare(
     declare_as(context, spec, owner, |_, _| {})
 }
 
-/// The same. A new one has the health that `judge` gives it from its first event on.
+/// Like `declare`, but `judge` sets a new resource's health before its first event.
 pub(super) fn declare_as(
     context: &mut Context<'_>,
     spec: ResourceSpec,
@@ -178,7 +178,7 @@ pub(super) fn start_epoch(context: &mut Context<'_>, resource: &mut Resource) {
     context.put(key, &over);
 }
 
-/// Windows hold for resources that are declared later, too (SEMANTICS 18).
+/// Maintenance windows also apply to resources declared after they started (SEMANTICS 18).
 fn enter_maintenance(context: &mut Context<'_>, row: Arc<Resource>) -> Arc<Resource> {
     super::maintenance::refresh(context, row)
 }

@@ -1,4 +1,4 @@
-//! `Remove`: a resource is gone. Its last event says so.
+//! `Remove`: deletes a resource and publishes its final event.
 
 use model::{ResourceId, event::EventKind};
 
@@ -22,7 +22,7 @@ pub(super) fn apply(context: &mut Context<'_>, removal: &Removal) -> Reply {
     Reply::Removed { revision: context.revision }
 }
 
-/// Removes without looking at owners.
+/// Removes a resource without checking ownership.
 pub(super) fn remove(context: &mut Context<'_>, id: &ResourceId) {
     let Some(resource) = context.drop_resource(id) else { return };
     let mut last = (*resource).clone();

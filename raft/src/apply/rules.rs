@@ -1,6 +1,6 @@
-//! `RaiseRules`: from this entry on health is decided by newer rules (SEMANTICS 3).
+//! `RaiseRules`: switches health evaluation to a newer rules version, starting with this entry (SEMANTICS 3).
 //!
-//! What the log holds before it is decided as it was, on every replica and however late.
+//! Earlier entries are always evaluated with the old rules, on every replica and on every replay.
 
 use std::sync::Arc;
 
@@ -9,7 +9,7 @@ use model::health::PUSH_RULES;
 use super::{Context, uptime};
 use crate::{command::Reply, state::SIXTH};
 
-/// Never back: who has decided by newer rules has stored what they need.
+/// Raises the rules version. It never decreases, because the stored state already depends on the newer rules.
 pub(super) fn raise(context: &mut Context<'_>, version: u32) -> Reply {
     if version <= context.rules() {
         return Reply::Done;

@@ -1,4 +1,4 @@
-//! `SetConfig`: `meta` records a document under a new version, by compare-and-set (SEMANTICS 19).
+//! `SetConfig`: stores a configuration document in `meta` under a new version, by compare-and-set (SEMANTICS 19).
 
 use super::Context;
 use crate::{
@@ -7,10 +7,10 @@ use crate::{
     store::keys::Kind,
 };
 
-/// How many former versions are kept for rollback and diff.
+/// Number of versions retained for rollback and diff.
 const KEPT: u64 = 20;
 
-/// `by` is who has applied it; none if it is that of a file.
+/// `by` is the caller of `config apply`, or `None` for a configuration file.
 pub(super) fn apply(
     context: &mut Context<'_>,
     document: &ConfigDocument,

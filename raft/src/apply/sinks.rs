@@ -1,4 +1,4 @@
-//! How far the sinks have acknowledged. Who may say so is decided by `model::delivery`.
+//! Sink cursors: how far each sink has acknowledged. `model::delivery` decides which session may move a cursor.
 
 use model::{Offset, delivery};
 
@@ -9,12 +9,12 @@ use crate::{
     store::keys::Kind,
 };
 
-/// The most sinks.
+/// Maximum number of sinks.
 const MOST: usize = 100;
-/// The most bytes of a name and of a position.
+/// Maximum length of a sink's name and of its position, in bytes.
 const LONGEST: usize = 1_024;
 
-/// `ChangeSink`. An outcome that is not heard of is asked for by proposing the next change.
+/// `ChangeSink`. If the reply is lost, the proposer learns the outcome by proposing the next change.
 pub(super) fn change(context: &mut Context<'_>, asked: &SinkChange) -> Reply {
     let head = context.state.head.outbox_head;
     let present = context.state.sinks.get(&asked.sink).cloned();
@@ -32,7 +32,7 @@ pub(super) fn change(context: &mut Context<'_>, asked: &SinkChange) -> Reply {
     }
 }
 
-/// `SinkCursor`: forward only, and whatever session there is stays.
+/// `SinkCursor`: moves the cursor forward only and leaves the session unchanged.
 pub(super) fn advance(context: &mut Context<'_>, advance: &SinkAdvance) -> Reply {
     let offset = Offset(advance.offset).min(context.state.head.outbox_head);
     let present = context.state.sinks.get(&advance.sink);
@@ -69,10 +69,10 @@ fn no_room(context: &Context<'_>, asked: &SinkChange, is_present: bool) -> Optio
 }
 
 fn too_many() -> Refusal {
-    Refusal::Full(format!("at most {MOST} sinks are kept"))
+    Refusal::Full(format!("the limit of {MOST} sinks is reached"))
 }
 
-/// Nothing is acknowledged that was never decided, and nothing is to be sent again that is not kept.
+/// Clamps the offset: it cannot pass the last event, and a reset cannot go back before the oldest retained event.
 fn within(change: delivery::Change<String>, context: &Context<'_>) -> delivery::Change<String> {
     let head = context.state.head.outbox_head;
     match change {

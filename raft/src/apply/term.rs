@@ -5,12 +5,13 @@ use model::{Millis, Miss, WallTime, health::PUSH_RULES};
 use super::{Context, uptime};
 use crate::command::Stamp;
 
-/// No clock can tell a longer span; a faulty leader's would bring the group's time to its end, where it stands still.
+/// Upper bound of a stamp's elapsed time. A larger value from a faulty leader would saturate the group's time and stop
+/// it.
 const LONGEST: Millis = Millis(WallTime::MAX.0.unsigned_abs());
 /// Time that a job gets to retry its report after even the shortest failover.
 const MIN_PUSH_GRACE: Millis = Millis::from_secs(60);
 
-/// Moves time to where the entry's stamp says; never back.
+/// Advances time according to the entry's stamp. Time never moves backwards.
 pub(super) fn advance(context: &mut Context<'_>, stamp: &Stamp) {
     let term = context.term;
     let head = &mut context.state.head;

@@ -1,4 +1,4 @@
-//! Apply as a pure function: logs in, bytes out.
+//! Tests of apply as a pure function from a log to stored bytes.
 
 mod audit;
 mod book;
@@ -59,7 +59,7 @@ fn semantics_2_silence_is_unknown_but_a_leaderless_gap_is_not() {
     log.declare("a");
     log.at(1_000).result("a", Outcome::passed());
     assert_eq!(log.status("a"), HealthStatus::Healthy);
-    // An hour without a leader, then a term: nothing is stale before the catch-up had its time.
+    // After an hour without a leader, nothing is stale until the catch-up check has had time to run.
     log.new_term(3_600_000);
     assert_eq!(log.status("a"), HealthStatus::Healthy);
     log.at(1_999).apply(Command::Tick);
@@ -78,7 +78,7 @@ fn semantics_2_a_leader_that_had_no_majority_for_long_calls_nobody_unknown() {
     assert_eq!(log.status("a"), HealthStatus::Healthy);
     log.at(1_000).result("a", Outcome::passed());
     let overload = |run: &&Run| run.ended == Ended::Missed(Miss::Overload);
-    assert_eq!(log.runs("a").iter().find(overload), None, "it was not too busy");
+    assert_eq!(log.runs("a").iter().find(overload), None, "no slot was missed due to overload");
     log.at(3_000).apply(Command::Tick);
     assert_eq!(log.status("a"), HealthStatus::Healthy);
     log.at(4_001).apply(Command::Tick);
@@ -108,7 +108,7 @@ fn semantics_4_a_missed_slot_never_speaks_of_the_target() {
     log.declare("a");
     log.at(1_000).result("a", Outcome::passed());
     for (round, reason) in (1..).zip(Miss::ALL) {
-        // Every other slot passes, so that silence has nothing to say.
+        // Every other slot passes, so the resource never becomes stale.
         let before = log.resource("a").state.health.clone();
         log.at(round * 2_000).report("a", ReportBody::Missed { reason });
         assert_eq!(log.resource("a").state.health, before, "{reason}");

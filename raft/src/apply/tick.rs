@@ -1,4 +1,4 @@
-//! Fires what is due, in the order (moment, name), before an entry takes effect (SEMANTICS 2).
+//! Fires due timers, ordered by deadline and key, before an entry's commands run (SEMANTICS 2).
 
 use model::{
     ResourceId,
@@ -32,9 +32,10 @@ fn fall_silent(context: &mut Context<'_>, id: &ResourceId) {
         // Results of a probe that the push check has replaced are not reports.
         reason = match resource.state.pushed_at.and(resource.state.health.last_result()) {
             Some(last) => format!("{reason}; the last report was {last}"),
-            None => format!("{reason}, and none before"),
+            None => format!("{reason}; this check has never reported"),
         };
     } else if context.rules() >= 2 {
+        // Reasons are replicated state: changing these texts requires a new rules version.
         let never = resource.state.health.is_unchecked();
         let missed = resource.state.missed.map(|missed| observe::why(&resource, missed));
         match (missed, never) {
@@ -46,13 +47,13 @@ fn fall_silent(context: &mut Context<'_>, id: &ResourceId) {
     events::decide(context, (*resource).clone(), Input::Silent(reason));
 }
 
-/// `Troubled`: what everybody was shown while nothing could be written becomes an event.
+/// `Troubled`: publishes an event for a problem that was only displayed while the node could not write.
 pub(super) fn troubled(context: &mut Context<'_>, id: &ResourceId, reason: &str) -> Reply {
     let Some(resource) = context.resource(id).cloned() else {
         return Reply::Refused(Refusal::NotFound);
     };
     let mut resource = (*resource).clone();
-    // The next check has its time, before silence is told.
+    // Give the next check time to run before the resource becomes stale.
     resource.state.heard = context.now();
     events::decide(context, resource, Input::Troubled(reason.to_owned()));
     Reply::Done

@@ -1,4 +1,4 @@
-//! Tokens, by which `meta` knows people and programs.
+//! API tokens, stored in `meta`.
 
 use std::sync::Arc;
 
@@ -8,18 +8,18 @@ use crate::{
     store::keys::Kind,
 };
 
-/// The most tokens that are kept, those of people who have signed in included.
+/// Maximum number of tokens, including login sessions.
 const MOST: usize = 50_000;
 
 pub(super) fn add(context: &mut Context<'_>, token: &Token) -> Reply {
     forget_expired(context);
     if let Some(known) = context.state.tokens.get(&token.id) {
-        // The same one again: its first answer was lost.
+        // A retry whose first response was lost.
         let is_repeat = known.digest == token.digest;
         return if is_repeat { Reply::Done } else { Reply::Refused(Refusal::KeyReused) };
     }
     if context.state.tokens.len() >= MOST {
-        let full = format!("{MOST} tokens are in use, which is the most");
+        let full = format!("the limit of {MOST} tokens is reached; revoke unused tokens");
         return Reply::Refused(Refusal::Full(full));
     }
     let token = Token { made_at: context.wall(), ..token.clone() };

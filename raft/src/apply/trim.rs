@@ -1,7 +1,7 @@
-//! Forgets what is older than its retention, a little with each entry.
+//! Deletes records that are past their retention, in small steps as entries are applied.
 //!
-//! The outbox is the event history: its age and size bound it, never an acknowledgement
-//! (SEMANTICS 9). Changes are kept for an hour or a size (SEMANTICS 13).
+//! The outbox is also the event history, so acknowledgements never shorten it (SEMANTICS 9). Change records are limited
+//! to one hour and 64 MiB (SEMANTICS 13).
 
 use std::ops::ControlFlow;
 
@@ -17,18 +17,18 @@ use crate::{
     },
 };
 
-/// Longer than an event can be on its way to a sink, which may not get it after the gap that stands for it
-/// (decision 16). A retention by size would have to keep what was sent last.
+/// Longer than an event can be in flight to a sink, which must not receive it after the gap record that replaces it
+/// (decision 16). Size-based retention would have to spare the most recently sent events.
 const EVENTS_KEPT: Millis = Millis::from_secs(7 * 86_400);
 const CHANGES_KEPT: Millis = Millis::from_secs(3_600);
 const CHANGE_BYTES_KEPT: u64 = 64 << 20;
 const DAY: Millis = Millis::from_secs(86_400);
 const RUNS_KEPT: Millis = DAY.times(31);
-/// How often old records are looked for, and how many are forgotten at once.
+/// Interval between retention passes, and the maximum number of records that one pass deletes.
 const EVERY: Millis = Millis::from_secs(1);
 const MOST: usize = 2_048;
 
-/// Whether it is time to look for old records.
+/// Returns true if a retention pass is due.
 pub(super) fn is_due(state: &State) -> bool {
     state.head.time.since(state.head.trimmed_at) >= EVERY
 }
@@ -98,8 +98,8 @@ fn trim_changes(context: &mut Context<'_>) -> std::io::Result<()> {
     Ok(())
 }
 
-/// Runs are small and rarely old: once a day they go, without being read. A run's key ends in
-/// its last slot, so one that reaches into the kept time stays.
+/// Deletes old runs once a day without reading them; they are small and rarely expire. A run's key ends in its last
+/// slot, so a run that extends into the retention period stays.
 fn trim_runs(context: &mut Context<'_>) -> std::io::Result<()> {
     let horizon =
         context.now().minus(if context.rules() < SIXTH { RUNS_KEPT } else { uptime::KEPT });
@@ -115,7 +115,7 @@ fn trim_runs(context: &mut Context<'_>) -> std::io::Result<()> {
     Ok(())
 }
 
-/// The schedule that was in force at a moment; none where the resource is younger.
+/// Returns the schedule that was active at `at`, or `None` if the resource is younger.
 fn in_force(
     context: &Context<'_>,
     resource: &Resource,

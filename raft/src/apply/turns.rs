@@ -1,7 +1,7 @@
-//! `Turn`: of the nodes that are to be restarted, one at a time may be away.
+//! The restart lock: only one node at a time may be down for a restart.
 //!
-//! Whether the others can do without it is seen by the leader of `meta` (`fleet/turns.rs`). That no two have the turn is
-//! decided here, whoever leads.
+//! The leader of `meta` checks whether the cluster can spare the node (`cluster/restart_lock.rs`). Mutual exclusion is
+//! enforced here, independently of the leader.
 
 use model::NodeId;
 
@@ -25,7 +25,7 @@ pub(super) fn apply(context: &mut Context<'_>, change: TurnChange) -> Reply {
     done.map_or_else(Reply::Refused, |()| Reply::Done)
 }
 
-/// Who asks again keeps its place.
+/// Queues a node. A renewed request retains its position.
 fn wait(context: &mut Context<'_>, run: NodeRun) -> Result<(), Refusal> {
     let here = |standing| standing != NodeStanding::Removed;
     if !context.state.nodes.get(&run.node).is_some_and(|node| here(node.standing)) {
@@ -44,7 +44,7 @@ fn wait(context: &mut Context<'_>, run: NodeRun) -> Result<(), Refusal> {
 fn give(context: &mut Context<'_>, run: NodeRun) -> Result<(), Refusal> {
     let mut turns = context.state.turns.clone();
     let is_due = match turns.held {
-        // It was started, and is to be restarted once more.
+        // The holder has restarted and needs another restart.
         Some(held) => held.run.node == run.node,
         None => turns.waiting.iter().any(|other| other.run == run),
     };
@@ -61,7 +61,7 @@ fn begun(context: &Context<'_>, run: NodeRun) -> Turn {
     Turn { run, since: context.now(), at: context.wall() }
 }
 
-/// A node that is back, or has left for good, keeps no other waiting.
+/// Releases the lock and the queue position of a node that has returned or was removed.
 pub(super) fn forget(context: &mut Context<'_>, node: NodeId) {
     if !context.state.turns.names(node) {
         return;

@@ -1,4 +1,4 @@
-//! Keeps what uptime is counted from: each change of health, and each long time without a leader.
+//! Stores the data for uptime reports: every health change and every long leaderless period.
 
 use std::io;
 
@@ -17,15 +17,15 @@ use crate::{
     },
 };
 
-/// A week more than can be asked for.
+/// One week more than the longest period that can be queried.
 pub(super) const KEPT: Millis = Millis(LONGEST.0 + 7 * 86_400_000);
-/// A shard with resources has an entry at least every 90 seconds, so a shorter pause tells nothing. The ledger has
-/// those for resources that are probed.
+/// A shard with resources writes an entry at least every 90 seconds, so a shorter pause does not indicate an outage.
+/// For probed resources the ledger records those.
 const PAUSE: Millis = Millis::from_secs(120);
 const SET_BACK: Millis = Millis::from_secs(2 * 3_600);
 const REASON: usize = 200;
 
-/// Takes note of an event.
+/// Updates the uptime records for an event.
 pub(super) fn told(context: &mut Context<'_>, resource: &Resource, kind: EventKind) {
     if context.rules() < SIXTH {
         return;
@@ -40,13 +40,13 @@ pub(super) fn told(context: &mut Context<'_>, resource: &Resource, kind: EventKi
     }
 }
 
-/// Notes the health of a resource. Of several in one millisecond the last counts.
+/// Records a resource's current health. The last record within one millisecond wins.
 pub(super) fn mark(context: &mut Context<'_>, resource: &Resource) {
     let (at, reason) =
         (context.clock(), resource.state.health.reason().chars().take(REASON).collect());
     let key = context.keys.mark(resource.id(), at);
-    // A clock has been set back: what it had stamped would pass for later than this. A clock that is far behind
-    // may be the wrong one, and must not delete the past.
+    // The clock was set back, so delete the marks that would appear to be later than this one. Only do so for a limited
+    // range: a clock that is far behind may be the wrong one and must not erase history.
     let later = after(&key)..context.keys.mark(resource.id(), at.plus(SET_BACK));
     if at < context.wall() && !later.is_empty() {
         context.delete_range(later.start, later.end);
@@ -54,7 +54,7 @@ pub(super) fn mark(context: &mut Context<'_>, resource: &Resource) {
     context.put(key, &Mark { at, status: resource.status(), reason });
 }
 
-/// Takes note of a term that has begun so long after the entry before it.
+/// Records a leaderless period if a term starts long enough after the previous entry.
 pub(super) fn led_again(context: &mut Context<'_>, pause: Millis) {
     if context.rules() >= SIXTH && pause >= PAUSE && !context.state.resources.is_empty() {
         let now = context.clock();
@@ -65,7 +65,7 @@ pub(super) fn led_again(context: &mut Context<'_>, pause: Millis) {
     }
 }
 
-/// Forgets what is old, but for the mark that is still in force.
+/// Deletes expired records, except the mark that is still in effect.
 pub(super) fn trim(context: &mut Context<'_>) -> io::Result<()> {
     if context.rules() < SIXTH {
         return Ok(());

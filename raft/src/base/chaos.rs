@@ -1,58 +1,57 @@
-//! Fail points and seeded bugs, chosen at run time: for the harness that must catch them.
+//! Fail points and seeded bugs, selected at run time by the chaos harness.
 //!
-//! Only the feature `chaos` compiles this; `bellwether version` then ends in `+chaos`. `FAILPOINTS`
-//! names points and what each does, such as
-//! `before-append=1%abort;bug-skip-fsync=1%return`. An action is `[P%][N+][M*]KIND[(VALUE)]`:
-//! with probability P, after N passes, at most M times. Kinds: `return` (the point's own effect,
-//! with VALUE), `abort` (the process dies as by `kill -9`), `panic`, `sleep(MILLISECONDS)` (of
-//! the thread), `off`. `seed=NUMBER` makes probabilities repeatable.
+//! Compiled only with the feature `chaos`; `bellwether version` then ends in `+chaos`. `FAILPOINTS` lists points and
+//! their actions, such as `before-append=1%abort;bug-skip-fsync=1%return`. An action is `[P%][N+][M*]KIND[(VALUE)]`:
+//! with probability P, after N passes, at most M times. Kinds: `return` (the point's own effect, with VALUE), `abort`
+//! (like `kill -9`), `panic`, `sleep(MILLISECONDS)` (blocks the thread), `off`. `seed=NUMBER` makes probabilities
+//! reproducible.
 //!
-//! | point | what it does, or where it stands |
+//! | point | location or effect |
 //! |---|---|
-//! | `before-append` | an entry is about to be handed to the log |
-//! | `before-sync` | a batch is written and not yet synced: `sleep` is a slow disk |
-//! | `after-sync-before-ack` | a batch is durable and nobody knows |
-//! | `after-apply-before-reply` | an entry is applied and its caller has no answer |
-//! | `sink-before-write` | the file sink is about to write lines |
-//! | `sink-after-write-before-ack` | lines are synced and the publisher does not know |
+//! | `before-append` | before an entry is appended to the log |
+//! | `before-sync` | a batch is written but not synced: `sleep` simulates a slow disk |
+//! | `after-sync-before-ack` | a batch is durable but not acknowledged |
+//! | `after-apply-before-reply` | an entry is applied but its caller has no reply |
+//! | `sink-before-write` | before the file sink writes lines |
+//! | `sink-after-write-before-ack` | lines are synced but not acknowledged to the publisher |
 //! | `sink-fails` | `return`: the file sink's write fails with EIO |
-//! | `pulsar-damages` | `return`: a message goes out damaged; the broker refuses it, and takes those behind it |
-//! | `probe-panics` | a probe begins; for `panic` |
-//! | `probe-hangs` | `return`: a probe never ends; the pool's deadline must end it |
-//! | `actor-panics` | a resource actor was told to run a slot; for `panic` |
-//! | `mailbox-flood` | `return(N)`: each due slot comes with N repeats of its message |
-//! | `report-repeats` | `return`: a report is proposed once more, as after an unknown outcome |
-//! | `snapshot-after` | `return(N)`: a group builds a snapshot after N entries, and drops most of them |
-//! | `corrupt-record` | `return`: a bit of a stored value is flipped on its way from the disk |
+//! | `pulsar-damages` | `return`: a message is sent corrupted; the broker rejects it and accepts later ones |
+//! | `probe-panics` | at the start of a probe; use with `panic` |
+//! | `probe-hangs` | `return`: a probe never ends, so the pool's deadline must cancel it |
+//! | `actor-panics` | a resource actor is about to run a slot; use with `panic` |
+//! | `mailbox-flood` | `return(N)`: the message of each due slot is repeated N times |
+//! | `report-repeats` | `return`: a report is proposed twice, as after an unknown outcome |
+//! | `snapshot-after` | `return(N)`: a group builds a snapshot after N entries and purges most of them |
+//! | `corrupt-record` | `return`: a bit of a stored value is flipped when it is read |
 //!
-//! | bug, for `return` | what it breaks | under which fault | caught by |
+//! | bug, for `return` | effect | triggering fault | caught by |
 //! |---|---|---|---|
-//! | `bug-ack-before-fsync` | writes are acknowledged before the fsync | power cut; EIO of fsync; kill -9 with `before-sync=sleep(20)` | A |
-//! | `bug-skip-fsync` | with `1%return`, one fsync in a hundred is left out | kill -9, power cut; an answered write without an fdatasync before it | A |
-//! | `bug-publish-before-commit` | events reach the sink before their entry is durable; answers wait VALUE ms longer, such as `return(100)` | kill -9 with `before-sync=sleep(20)`, power cut on a slow disk | E: the file holds events that the shard lacks, the sink is `broken` |
+//! | `bug-ack-before-fsync` | writes are acknowledged before the fsync | power cut; EIO from fsync; kill -9 with `before-sync=sleep(20)` | A |
+//! | `bug-skip-fsync` | with `1%return`, one fsync in a hundred is skipped | kill -9, power cut; an acknowledged write without a preceding fdatasync | A |
+//! | `bug-publish-before-commit` | events reach the sink before their entry is durable; replies are delayed by VALUE ms, such as `return(100)` | kill -9 with `before-sync=sleep(20)`, power cut on a slow disk | E: the file has events that the shard does not, and the sink is `broken` |
 //! | `bug-cursor-ahead` | the cursor passes events that the sink has not acknowledged | `sink-fails`, EIO or a full disk at the event file; crash at `sink-before-write`; `pulsar-damages` | E: a gap; T |
-//! | `bug-resume-after-last` | publishing goes on after the last offset that a topic has, whatever is missing before it | `pulsar-damages`, and kills | T: an event is not in the topic |
-//! | `bug-no-tail-read` | publishing goes on at the cursor, and the topic is not read | a broker that comes back empty | T: an event is not in the topic |
-//! | `bug-restart-slots` | slots missed for a restart are not in the ledger | kill -9 longer than an interval | coverage adds up |
-//! | `bug-slot-twice` | apply takes a second result of a slot | `report-repeats` | coverage adds up; one failure counts twice |
-//! | `bug-lose-for-timer` | a pending `for:` begins anew at a restart | a stop in order while it is pending (after a kill it comes of the log again) | a transition comes late by the time before the kill |
-//! | `bug-bad-checksum` | checksums of records and of RocksDB's blocks are not compared | `corrupt-record`; a flipped bit in an SST | D: served, or refused by chance |
-//! | `bug-fault-is-critical` | what the monitor could not do is told as the target's failure | no descriptors, DNS down, `probe-panics`, `probe-hangs` | U |
-//! | `bug-skip-slot` | whoever comes to lead leaves out the first slot | stops in order | P: a slot is missed and nothing has failed |
-//! | `bug-blind-is-gone` | what a blind source has found is removed | a silent API server | F: it was there all the time |
+//! | `bug-resume-after-last` | publishing resumes after the topic's last offset, ignoring gaps before it | `pulsar-damages`, and kills | T: an event is not in the topic |
+//! | `bug-no-tail-read` | publishing resumes at the cursor without reading the topic | a broker that restarts empty | T: an event is not in the topic |
+//! | `bug-restart-slots` | slots missed during a restart are not in the ledger | kill -9 for longer than an interval | coverage totals |
+//! | `bug-slot-twice` | apply accepts a second result for a slot | `report-repeats` | coverage totals; one failure counts twice |
+//! | `bug-lose-for-timer` | a restart resets a pending `for:` | a graceful stop while it is pending (after a kill, log replay restores it) | a transition is late by the time before the stop |
+//! | `bug-bad-checksum` | checksums of records and RocksDB blocks are not verified | `corrupt-record`; a flipped bit in an SST | D: served, or rejected only by chance |
+//! | `bug-fault-is-critical` | a failure of the monitor is reported as a failure of the target | no file descriptors, DNS down, `probe-panics`, `probe-hangs` | U |
+//! | `bug-skip-slot` | a new leader skips the first slot | graceful stops | P: a slot is missed although nothing failed |
+//! | `bug-blind-is-gone` | the resources of a failing source are removed | an unresponsive API server | F: the resource existed all the time |
 //!
-//! Those that break consensus between nodes are caught by the simulation, in this crate's tests:
+//! The simulation in this crate's tests catches the bugs that break consensus:
 //!
-//! | bug | what it breaks |
+//! | bug | effect |
 //! |---|---|
-//! | `bug-ignore-term` | apply takes a result of a term that is over |
-//! | `bug-deposed-reads` | who takes itself for the leader answers linearizable reads by itself |
+//! | `bug-ignore-term` | apply accepts a result from an ended term |
+//! | `bug-deposed-reads` | a leader serves linearizable reads without confirming its leadership |
 //! | `bug-no-barrier` | actors start before the term is open |
-//! | `bug-forget-committed` | a restart forgets how much was committed |
-//! | `bug-shorten-before-written` | entries go before what came of them is durable |
-//! | `bug-leader-restore` | a leader that is restarted leads on in its former term |
-//! | `bug-transfer-behind` | a lead is handed to a node that is behind, or gone |
-//! | `bug-reuse-node-id` | a node gets the id of another of its name |
+//! | `bug-forget-committed` | a restart loses the commit index |
+//! | `bug-shorten-before-written` | entries are purged before the applied state is durable |
+//! | `bug-leader-restore` | a restarted leader resumes its previous term |
+//! | `bug-transfer-behind` | leadership is transferred to a lagging or dead node |
+//! | `bug-reuse-node-id` | a node gets the id of another node with the same name |
 
 use std::{
     collections::HashMap,
@@ -132,17 +131,16 @@ enum Kind {
     Sleep,
 }
 
-/// Arms the points that a text names; see the module for its form.
+/// Arms the fail points listed in `text`; see the module documentation for the syntax.
 ///
 /// # Errors
-/// What cannot be read, or names no point.
+/// Fails on invalid syntax or an unknown fail point.
 pub fn arm(text: &str) -> Result<(), String> {
     let plan = Plan::parse(text)?;
     PLAN.set(plan).map_err(|_| "fail points are armed already".to_owned())
 }
 
-/// Passes a point: dies, panics or sleeps where that was asked for; the value where the point
-/// shall have its own effect.
+/// Evaluates a fail point: aborts, panics or sleeps as configured. Returns the value of a `return` action.
 pub fn strike(name: &'static str) -> Option<u64> {
     let plan = PLAN.get()?;
     let point = plan.points.get(name)?;
@@ -150,7 +148,7 @@ pub fn strike(name: &'static str) -> Option<u64> {
         return None;
     }
     if point.struck.load(Relaxed) == 1 || point.kind != Kind::Return {
-        tracing::warn!(point = name, kind = ?point.kind, "a fail point strikes");
+        tracing::warn!(point = name, kind = ?point.kind, "fail point triggered");
     }
     match point.kind {
         Kind::Off => None,
@@ -164,7 +162,7 @@ pub fn strike(name: &'static str) -> Option<u64> {
     }
 }
 
-/// `bug-lose-for-timer`: no threshold of a loaded resource waits for its time any more.
+/// `bug-lose-for-timer`: clears the pending timers of a loaded resource's thresholds.
 pub(crate) fn maybe_without_pending(mut resource: model::Resource) -> model::Resource {
     if strike("bug-lose-for-timer").is_some() {
         let health = &mut resource.state.health;
@@ -173,7 +171,7 @@ pub(crate) fn maybe_without_pending(mut resource: model::Resource) -> model::Res
             threshold["warning_since"] = serde_json::Value::Null;
             threshold["critical_since"] = serde_json::Value::Null;
         }
-        *health = serde_json::from_value(value).expect("it was health before");
+        *health = serde_json::from_value(value).expect("the value was serialised from a `Health`");
     }
     resource
 }
@@ -189,10 +187,10 @@ impl Plan {
             if name == "seed" {
                 plan.seed = action.parse().map_err(|_| format!("{part}: expected a number"))?;
             } else if NAMES.contains(&name) {
-                let point = Point::parse(action).ok_or_else(|| format!("{part}: unreadable"))?;
+                let point = Point::parse(action).ok_or_else(|| format!("{part}: invalid action, expected [P%][N+][M*]KIND[(VALUE)]"))?;
                 plan.points.insert(name.to_owned(), point);
             } else {
-                return Err(format!("{name}: no such point; there are {}", NAMES.join(", ")));
+                return Err(format!("{name}: unknown fail point; valid names are {}", NAMES.join(", ")));
             }
         }
         Ok(plan)
@@ -227,7 +225,7 @@ impl Point {
         })
     }
 
-    /// The same passes strike for the same seed.
+    /// Decides whether this pass triggers. The result is deterministic for a given seed.
     fn is_hit(&self, seed: u64) -> bool {
         let pass = self.passed.fetch_add(1, Relaxed);
         let drawn = xxh3_64_with_seed(&pass.to_le_bytes(), seed) % 1_000_000;

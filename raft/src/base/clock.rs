@@ -1,4 +1,4 @@
-//! The clocks of a node, as a parameter, so that tests and simulation bring their own.
+//! A node's clocks, behind a trait so that tests and the simulation can supply their own.
 
 use std::time::{SystemTime, UNIX_EPOCH};
 
@@ -6,15 +6,15 @@ use model::WallTime;
 use rustix::time::{ClockId, clock_gettime};
 use xxhash_rust::xxh3::xxh3_64;
 
-/// Two clocks: one for people, one that counts since the machine was started.
+/// A wall clock for display and a monotonic boot clock for timing.
 pub trait Clock: Send + Sync + 'static {
-    /// The wall clock. It may jump; it decides nothing.
+    /// The wall clock. It may jump and must not be used for timing.
     fn wall(&self) -> WallTime;
 
-    /// Which boot of which machine [`Clock::boot_millis`] belongs to.
+    /// Identifies the machine boot that [`Clock::boot_millis`] refers to.
     fn boot(&self) -> u64;
 
-    /// Milliseconds since that boot, suspend included; never goes back.
+    /// Milliseconds since that boot, including suspend. Monotonic.
     fn boot_millis(&self) -> u64;
 }
 
@@ -25,8 +25,8 @@ pub struct SystemClock {
 }
 
 impl SystemClock {
-    /// Reads which boot this is. Where the system does not tell, every process is its own boot,
-    /// and time across a restart is taken from the wall clock.
+    /// Reads the boot id. If the system has none, each process counts as a separate boot, and time across a restart is
+    /// taken from the wall clock.
     #[must_use]
     pub fn new() -> Self {
         let boot = std::fs::read("/proc/sys/kernel/random/boot_id")

@@ -1,4 +1,4 @@
-//! What can go wrong, by what the caller does next.
+//! Error types, with variants grouped by what the caller should do next.
 
 use std::{io, path::PathBuf};
 
@@ -7,65 +7,65 @@ use serde::{Deserialize, Serialize};
 
 use crate::base::name::GroupName;
 
-/// Why a proposal has no answer.
+/// Failure of a proposal.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
 pub enum ProposeError {
-    /// Ask the leader.
-    #[error("shard {shard} is led by {}", .leader.map_or_else(|| "nobody".to_owned(), |n| format!("node {n}")))]
+    /// This node is not the leader: send the proposal to the leader.
+    #[error("shard {shard} is led by {}", .leader.map_or_else(|| "no known node".to_owned(), |n| format!("node {n}")))]
     NotLeader {
-        /// Which shard.
+        /// The shard.
         shard: ShardId,
-        /// Who leads it, where known.
+        /// Its leader, if known.
         leader: Option<NodeId>,
     },
-    /// May have been executed: read again, or repeat with the same request id.
-    #[error("outcome unknown on shard {0}; it is safe to repeat with the same idempotency key")]
+    /// The command may have been applied: read the state, or retry with the same request id.
+    #[error("outcome unknown on shard {0}; it is safe to retry with the same idempotency key")]
     Unknown(ShardId),
-    /// Nothing was done: come back later.
+    /// Not applied: retry later.
     #[error("shard {0} is overloaded")]
     Overloaded(ShardId),
-    /// Nothing was done: there is no room on the disk. Come back when there is.
+    /// Not applied: the disk is full. Retry once space has been freed.
     #[error(
-        "the disk is full: the file system of {} has {} left and {} are kept free; \
-         free space there, or move the data directory to a larger one",
+        "the disk is full: the file system of {} has {} left and {} are reserved; free space there, or move the \
+         data directory to a larger one",
         .path.display(), mib(*.free), mib(*.reserve)
     )]
     DiskFull {
         /// The data directory.
         path: PathBuf,
-        /// What may still be written, in bytes.
+        /// Free space in bytes.
         free: u64,
-        /// What is kept free, in bytes.
+        /// Reserved space in bytes.
         reserve: u64,
     },
     /// The node is stopping.
     #[error("shard {0} is stopping")]
     Stopping(ShardId),
-    /// Nothing was done: come back when all nodes run this version.
+    /// Not applied: retry once all nodes run this version.
     #[error(
-        "a node of the cluster runs an older version, which cannot read this; start this version on all nodes first"
+        "a node of the cluster runs an older version, which does not support this request; upgrade all nodes first"
     )]
     OlderNodes(ShardId),
 }
 
 impl ProposeError {
-    /// Whether a retry can succeed without an operator's help.
+    /// Returns true if a retry can succeed without an operator's help.
     #[must_use]
     pub fn is_transient(&self) -> bool {
         matches!(self, Self::NotLeader { .. } | Self::Unknown(_) | Self::Overloaded(_))
     }
 }
 
-/// Why a read has no answer.
+/// Failure of a read.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum ReadError {
-    /// These shards did not answer.
+    /// These shards did not respond. The CLI matches on the text of this message.
     #[error("shards {} do not answer", list(.0))]
     Unavailable(Vec<ShardId>),
-    /// The position is older than what is kept: list again (SEMANTICS 13).
-    #[error("the cursor is older than the changes that are kept; list again and watch from there")]
+    /// The position is older than the retained changes: list again (SEMANTICS 13).
+    #[error("the cursor is older than the retained changes; list again and watch from there")]
     Gone,
-    /// The cursor belongs to another cluster, or another life of this one.
+    /// The cursor belongs to another cluster, or to another incarnation of this one.
     #[error("the cursor belongs to another cluster")]
     ForeignCursor,
     /// A stored record is damaged; it is not served.
@@ -81,37 +81,37 @@ fn mib(bytes: u64) -> String {
     format!("{} MiB", bytes >> 20)
 }
 
-/// Why a data directory cannot be opened. Each message names the remedy.
+/// Failure to open a data directory. Each message names the remedy.
 #[derive(Debug, thiserror::Error)]
 pub enum OpenError {
-    /// Another process holds it.
+    /// Another process holds the directory's lock.
     #[error("{0} is in use by another process; stop it, or choose another data_dir")]
     InUse(PathBuf),
-    /// It cannot be read or written.
+    /// The directory cannot be read or written.
     #[error(
         "cannot use {path}: {source}; check that the directory exists, is writable and has space"
     )]
     Io {
-        /// Which file or directory.
+        /// The file or directory.
         path: PathBuf,
-        /// What the system said.
+        /// The underlying error.
         source: io::Error,
     },
-    /// There is not enough room to open what is there.
+    /// There is not enough disk space to open the store.
     #[error(
-        "the file system of {} has {} left, opening what is there takes {}; \
-         free space there, or move the data directory to a larger one",
+        "the file system of {} has {} left, but opening the store needs {}; free space there, or move the data \
+         directory to a larger one",
         .path.display(), mib(*.free), mib(*.needed)
     )]
     DiskFull {
         /// The data directory.
         path: PathBuf,
-        /// What may still be written, in bytes.
+        /// Free space in bytes.
         free: u64,
-        /// What is needed, in bytes.
+        /// Required space in bytes.
         needed: u64,
     },
-    /// It was written by a version that this one does not know.
+    /// The directory was written by a newer version.
     #[error(
         "{path} has format {found}, this version reads up to {known}; run the version that wrote it, or a newer one"
     )]
@@ -120,75 +120,83 @@ pub enum OpenError {
         path: PathBuf,
         /// Its format.
         found: u32,
-        /// What this version knows.
+        /// The newest format that this version supports.
         known: u32,
     },
-    /// It belongs to another cluster.
+    /// The directory belongs to another cluster.
     #[error(
-        "{path} belongs to cluster {found:?}, the configuration says {expected:?}; choose another data_dir or correct cluster.name"
+        "{path} belongs to cluster {found:?}, but cluster.name is {expected:?}; choose another data_dir or \
+         correct cluster.name"
     )]
     ForeignCluster {
         /// The data directory.
         path: PathBuf,
-        /// Whose it is.
+        /// The stored cluster name.
         found: String,
-        /// Whose it should be.
+        /// The configured cluster name.
         expected: String,
     },
-    /// It belongs to another node.
+    /// The directory belongs to another node.
     #[error("{path} belongs to {found}, this is {expected}; choose another data_dir")]
     ForeignNode {
         /// The data directory.
         path: PathBuf,
-        /// Whose it is.
+        /// The stored node and cluster.
         found: String,
-        /// Whose it should be.
+        /// The expected node and cluster.
         expected: String,
     },
-    /// The number of shards is fixed when a cluster is founded.
+    /// The configured number of shards differs from the number fixed at bootstrap.
     #[error(
-        "{path} was founded with {found} shards, the configuration says {expected}; set cluster.shards to {found}"
+        "{path} was created with {found} shards, but cluster.shards is {expected}; set cluster.shards to {found}"
     )]
     ShardCount {
         /// The data directory.
         path: PathBuf,
-        /// How many it has.
+        /// The stored number of shards.
         found: u32,
-        /// How many the configuration says.
+        /// The configured number of shards.
         expected: u32,
     },
-    /// A group's log ends before what was synced (SEMANTICS 26).
+    /// A group's log ends before the last synced entry (SEMANTICS 26).
     #[error(
-        "{} has lost acknowledged entries: its log ends at {found}, {synced} was synced; restore the disk. In a cluster of several nodes, replace this one (bellwether cluster replace NODE, asked of another node) and start it with an empty data_dir, so that it joins as a new one; one that is alone can start once with --accept-data-loss to go on without them",
+        "{} has lost acknowledged entries: its log ends at {found}, but {synced} was synced; restore the disk. \
+         In a multi-node cluster, replace this node (run bellwether cluster replace NODE against another node) \
+         and start it with an empty data_dir, so that it joins as a new node. A single node can start once with \
+         --accept-data-loss to continue without the entries",
         GroupName::from(.group)
     )]
     LogWentBackwards {
-        /// Which group.
+        /// The group.
         group: u64,
-        /// Where its log ends.
+        /// The last index of its log.
         found: u64,
-        /// What was synced.
+        /// The last synced index.
         synced: u64,
     },
-    /// A loss was accepted for a node that others vote with.
+    /// `--accept-data-loss` was given on a node that is not the only voter.
     #[error(
-        "--accept-data-loss is for a node that is alone, and node {other} votes with this one, node {node}: replace this node (bellwether cluster replace NODE, asked of another node), and start it with an empty data_dir, so that it joins as a new node"
+        "--accept-data-loss is only for a single-node cluster, but node {other} is a voter besides this node \
+         ({node}); replace this node (run bellwether cluster replace NODE against another node) and start it \
+         with an empty data_dir, so that it joins as a new node"
     )]
     NotAlone {
-        /// Which node this is.
+        /// This node.
         node: NodeId,
-        /// Another that votes.
+        /// Another voter.
         other: NodeId,
     },
-    /// The directory belongs to a node of a cluster, and its store is gone.
+    /// The directory belongs to a cluster member, but its store is missing.
     #[error(
-        "{0} is gone, and with it what this node has promised to the others: replace it (bellwether cluster replace NODE, asked of another node), and start it with an empty data_dir, so that it joins as a new node"
+        "{0} is missing, and with it this node's votes and acknowledged entries; replace this node (run \
+         bellwether cluster replace NODE against another node) and start it with an empty data_dir, so that it \
+         joins as a new node"
     )]
     StoreLost(PathBuf),
-    /// There is a store, and nothing says whose.
+    /// The store exists, but the identity file `CLUSTER` does not.
     #[error(
-        "{0} is there without the file CLUSTER beside it: a restore was interrupted, or the file is lost; empty the \
-         data_dir, and restore the backup again (bellwether backup restore)"
+        "{0} exists, but the file CLUSTER next to it is missing: a restore was interrupted, or the file was \
+         lost; empty the data_dir and restore the backup again (bellwether backup restore)"
     )]
     Nobodys(PathBuf),
     /// A record is damaged.
@@ -199,9 +207,9 @@ pub enum OpenError {
     /// Consensus did not start.
     #[error("{} did not start: {detail}", GroupName::from(.group))]
     Consensus {
-        /// Which group.
+        /// The group.
         group: u64,
-        /// What openraft said.
+        /// The error from openraft.
         detail: String,
     },
 }

@@ -1,7 +1,7 @@
-//! The macro that marks fail points: nothing at all without the feature `chaos`.
+//! Macros that mark fail points. They compile to nothing without the feature `chaos`.
 
-/// Passes a fail point. Some value where the point is to have its own effect; without the
-/// feature `chaos` always `None`, and the name is not in the binary.
+/// Evaluates a fail point and returns the value of a `return` action. Without the feature `chaos` it is always `None`,
+/// and the name is not in the binary.
 #[cfg(feature = "chaos")]
 #[macro_export]
 macro_rules! failpoint {
@@ -10,8 +10,8 @@ macro_rules! failpoint {
     };
 }
 
-/// Passes a fail point. Some value where the point is to have its own effect; without the
-/// feature `chaos` always `None`, and the name is not in the binary.
+/// Evaluates a fail point and returns the value of a `return` action. Without the feature `chaos` it is always `None`,
+/// and the name is not in the binary.
 #[cfg(not(feature = "chaos"))]
 #[macro_export]
 macro_rules! failpoint {
@@ -20,7 +20,7 @@ macro_rules! failpoint {
     };
 }
 
-/// Whether a seeded bug is in force here; without the feature `chaos` never.
+/// True if a seeded bug is enabled. Always false without the feature `chaos`.
 #[cfg(not(test))]
 #[macro_export]
 macro_rules! bug {
@@ -29,7 +29,7 @@ macro_rules! bug {
     };
 }
 
-/// Whether a seeded bug is in force here: in this crate's tests also where a history has seeded it.
+/// True if a seeded bug is enabled, by a fail point or by the simulation.
 #[cfg(test)]
 #[macro_export]
 macro_rules! bug {

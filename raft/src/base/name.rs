@@ -1,8 +1,8 @@
-//! What people call a group.
+//! Display names of Raft groups.
 
 use std::fmt;
 
-/// A group by its number among all: 0 is `meta`, the others are the shards, which count from 0 themselves.
+/// Displays a group number: 0 is `meta`, and n + 1 is shard n.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct GroupName(pub u64);
 

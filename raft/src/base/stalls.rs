@@ -1,7 +1,7 @@
-//! How long this process did not get to run: short of processor time, or of memory.
+//! Measures how long this process could not run, for example because it was short of CPU or memory.
 //!
-//! Invariant: a stall counts from its first moment on, also before the watcher itself has run
-//! again, because a time-out that fires at its end is judged right then.
+//! Invariant: a stall counts from its start, even before the monitoring task runs again, because a timeout that fires
+//! at the end of the stall is evaluated immediately.
 
 use std::{
     sync::{
@@ -14,10 +14,10 @@ use std::{
 use tokio::time::{Instant, sleep_until};
 
 const TICK: Duration = Duration::from_millis(20);
-/// Timers are never quite on time.
+/// Normal timer lateness, which does not count as a stall.
 const USUAL: Duration = Duration::from_millis(10);
 
-/// The sum of all stalls. Clones share it.
+/// Total stall time. Clones share it.
 #[derive(Debug, Clone)]
 pub struct Stalls {
     counted: Arc<Counted>,
@@ -26,14 +26,14 @@ pub struct Stalls {
 #[derive(Debug)]
 struct Counted {
     began: Instant,
-    /// Ended stalls, in microseconds.
+    /// Total of the finished stalls, in microseconds.
     sum: AtomicU64,
-    /// When the watcher is to run next, in microseconds since the beginning.
+    /// Next scheduled run of the monitoring task, in microseconds since `began`.
     due: AtomicU64,
 }
 
 impl Stalls {
-    /// Begins to watch, until the last clone is gone.
+    /// Starts the monitoring task, which runs until the last clone is dropped.
     #[must_use]
     pub fn watch() -> Self {
         let counted =
@@ -43,7 +43,7 @@ impl Stalls {
         Self { counted }
     }
 
-    /// All stalls so far, one that goes on included.
+    /// Returns the total stall time, including a stall in progress.
     #[must_use]
     pub fn sum(&self) -> Duration {
         Duration::from_micros(self.counted.sum.load(SeqCst)) + self.counted.overdue()
@@ -64,7 +64,7 @@ async fn watch(counted: Weak<Counted>, mut due: Instant) {
         let Some(counted) = counted.upgrade() else { return };
         let late = counted.overdue();
         due = Instant::now() + TICK;
-        // In this order a reader in between counts a stall twice rather than not at all.
+        // With this order, a concurrent reader counts a stall twice instead of missing it.
         counted.sum.fetch_add(micros(late), SeqCst);
         counted.due.store(micros(due - counted.began), SeqCst);
     }
@@ -83,7 +83,7 @@ mod tests {
         let stalls = Stalls::watch();
         tokio::time::sleep(Duration::from_millis(50)).await;
         let before = stalls.sum();
-        // The only thread of this runtime does nothing else meanwhile.
+        // Blocks the runtime's only thread.
         std::thread::sleep(Duration::from_millis(300));
         let during = stalls.sum() - before;
         assert!(during >= Duration::from_millis(250), "{during:?}");

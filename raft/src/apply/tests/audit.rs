@@ -1,4 +1,4 @@
-//! Who has changed something is remembered with the change, in a chain; and nobody reaches further than they may.
+//! Tests of the audit log's hash chain, of scopes and of tokens.
 
 use model::{Owner, WallTime, access::Role, selector::Selector};
 use sha2::{Digest, Sha256};
@@ -85,8 +85,8 @@ fn nobody_changes_what_lies_beyond_their_reach_nor_moves_it_there() {
     let mut log = Harness::founded();
     log.apply(by("", declare("a", "web")));
     let beyond = Reply::Refused(Refusal::OutOfReach("team=shop".to_owned()));
-    assert_eq!(log.apply(by("team=shop", declare("a", "shop"))), beyond, "it is another team's");
-    assert_eq!(log.apply(by("team=shop", declare("b", "web"))), beyond, "it would be");
+    assert_eq!(log.apply(by("team=shop", declare("a", "shop"))), beyond, "the resource belongs to another team");
+    assert_eq!(log.apply(by("team=shop", declare("b", "web"))), beyond, "the resource would belong to another team");
     assert_eq!(log.apply(by("team=shop", remove("a"))), Reply::Refused(Refusal::NotFound));
     assert!(matches!(log.apply(by("team=shop", declare("b", "shop"))), Reply::Declared { .. }));
     assert!(matches!(log.apply(by("team=shop", remove("b"))), Reply::Removed { .. }));
@@ -100,7 +100,7 @@ fn a_token_is_known_until_it_is_revoked_or_over() {
     let over = Token { expires_at: Some(WallTime(0)), ..token("old", [1; 32]) };
     assert_eq!(meta.apply(add(over)), Reply::Done);
     assert_eq!(meta.apply(add(token("a", [2; 32]))), Reply::Done);
-    assert_eq!(meta.apply(add(token("a", [2; 32]))), Reply::Done, "the same once more");
+    assert_eq!(meta.apply(add(token("a", [2; 32]))), Reply::Done, "a retry succeeds");
     assert_eq!(meta.apply(add(token("a", [3; 32]))), Reply::Refused(Refusal::KeyReused));
     meta.reload();
     assert_eq!(meta.state.tokens.keys().collect::<Vec<_>>(), ["a"]);
@@ -110,5 +110,5 @@ fn a_token_is_known_until_it_is_revoked_or_over() {
     meta.reload();
     assert!(meta.state.tokens.is_empty());
     let elsewhere = Harness::founded().apply(add(token("a", [2; 32])));
-    assert_eq!(elsewhere, Reply::Refused(Refusal::WrongGroup), "shards know nobody");
+    assert_eq!(elsewhere, Reply::Refused(Refusal::WrongGroup), "shards store no tokens");
 }

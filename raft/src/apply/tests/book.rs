@@ -1,4 +1,4 @@
-//! What alerting and uptime keep.
+//! Tests of the key-value store and the uptime records.
 
 use model::{HealthStatus, NodeId, Term, WallTime, uptime::Mark};
 
@@ -42,10 +42,10 @@ fn uptime_begins_with_the_upgrade_and_forgets_all_that_is_old_but_the_health_in_
     log.push("a", 3);
     assert_eq!(marks(&log), []);
     log.apply(Command::RaiseRules(SIXTH));
-    // It falls silent.
+    // The resource becomes stale.
     pass(&mut log, DAY);
     assert_eq!(marks(&log), [HealthStatus::Healthy, HealthStatus::Unknown]);
-    // An entry looks for what is old by the time of the one before it.
+    // Retention uses the time of the previous entry.
     for day in [99, 102, 103] {
         pass(&mut log, day * DAY);
         assert_eq!(marks(&log).len(), if day < 103 { 2 } else { 1 });

@@ -1,4 +1,4 @@
-//! SEMANTICS 13: what a watcher is told, page by page, while the shard goes on.
+//! SEMANTICS 13: a watcher reads changes page by page while the shard is being written.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -25,7 +25,7 @@ struct Watcher {
 }
 
 impl Watcher {
-    /// Reads one page; whether there are more.
+    /// Reads one page. Returns true if there are more.
     fn read(&mut self, log: &Harness, limit: usize) -> Result<bool, TestCaseError> {
         let page = read(log, self.at, limit).unwrap();
         prop_assert!(page.changes.len() <= limit && page.upto >= self.at);
@@ -50,14 +50,14 @@ impl Watcher {
         Ok(())
     }
 
-    /// What is never coalesced.
+    /// Returns the changes that are never coalesced.
     fn recorded(&self) -> Vec<(Position, ChangeKind)> {
         let recorded = self.told.iter().filter(|change| change.kind != ChangeKind::Updated);
         recorded.map(|change| (change.position, change.kind)).collect()
     }
 }
 
-/// Rows as anybody is told of them: by which rules they are judged is of no interest.
+/// Normalises rows for comparison: the rules version is not visible to watchers.
 fn shown(rows: &BTreeMap<ResourceId, Arc<Resource>>) -> Vec<Resource> {
     let shown = rows.values().map(|row| {
         let mut row = Resource::clone(row);

@@ -1,4 +1,4 @@
-//! Configurations: that of a file, and one that somebody applies to the cluster.
+//! Tests of configurations from a file and from `config apply`.
 
 use model::{Owner, ResourceId, ResourceSpec};
 
@@ -9,7 +9,7 @@ use super::{
 use crate::command::{Applied, Command, ConfigDocument, Refusal, Reply};
 
 impl Any {
-    /// The same as for a file, in other commands.
+    /// Generates the `config apply` equivalent of a file configuration command.
     pub(super) fn applied(&mut self, log: &Harness) -> Command {
         let kind = self.pick(&[10, 11, 12]);
         let step = match self.command(kind, log) {
@@ -20,7 +20,7 @@ impl Any {
                 Applied::Stage { version, part, specs }
             }
             Command::AdoptConfig { version, parts } => Applied::Adopt { version, parts },
-            other => panic!("these three are of a configuration, not {other:?}"),
+            other => panic!("expected a configuration command, got {other:?}"),
         };
         Command::Applied(Box::new(step))
     }
@@ -41,7 +41,7 @@ fn semantics_28_what_is_applied_takes_the_place_of_a_file_and_may_name_less() {
     log.apply(Command::StageConfig { version: 1, part: 0, specs: specs() });
     log.apply(Command::AdoptConfig { version: 1, parts: 1 });
     assert_eq!(owner(&log, "a"), Owner::Config);
-    // Parts of a file are none of what is applied under the same version.
+    // Parts staged for a file do not count for an applied configuration with the same version.
     log.apply(Command::StageConfig { version: 2, part: 0, specs: vec![harness::spec("file")] });
     let refused = apply(&mut log, Applied::Adopt { version: 2, parts: 1 });
     assert_eq!(refused, Reply::Refused(Refusal::NotStaged(2)));
@@ -80,8 +80,8 @@ fn a_version_that_meta_never_gave_refuses_none_that_follow() {
     let adopt = |version| Command::AdoptConfig { version, parts: 0 };
     let mut log = Harness::founded();
     assert!(matches!(log.apply(adopt(u64::MAX)), Reply::Refused(_)));
-    assert_eq!(log.apply(adopt(1)), Reply::Version(1), "by the first rules, too");
-    // Those took any other.
+    assert_eq!(log.apply(adopt(1)), Reply::Version(1), "also under rules version 1");
+    // Rules version 1 accepts every other number.
     assert_eq!(log.apply(adopt(u64::MAX - 1)), Reply::Version(u64::MAX - 1));
     let window = |version| {
         let window = None;

@@ -1,4 +1,4 @@
-//! Whatever is in the log is applied: an entry that cannot be would end every replica, with each start again.
+//! Any entry must apply without a panic: one that does not would crash every replica, on every restart.
 
 use model::{
     CheckSpec, Incarnation, Metrics, Miss, NodeId, Offset, Outcome, Owner, ResourceId,
@@ -24,7 +24,7 @@ use crate::{
     fixture,
 };
 
-/// How many kinds of commands there are. A new one has to be made in [`Any::command`], too.
+/// Number of command kinds. Add new ones to [`Any::command`] too.
 const KINDS: u8 = 34;
 
 fn kind(command: &Command) -> u8 {
@@ -66,7 +66,7 @@ fn kind(command: &Command) -> u8 {
     }
 }
 
-/// Makes anything that has the right shape.
+/// Generator of arbitrary well-typed values.
 pub(super) struct Any(StdRng);
 
 impl Any {
@@ -82,7 +82,7 @@ impl Any {
         (self.below(3) > 0).then(|| make(self))
     }
 
-    /// Mostly one that is in use, else one at an edge.
+    /// Returns a small number or a boundary value.
     fn number(&mut self) -> u64 {
         const EDGES: [u64; 9] = [
             0,
@@ -202,7 +202,7 @@ impl Any {
         }
     }
 
-    /// Of a resource as it is, or of none that ever was.
+    /// Generates a report for an existing resource or for one that never existed.
     fn report(&mut self, log: &Harness) -> Report {
         let resource = self.id();
         let present = log.state.resources.get(&resource);
@@ -428,7 +428,7 @@ impl Any {
         let stamp = Stamp {
             node: NodeId(self.number()),
             first_of_term: self.below(5) == 0,
-            // Once time is at its end, nothing else can happen.
+            // Rarely extreme, because nothing else happens once time has saturated.
             elapsed: if self.below(30) == 0 { self.number() } else { self.below(20_000) as u64 },
             boot: self.number(),
             boot_millis: self.number(),
@@ -438,7 +438,7 @@ impl Any {
     }
 }
 
-/// Two replicas apply a log; one is restarted now and then.
+/// Applies a log on two replicas, one of which restarts occasionally.
 fn history(seed: u64) {
     let mut any = Any(StdRng::seed_from_u64(seed));
     let new = if seed.is_multiple_of(4) { Harness::meta } else { Harness::founded };
@@ -459,7 +459,7 @@ fn no_command_in_the_log_ends_a_replica_whatever_it_says() {
     let first = fixture::seed();
     for seed in (0..400).map(|n| first.wrapping_add(n)) {
         let held = std::panic::catch_unwind(|| history(seed));
-        assert!(held.is_ok(), "repeat it with BELLWETHER_SEED={seed}");
+        assert!(held.is_ok(), "reproduce with BELLWETHER_SEED={seed}");
     }
 }
 

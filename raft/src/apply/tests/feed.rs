@@ -1,4 +1,4 @@
-//! What sources find, and what resources depend on.
+//! Tests of discovered resources and of dependencies.
 
 use model::{
     HealthStatus, Millis, ResourceId, ResourceSpec, ResourceType, Revision,
@@ -24,7 +24,7 @@ struct Source {
 impl Source {
     fn start(log: &mut Harness) -> Self {
         let Reply::Version(epoch) = log.apply(Command::StartSource(source())) else {
-            panic!("a start has an epoch")
+            panic!("`StartSource` returns an epoch")
         };
         let mut this = Self { epoch, number: 0 };
         this.send(log, Vec::new(), None);
@@ -82,7 +82,7 @@ fn semantics_20_what_is_well_is_found_in_one_event_and_then_costs_nothing() {
         log.at(at);
         source.send(&mut log, Vec::new(), None);
     }
-    assert_eq!(log.resource("pod:a").revision(), revision, "its row was not written again");
+    assert_eq!(log.resource("pod:a").revision(), revision, "the row was not rewritten");
     assert_eq!(log.status("pod:a"), HealthStatus::Healthy);
     log.reload();
 }
@@ -118,7 +118,7 @@ fn semantics_20_a_former_start_is_refused_and_a_repeat_does_nothing() {
     new.number += 1;
     new.send(&mut log, vec![Finding::Gone("pod:a".parse().unwrap())], None);
     log.apply(batch);
-    assert!(!log.state.resources.contains_key("pod:a"), "the repeat came late");
+    assert!(!log.state.resources.contains_key("pod:a"), "the late duplicate is ignored");
 }
 
 #[test]
@@ -152,7 +152,7 @@ fn semantics_20_a_blind_feed_makes_its_resources_unknown_once_and_sight_brings_t
     let statuses: Vec<_> = told(&log, "pod:a").into_iter().map(|(_, status)| status).collect();
     use HealthStatus::{Healthy, Unknown};
     assert_eq!(statuses, [Healthy, Unknown, Healthy]);
-    // Nobody speaks for the source any more.
+    // The source stops sending batches.
     log.at(89_000).apply(Command::Tick);
     assert_eq!(log.status("pod:a"), Healthy);
     log.at(91_000).apply(Command::Tick);
@@ -189,7 +189,7 @@ fn semantics_5_a_resource_follows_from_its_parent_in_whatever_order_they_fail() 
     let cause = Some((parent.clone(), Revision(7)));
     assert_eq!(log.resource("pod:early").state.suppressed_by, cause);
     assert_eq!(log.resource("pod:late").state.suppressed_by, cause);
-    assert_eq!(log.events().last().unwrap().suppressed_by, cause, "the transition says so, too");
+    assert_eq!(log.events().last().unwrap().suppressed_by, cause, "the transition names the parent too");
     log.reload();
     log.apply(sight(None));
     assert_eq!(log.resource("pod:early").state.suppressed_by, None);

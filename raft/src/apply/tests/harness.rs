@@ -1,4 +1,4 @@
-//! A log of one shard in memory, and scripts that are random but readable when they fail.
+//! An in-memory log of one shard, and random scripts that are readable when they fail.
 
 use std::{ops::ControlFlow, sync::Arc};
 
@@ -62,7 +62,7 @@ impl Harness {
         log
     }
 
-    /// Sets the time since the term's first command for what follows.
+    /// Sets the elapsed time since the term's first command for subsequent entries.
     pub(super) fn at(&mut self, elapsed: u64) -> &mut Self {
         self.elapsed = elapsed;
         self
@@ -74,7 +74,7 @@ impl Harness {
         self.propose(true, gap, Command::TermStarted);
     }
 
-    /// The leader of the term had no majority for a while, and goes on.
+    /// Reopens the current term, as a leader does after a temporary quorum loss.
     pub(super) fn resume_term(&mut self, gap: u64) {
         self.elapsed = 0;
         self.propose(true, gap, Command::TermStarted);
@@ -91,7 +91,7 @@ impl Harness {
         self.entry(&Proposal { stamp, envelopes: [command.into()].into() }).remove(0)
     }
 
-    /// Applies an entry as it is.
+    /// Applies an entry unchanged.
     pub(super) fn entry(&mut self, proposal: &Proposal) -> Vec<Reply> {
         self.index += 1;
         let mut batch = Batch::default();
@@ -103,11 +103,11 @@ impl Harness {
         replies
     }
 
-    /// Forgets memory and loads it from the store.
+    /// Discards the in-memory state and loads it from the store.
     pub(super) fn reload(&mut self) {
         let loaded = load(&self.disk, self.keys).unwrap();
-        assert_eq!(loaded.latest, self.state.latest, "what follows from the rows is rebuilt");
-        assert_eq!(loaded.timers, self.state.timers, "what is due, too");
+        assert_eq!(loaded.latest, self.state.latest, "the index of latest changes is rebuilt");
+        assert_eq!(loaded.timers, self.state.timers, "the timers are rebuilt");
         self.state = loaded;
         self.state.applied = self.index;
     }
@@ -230,7 +230,7 @@ impl Harness {
         found
     }
 
-    /// Everything that is stored.
+    /// Returns all stored keys and values.
     pub(super) fn bytes(&self) -> Vec<(Vec<u8>, Vec<u8>)> {
         let (from, to) = self.keys.everything();
         let mut found = Vec::new();
@@ -326,9 +326,9 @@ pub(super) enum Step {
     Pass(u64),
     NewTerm(u64),
     On(char, Action),
-    /// All nodes know today's rules now.
+    /// Raises the rules to the current version.
     Raise,
-    /// The window of that name covers two resources from so many ms on, for so long.
+    /// A maintenance window over two resources: name, start delay and duration in milliseconds.
     Window(char, u64, u64),
 }
 
@@ -341,7 +341,7 @@ impl Script {
         &self.0
     }
 
-    /// The same with neighbouring steps of different resources exchanged.
+    /// Returns the script with adjacent steps of different resources swapped.
     pub(super) fn swapped(&self) -> Self {
         let mut steps = self.0.clone();
         let mut at = 0;

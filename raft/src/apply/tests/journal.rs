@@ -1,4 +1,4 @@
-//! What the history is told of resources.
+//! Tests of the journal entries for the TSDB.
 
 use model::{HealthStatus, NodeId, WallTime};
 
@@ -33,10 +33,10 @@ fn a_quiet_resource_is_noted_again_without_its_metrics_once_it_is_unknown() {
         log.entry(&Proposal { stamp, envelopes: [Command::Tick.into()].into() });
         readings(&log).split_off(before)
     };
-    assert!(pass(60_000)[0].before.is_some(), "its silence ends the series of its former status");
+    assert!(pass(60_000)[0].before.is_some(), "becoming stale ends the series of the previous status");
     assert_eq!(pass(80_000), []);
     let [Reading { before: None, now: Some(again), measured: None }] = &pass(100_000)[..] else {
-        panic!("it is not noted again")
+        panic!("the resource was not journaled again")
     };
     assert_eq!(again.status, HealthStatus::Unknown);
 }

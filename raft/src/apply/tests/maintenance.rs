@@ -1,4 +1,4 @@
-//! Windows are kept for as long as somebody may need them, and no name is used up.
+//! Tests of the retention, ordering and scope of maintenance windows.
 
 use model::{WallTime, maintenance::Maintenance};
 
@@ -62,7 +62,7 @@ fn semantics_18_a_replica_that_was_restarted_decides_in_the_order_of_others() {
         if restarted {
             log.reload();
         }
-        // Both moments lie in one entry, as where nobody led for a while.
+        // Both deadlines fire in one entry, as after a leaderless gap.
         log.at(20_000).apply(Command::Tick);
         let events = log.events();
         let began = |event: &&model::event::Event| event.status == HealthStatus::Maintenance;

@@ -1,4 +1,4 @@
-//! Who the nodes are: ids are given once, names are held by one, and who has left stays away.
+//! Membership tests: ids are never reused, names are unique, and removed nodes stay banned.
 
 use model::NodeId;
 
@@ -22,7 +22,7 @@ fn let_in(meta: &mut Harness, key: &str, name: &str, certificate: u8) -> Reply {
     meta.apply(Command::LetIn { key: key.to_owned(), facts: facts(name), shown })
 }
 
-/// `meta` of a cluster that n1 has founded and n2 has joined.
+/// Returns `meta` of a cluster that n1 has bootstrapped and n2 has joined.
 fn two() -> Harness {
     let mut meta = Harness::meta();
     let founder = Command::DescribeNode { node: NodeId(1), facts: facts("n1") };
@@ -41,7 +41,7 @@ fn a_repeated_request_gets_the_same_id_and_no_id_is_given_twice() {
     assert_eq!(admit(&mut meta, "k4", "n4"), Reply::Node(NodeId(4)));
     let removed = Reply::Refused(Refusal::NodeRemoved(NodeId(2)));
     assert_eq!(admit(&mut meta, "k2", "n2"), removed);
-    assert_eq!(stand(&mut meta, 2, NodeStanding::Active, 1), removed, "for good");
+    assert_eq!(stand(&mut meta, 2, NodeStanding::Active, 1), removed, "removal is permanent");
 }
 
 #[test]
@@ -88,7 +88,7 @@ fn shards_know_no_nodes() {
 fn who_was_removed_joins_again_only_after_it_was_allowed_and_only_once() {
     let mut meta = two();
     assert_eq!(let_in(&mut meta, "k3", "n3", 3), Reply::Node(NodeId(3)));
-    assert_eq!(let_in(&mut meta, "k3", "n3", 3), Reply::Node(NodeId(3)), "a repeat");
+    assert_eq!(let_in(&mut meta, "k3", "n3", 3), Reply::Node(NodeId(3)), "a retry");
     assert_eq!(stand(&mut meta, 3, NodeStanding::Removed, 0), Reply::Done);
     let barred = Reply::Refused(Refusal::NodeBarred(NodeId(3), "n3".to_owned()));
     assert_eq!(let_in(&mut meta, "new", "n3", 3), barred, "with an empty directory");
@@ -109,7 +109,7 @@ fn who_was_removed_joins_again_only_after_it_was_allowed_and_only_once() {
 fn who_was_removed_by_a_former_version_is_barred_by_its_name() {
     let mut meta = two();
     assert_eq!(stand(&mut meta, 2, NodeStanding::Removed, 0), Reply::Done);
-    assert!(meta.state.nodes[&NodeId(2)].keys.is_empty(), "that version kept no keys");
+    assert!(meta.state.nodes[&NodeId(2)].keys.is_empty(), "that version stored no keys");
     let barred = Reply::Refused(Refusal::NodeBarred(NodeId(2), "n2".to_owned()));
     assert_eq!(let_in(&mut meta, "new", "n2", 2), barred);
 }

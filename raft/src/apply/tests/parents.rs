@@ -1,11 +1,11 @@
-//! Who was not paged for a resource is, if that does not recover with its parent.
+//! A suppressed resource gets its own event if it does not recover with its parent.
 
 use model::{HealthStatus, Metrics, Millis, Outcome, Owner, Revision, WallTime, health::RULES};
 
 use super::{Command, Harness};
 use crate::command::{ParentSight, Precondition, Removal, ReportBody};
 
-/// A resource fails while its parent is down, which recovers after 10 s.
+/// Sets up a resource that fails while its parent is down. The parent recovers after 10 s.
 fn left_behind() -> Harness {
     let mut log = Harness::founded();
     log.apply(Command::RaiseRules(RULES));
@@ -42,7 +42,7 @@ fn semantics_5_who_does_not_recover_with_its_parent_is_told_for_itself_once() {
     for second in [20, 40, 69] {
         check(&mut log, second, false);
     }
-    assert_eq!(log.events().len(), before, "it has time to recover");
+    assert_eq!(log.events().len(), before, "the grace period has not ended");
     log.reload();
     for second in [71, 90, 200] {
         check(&mut log, second, false);

@@ -1,4 +1,4 @@
-//! The `ttl` of a push check: when it expires, and what the reason says then.
+//! Tests of when the `ttl` of a push check expires, and of the resulting reason.
 
 use model::{
     CheckSpec, HealthStatus, Metrics, Millis, Miss, Outcome,
@@ -62,7 +62,7 @@ fn semantics_2_weekly_failovers_neither_restart_nor_shorten_a_ttl_of_90_days() {
         assert!(!is_overdue(&mut log, 6 * DAY - 1));
         assert!(is_overdue(&mut log, 6 * DAY + MINUTE));
         assert_eq!(log.status("job"), HealthStatus::Unknown);
-        let end = if has_reported { "; the last report was ok" } else { ", and none before" };
+        let end = if has_reported { "; the last report was ok" } else { "; this check has never reported" };
         assert_eq!(reason(&log), format!("no report for 90d{end}"));
     }
 }
@@ -137,7 +137,7 @@ fn a_push_check_that_replaces_a_probe_has_never_reported() {
         set_ttl(log.at(replaced_at), HOUR);
         assert!(!is_overdue(&mut log, HOUR));
         assert!(is_overdue(&mut log, HOUR + MINUTE));
-        assert_eq!(reason(&log), "no report for 1h, and none before");
+        assert_eq!(reason(&log), "no report for 1h; this check has never reported");
     }
 }
 

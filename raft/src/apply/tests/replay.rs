@@ -1,4 +1,4 @@
-//! What is stored of a transition decides it again.
+//! The stored inputs of a transition reproduce its decision.
 
 use model::{
     Metrics, Policy,

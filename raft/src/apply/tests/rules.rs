@@ -1,4 +1,4 @@
-//! What the second rules decide otherwise than the first.
+//! Tests of the differences between rules version 1 and later versions.
 
 use model::{
     CheckSpec, HealthStatus, Metrics, Millis, Miss, Outcome, ShardId, WallTime,
@@ -20,7 +20,7 @@ fn today() -> Harness {
     log
 }
 
-/// Status and reason of the events since the first.
+/// Returns the status and reason of every status event.
 fn told(log: &Harness) -> Vec<(HealthStatus, String)> {
     let events = log.events().into_iter().filter(|event| event.kind == EventKind::StatusUpdated);
     events.map(|event| (event.status, event.reason)).collect()
@@ -41,13 +41,13 @@ fn semantics_3_what_was_decided_before_the_rules_were_raised_stays_and_they_neve
     let mut log = Harness::founded();
     log.declare_push("p");
     log.at(9_000).apply(Command::Tick);
-    assert_eq!(told(&log), [], "by the first rules nobody was told");
+    assert_eq!(told(&log), [], "rules version 1 publishes no event");
     log.apply(Command::RaiseRules(RULES));
     log.apply(Command::RaiseRules(1));
     assert_eq!(log.state.head.rules_version, RULES);
     log.reload();
     log.at(20_000).apply(Command::Tick);
-    assert_eq!(told(&log).len(), 1, "what never reported is told from now on");
+    assert_eq!(told(&log).len(), 1, "a check that never reported now gets an event");
 }
 
 #[test]
@@ -61,7 +61,7 @@ fn what_never_reported_is_told_once_when_its_time_is_over() {
     }
     assert_eq!(
         told(&log),
-        [(HealthStatus::Unknown, "no report for 3s, and none before".to_owned())]
+        [(HealthStatus::Unknown, "no report for 3s; this check has never reported".to_owned())]
     );
     log.push("p", 1);
     assert_eq!(log.status("p"), HealthStatus::Healthy);
@@ -94,7 +94,7 @@ fn two_checks_a_moment_apart_are_one_failure() {
     log.at(10_000).result("a", Outcome::passed());
     log.at(20_000).result("a", Outcome::critical("refused"));
     log.new_term(0);
-    // The slot that was open runs late, and the next is due right after it.
+    // The open slot runs late, and the next one is due right after it.
     let due = log.resource("a").state.ledger.epoch().due(log.resource("a").state.ledger.next());
     let until = due.0 - log.state.head.term_began.0;
     log.at(until).result("a", Outcome::critical("refused"));
@@ -123,12 +123,12 @@ fn after_a_maintenance_a_fresh_check_judges() {
         log.at(at).result("a", Outcome::critical("being moved"));
     }
     log.at(5_500).apply(Command::Tick);
-    assert_eq!(log.status("a"), HealthStatus::Maintenance, "the last check was during the work");
+    assert_eq!(log.status("a"), HealthStatus::Maintenance, "the last check ran during maintenance");
     assert!(log.resource("a").state.health.reason().contains("the next check decides"));
     log.at(6_500).result("a", Outcome::passed());
     let statuses: Vec<_> = told(&log).into_iter().map(|(status, _)| status).collect();
     use HealthStatus::{Healthy, Maintenance as Covered};
-    assert_eq!(statuses, [Healthy, Covered, Healthy], "nobody was woken");
+    assert_eq!(statuses, [Healthy, Covered, Healthy], "no CRITICAL event is published");
 }
 
 #[test]
@@ -161,7 +161,7 @@ fn an_hourly_check_runs_soon_after_a_maintenance_and_its_actor_hears_of_it() {
     assert_eq!(
         heard.last(),
         Some(&ledger.epoch().number),
-        "who follows the changes has the new schedule"
+        "watchers get the new schedule"
     );
 }
 

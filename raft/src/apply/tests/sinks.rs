@@ -1,4 +1,4 @@
-//! Who may change a sink's cursor, and how far.
+//! Tests of which session may move a sink's cursor, and how far.
 
 use model::{
     Offset,
@@ -44,7 +44,7 @@ fn semantics_10_only_the_session_that_began_last_moves_the_cursor() {
     assert_eq!(log.sink("file", 0, tell(1, 3)), outdated(1));
     assert_eq!(log.sink("file", 0, Change::Take { after: 1 }), outdated(1));
     let back = taken(log.sink("file", 0, tell(2, 1)));
-    assert_eq!((back.offset.0, back.position.as_deref()), (1, Some("m1")), "it has lost one");
+    assert_eq!((back.offset.0, back.position.as_deref()), (1, Some("m1")), "the sink has lost an event");
     let kept = log.state.sinks["file"].clone();
     log.reload();
     assert_eq!(log.state.sinks["file"], kept);
@@ -57,7 +57,7 @@ fn semantics_9_a_new_sink_begins_where_its_first_publisher_says() {
     assert_eq!(taken(log.sink("late", 0, Change::Take { after: 1 })).offset, Offset(2));
     assert_eq!(taken(log.sink("far", 99, Change::Take { after: 0 })).offset, Offset(3));
     assert_eq!(log.sink("none", 0, tell(7, 1)), outdated(7));
-    assert!(!log.state.sinks.contains_key("none"), "who was refused leaves nothing");
+    assert!(!log.state.sinks.contains_key("none"), "a rejected change creates no cursor");
 }
 
 #[test]
@@ -67,7 +67,7 @@ fn nothing_is_acknowledged_that_was_never_decided() {
     assert_eq!(taken(log.sink("file", 0, tell(1, 99))).offset, Offset(3));
     let reset = taken(log.sink("file", 0, Change::Reset { offset: Offset(99) }));
     assert_eq!((reset.epoch, reset.session, reset.offset), (1, 2, Offset(3)));
-    assert_eq!(reset.position.as_deref(), Some("m99"), "the witness stays");
+    assert_eq!(reset.position.as_deref(), Some("m99"), "the position is retained");
 }
 
 #[test]
@@ -96,7 +96,7 @@ fn what_a_version_without_sessions_has_logged_moves_forward_only() {
     assert_eq!(moved(0, 99), 3);
     assert_eq!(moved(0, 0), 3);
     assert_eq!(moved(1, 0), 0);
-    assert_eq!(moved(0, 1), 0, "a former epoch is ignored");
+    assert_eq!(moved(0, 1), 0, "an older epoch is ignored");
 }
 
 #[test]
@@ -119,8 +119,8 @@ fn a_reset_reaches_back_to_what_is_kept_and_ends_the_session() {
     log.sink("file", 0, tell(1, 3));
     let all = taken(log.sink("file", 0, Change::Reset { offset: Offset(0) }));
     assert_eq!((all.epoch, all.offset), (1, Offset(0)));
-    assert_eq!(log.sink("file", 0, tell(1, 3)), outdated(1), "its publisher begins anew");
-    // Retention has taken the first event.
+    assert_eq!(log.sink("file", 0, tell(1, 3)), outdated(1), "the publisher must start a new session");
+    // Retention has deleted the first event.
     log.state.head.outbox_floor = Offset(2);
     let kept = taken(log.sink("file", 0, Change::Reset { offset: Offset(0) }));
     assert_eq!((kept.epoch, kept.offset), (2, Offset(1)));
@@ -132,7 +132,7 @@ fn a_sink_is_reset_after_its_highest_epoch() {
     let (sink, position) = ("s".to_owned(), String::new());
     log.apply(Command::SinkCursor(SinkAdvance { sink, epoch: u64::MAX, offset: 0, position }));
     let Reply::Sink(cursor) = log.sink("s", 0, Change::Reset { offset: Offset(0) }) else {
-        panic!("it is reset");
+        panic!("the reset succeeds");
     };
-    assert_ne!(cursor.epoch, u64::MAX, "what the sink has of before does not count");
+    assert_ne!(cursor.epoch, u64::MAX, "the reset starts a new epoch");
 }

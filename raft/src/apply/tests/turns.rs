@@ -1,4 +1,4 @@
-//! One node has the turn, whoever gives it.
+//! At most one node holds the restart lock, whichever leader grants it.
 
 use model::{NodeId, WallTime};
 
@@ -13,7 +13,7 @@ fn change(meta: &mut Harness, change: TurnChange) -> Reply {
     meta.apply(Command::Turn(change))
 }
 
-/// `meta` of a cluster of three, of which two wait.
+/// Returns `meta` of a three-node cluster in which two nodes wait for the lock.
 fn meta() -> Harness {
     let mut meta = Harness::meta();
     for n in 1..=3 {
@@ -33,7 +33,7 @@ fn meta() -> Harness {
 fn two_that_ask_at_once_do_not_both_get_the_turn() {
     let mut meta = meta();
     let refused = Reply::Refused(Refusal::NotFound);
-    assert_eq!(change(&mut meta, TurnChange::Give(run(1))), refused, "it has not asked");
+    assert_eq!(change(&mut meta, TurnChange::Give(run(1))), refused, "the node has not requested the lock");
     assert_eq!(change(&mut meta, TurnChange::Give(run(3))), Reply::Done);
     assert_eq!(change(&mut meta, TurnChange::Give(run(2))), refused);
     meta.reload();
