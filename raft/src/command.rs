@@ -1,7 +1,6 @@
-//! What may be asked of a group: one file per command says what it does.
+//! The commands that a group accepts. The `apply` module has one file per command.
 //!
-//! Commands are stored in the log. A variant's place and its fields are never reused; a new
-//! meaning is a new variant.
+//! Commands are stored in the log, so a variant's position and fields never change. A new meaning needs a new variant.
 
 mod applied;
 mod audit;
@@ -28,13 +27,13 @@ pub use reply::{DeclareOutcome, Refusal, Reply, ReportReply};
 pub use source::{FeedSight, Feeding, Finding};
 pub use turn::{NodeRun, TurnChange};
 
-/// One log entry: when it was proposed and what it asks, in order.
+/// One log entry: a timestamp and an ordered list of commands.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Proposal {
     /// The leader's clocks.
     pub stamp: Stamp,
-    /// What is asked; many callers share one entry. The log, its tail and the state machine hold
-    /// the same commands, so none of them copies.
+    /// The commands, batched from many callers. The log, its cached tail and the state machine share them without
+    /// copying.
     pub envelopes: Arc<[Envelope]>,
 }
 
@@ -47,14 +46,13 @@ impl std::fmt::Display for Proposal {
 /// The leader's clocks at a proposal (SEMANTICS 1).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Stamp {
-    /// Who proposes.
+    /// The proposing leader.
     pub node: NodeId,
-    /// Whether this is its term's first command.
+    /// True for the first command of a term.
     pub first_of_term: bool,
-    /// Milliseconds since the log's previous command for a term's first, since the term's first
-    /// for all others.
+    /// Milliseconds since the log's previous command if `first_of_term`, otherwise since the term's first command.
     pub elapsed: u64,
-    /// Which boot of which machine `boot_millis` belongs to.
+    /// Identifies the machine boot that `boot_millis` refers to.
     pub boot: u64,
     /// Milliseconds since that boot, suspend included.
     pub boot_millis: u64,
@@ -62,24 +60,24 @@ pub(crate) struct Stamp {
     pub wall: WallTime,
 }
 
-/// A command and the id under which its outcome is kept (SEMANTICS 17).
+/// A command and the request id under which its reply is stored (SEMANTICS 17).
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Envelope {
-    /// The caller's idempotency key, and behind a line break the digest of what it asks; absent for commands that
-    /// are idempotent by themselves.
+    /// The caller's idempotency key, a line break and the digest of the request. `None` for naturally idempotent
+    /// commands.
     pub request: Option<String>,
-    /// What is asked.
+    /// The command.
     pub command: Command,
 }
 
 impl Envelope {
-    /// How many bytes it takes in the log.
+    /// Returns the encoded size in bytes.
     pub(crate) fn size(&self) -> usize {
         serialized_size(self)
     }
 }
 
-/// The bytes of plain data in the form of the log and the wire.
+/// Returns the size of a value in the encoding of the log and the wire.
 pub(crate) fn serialized_size(data: &impl Serialize) -> usize {
     let counter = postcard::ser_flavors::Size::default();
     postcard::serialize_with_flavor(data, counter).expect("commands are plain data")
@@ -94,30 +92,30 @@ impl From<Command> for Envelope {
 /// Everything that can change a group's state.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub enum Command {
-    /// Founds a group: the first command of its log.
+    /// Bootstraps a group: the first command of its log.
     Found(Founding),
     /// A leader's first command: opens its term in the replicated state.
     TermStarted,
-    /// Lets time pass, so that due timers fire.
+    /// Advances time, so that due timers fire.
     Tick,
     /// Declares a resource.
     Register(Box<Registration>),
     /// Removes a resource.
     Remove(Removal),
-    /// What probes saw, raw: health is decided when this is applied.
+    /// Raw probe results. Health is evaluated when they are applied.
     Observe(Vec<Report>),
-    /// What a client reported for a push-fed resource.
+    /// A client's report for a resource with a push check.
     Push(Box<Push>),
-    /// Moves a sink's cursor forward, as versions proposed it that had no sessions.
+    /// Moves a sink's cursor forward. Only older versions without sink sessions propose this.
     SinkCursor(SinkAdvance),
-    /// `meta`: sets or deletes a maintenance window; assigns its version.
+    /// `meta`: sets or deletes a maintenance window and assigns its version.
     SetMaintenance {
         /// The window's name.
         name: String,
         /// The window; absent to delete.
         window: Option<Maintenance>,
     },
-    /// A shard: takes over a window of `meta`.
+    /// Shard: adopts a maintenance window from `meta`.
     AdoptMaintenance {
         /// The window's name.
         name: String,
@@ -128,89 +126,89 @@ pub enum Command {
     },
     /// `meta`: records a configuration document.
     SetConfig(Box<ConfigDocument>),
-    /// A shard: keeps a part of a configuration until it is adopted.
+    /// Shard: stores a part of a configuration until it is adopted.
     StageConfig {
         /// The version that the part belongs to.
         version: u64,
-        /// Which part, from 0.
+        /// The part number, starting at 0.
         part: u32,
-        /// The shard's resources of this part.
+        /// The shard's resources in this part.
         specs: Vec<ResourceSpec>,
     },
-    /// A shard: makes the staged parts of a version its configuration.
+    /// Shard: makes the staged parts of a version its configuration.
     AdoptConfig {
         /// The version.
         version: u64,
-        /// How many parts must be there.
+        /// The number of parts that must be staged.
         parts: u32,
     },
-    /// `meta`: lets a node into the cluster; assigns its id.
+    /// `meta`: joins a node and assigns its id. Only older versions propose this.
     AdmitNode {
-        /// Made by the node once.
+        /// The join key, which the node generates once.
         key: String,
-        /// What it says of itself.
+        /// The node's self-reported information.
         facts: Box<NodeFacts>,
     },
-    /// `meta`: what a node says of itself now.
+    /// `meta`: updates a node's self-reported information.
     DescribeNode {
-        /// Which node.
+        /// The node.
         node: NodeId,
-        /// What it says.
+        /// The new information.
         facts: Box<NodeFacts>,
     },
-    /// `meta`: what is to become of a node's replicas.
+    /// `meta`: marks a node as active, draining or removed.
     StandNode {
-        /// Which node.
+        /// The node.
         node: NodeId,
-        /// What.
+        /// The new state.
         standing: NodeStanding,
-        /// How many had left when it was looked whether this one may: two that leave at once
-        /// would not have seen each other.
+        /// The number of removed nodes when the safety check ran. It detects a concurrent removal, which that check
+        /// would have missed.
         left: usize,
     },
-    /// A shard: changes the cursor of a sink.
+    /// Shard: changes a sink's cursor.
     ChangeSink(SinkChange),
-    /// All nodes of the group know these rules: from here on it goes by them (SEMANTICS 3).
+    /// Switches to this rules version, which all nodes of the group support (SEMANTICS 3).
     RaiseRules(u32),
-    /// A shard: a resource was in trouble while nothing could be written.
+    /// Shard: records a problem that a resource had while the node could not write.
     Troubled {
-        /// Which.
+        /// The resource.
         resource: ResourceId,
-        /// What was wrong, and from when to when.
+        /// The problem and its time range.
         reason: String,
     },
-    /// `meta`: lets a node into the cluster unless its certificate is barred; assigns its id.
+    /// `meta`: joins a node and assigns its id, unless its certificate is banned.
     LetIn {
-        /// Made by the node once.
+        /// The join key, which the node generates once.
         key: String,
-        /// What it says of itself.
+        /// The node's self-reported information.
         facts: Box<NodeFacts>,
-        /// What its certificate says of it.
+        /// The identity in its certificate.
         shown: Shown,
     },
-    /// `meta`: another certificate of a node, which it has renewed.
+    /// `meta`: registers the key of a node's renewed certificate.
     ShowKey {
-        /// Which node.
+        /// The node.
         node: NodeId,
         /// The digest of the certificate's public key.
         key: KeyDigest,
     },
-    /// `meta`: a node that was removed may join again, as a new one.
+    /// `meta`: allows a removed node to join again under a new id.
     AllowNode {
-        /// Its former id.
+        /// Its old id.
         node: NodeId,
     },
-    /// The shard of a source: one start of it, whose epoch is the log index of this.
+    /// In a source's own shard: starts a new run of the source. The log index of this entry is the run's epoch.
     StartSource(ResourceId),
-    /// A shard: what a source has found here.
+    /// Shard: a batch of updates from a source.
     Feed(Box<Feeding>),
-    /// A shard: a source is no more, and so is all that it has found.
+    /// Shard: removes a source and all resources that it discovered.
     DropSource(ResourceId),
-    /// A shard: which parents of its resources are down, and which are no more.
+    /// Shard: reports which parents of its resources are down or have recovered.
     Parents(Vec<ParentSight>),
-    /// A change that somebody has asked for, whom the group remembers.
+    /// A change that is recorded in the audit log together with its caller.
     Audited(Box<Audited>),
-    /// A shard: takes over a window of somebody who reaches a part of the resources.
+    /// Shard: adopts a maintenance window whose creator has a limited scope.
     AdoptWithin {
         /// The window's name.
         name: String,
@@ -218,180 +216,180 @@ pub enum Command {
         version: u64,
         /// The window.
         window: Box<Maintenance>,
-        /// That part.
+        /// The creator's scope.
         within: Selector,
     },
-    /// A step of a configuration that somebody applies to the whole cluster.
+    /// A step of a cluster-wide `config apply`.
     Applied(Box<Applied>),
-    /// `meta`: which node may be away for a restart.
+    /// `meta`: changes the restart lock.
     Turn(TurnChange),
-    /// `meta`: a node is lost, and the next one with its name or certificate takes its place.
+    /// `meta`: removes a lost node, and allows the next node with its name or certificate to replace it.
     ReplaceNode {
         /// Its id.
         node: NodeId,
-        /// How many had left when it was looked whether this one may; see [`Command::StandNode`].
+        /// The number of removed nodes when the safety check ran; see [`Command::StandNode`].
         left: usize,
     },
-    /// `meta`: a batch of samples, which only the history can read.
+    /// `meta`: a batch of samples, in an encoding that only the TSDB reads.
     Samples(Arc<[u8]>),
-    /// `meta`: how far samples were sent on.
+    /// `meta`: the remote-write progress of one receiver.
     Forwarded {
-        /// To whom.
+        /// The receiver's name.
         receiver: String,
-        /// The last index of each group.
+        /// The last forwarded index of each group.
         upto: Vec<u64>,
     },
-    /// `meta`: what alerting keeps.
+    /// `meta`: changes the key-value store that holds the alerting state.
     Book(Box<BookChange>),
 }
 
-/// What a group learns at its founding.
+/// The parameters with which a group is bootstrapped.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Founding {
-    /// The cluster that it belongs to.
+    /// The cluster that the group belongs to.
     pub cluster: ClusterIdentity,
-    /// How many shards the cluster has, for ever.
+    /// The number of shards. It never changes.
     pub shards: u32,
 }
 
-/// A declaration and what must hold for it to count.
+/// A request to create or replace a resource.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Registration {
     /// The resource as declared.
     pub spec: ResourceSpec,
-    /// Who declares it.
+    /// The owner.
     pub owner: Owner,
-    /// What the caller expects to be there.
+    /// The expected current state.
     pub precondition: Precondition,
 }
 
-/// What a write expects to find (SEMANTICS 14).
+/// The precondition of a write (SEMANTICS 14).
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Precondition {
-    /// Anything.
+    /// Unconditional.
     #[default]
     None,
-    /// Nothing: `If-None-Match: *`.
+    /// The resource must not exist: `If-None-Match: *`.
     Absent,
-    /// Anything that exists: `If-Match: *`.
+    /// The resource must exist: `If-Match: *`.
     Exists,
-    /// This generation: `If-Match: "g<generation>…"`.
+    /// The resource must have this generation: `If-Match: "g<generation>…"`.
     Generation(u64),
 }
 
-/// A removal and what must hold for it to count.
+/// A request to remove a resource.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Removal {
     /// The resource.
     pub id: ResourceId,
-    /// Who removes it.
+    /// The owner on whose behalf it is removed.
     pub owner: Owner,
-    /// What the caller expects to be there.
+    /// The expected current state.
     pub precondition: Precondition,
 }
 
-/// What became of one or more slots of a resource (SEMANTICS 6).
+/// The outcome of one or more slots of a resource (SEMANTICS 6).
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Report {
     /// The resource.
     pub resource: ResourceId,
-    /// Which life of it was probed.
+    /// The incarnation that was probed.
     pub incarnation: Incarnation,
-    /// Which declaration of it was probed.
+    /// The generation that was probed.
     pub generation: u64,
-    /// The term whose leader asked for the probe: the fencing token.
+    /// The term whose leader scheduled the probe: the fencing token.
     pub term: u64,
     /// The schedule epoch of the slot.
     pub epoch: u32,
     /// The slot.
     pub slot: u64,
-    /// What became of it.
+    /// The outcome.
     pub body: ReportBody,
 }
 
-/// What became of a slot.
+/// The outcome of a slot.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub enum ReportBody {
-    /// The target was examined.
+    /// The target was probed.
     Result {
-        /// What the check says.
+        /// The result of the check.
         outcome: Outcome,
-        /// What was measured.
+        /// The measured values.
         metrics: Metrics,
-        /// When, by the prober's wall clock.
+        /// The time of the probe, by the prober's wall clock.
         observed_at: WallTime,
     },
-    /// The slot ended without a result, for a reason of the monitor's own.
+    /// The slot has no result because of a problem in the monitor itself.
     Missed {
-        /// Why.
+        /// The reason.
         reason: Miss,
     },
-    /// Every slot before this one that is still open was missed; this one is still to run.
+    /// All open slots before this one were missed. This one has yet to run.
     CaughtUp {
-        /// Why.
+        /// The reason.
         reason: Miss,
     },
-    /// The monitor gave up on probing the resource; its slots are missed from here on.
+    /// The monitor has stopped probing the resource. Its slots are missed from here on.
     Parked {
-        /// Why, for people.
+        /// The explanation for users.
         detail: String,
     },
-    /// The resource cannot be checked as it is declared, or not for long now, which it shows.
+    /// The resource cannot be checked as declared, or has not been checked for a long time. Its health shows this.
     Unchecked {
-        /// What the slot counts as.
+        /// The reason recorded for the slot.
         reason: Miss,
-        /// Why, for people.
+        /// The explanation for users.
         detail: String,
     },
 }
 
-/// A report of a client for a push-fed resource.
+/// A client's report for a resource with a push check.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Push {
     /// The resource.
     pub resource: ResourceId,
-    /// What the client says.
+    /// The reported result.
     pub outcome: Outcome,
-    /// What it measured.
+    /// The reported metrics.
     pub metrics: Metrics,
-    /// When it saw it; must move forward (SEMANTICS 20).
+    /// The time of the observation. It must increase with each report (SEMANTICS 20).
     pub observed_at: WallTime,
 }
 
-/// What becomes of a sink's cursor (SEMANTICS 9, decision 16).
+/// A change of a sink's cursor (SEMANTICS 9, decision 16).
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SinkChange {
     /// The sink's name.
     pub sink: String,
-    /// Where a sink begins that has no cursor yet: everything up to here is passed over.
+    /// The initial cursor of a new sink: events up to this offset are skipped.
     pub from: Offset,
-    /// What becomes of it.
+    /// The change.
     pub change: delivery::Change<String>,
 }
 
-/// How far a sink has acknowledged; see [`Command::SinkCursor`].
+/// A sink's acknowledged position; see [`Command::SinkCursor`].
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SinkAdvance {
     /// The sink's name.
     pub sink: String,
-    /// The sink's epoch; a former one is ignored.
+    /// The sink's epoch. An older epoch is ignored.
     pub epoch: u64,
     /// Everything up to this offset is acknowledged.
     pub offset: u64,
-    /// The sink's own name for that place.
+    /// The sink's own identifier of that position.
     pub position: String,
 }
 
-/// How a parent is of resources of this shard, which may lie in another one (SEMANTICS 5).
+/// The status of a parent of resources in this shard. The parent may be in another shard (SEMANTICS 5).
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ParentSight {
     /// The parent.
     pub parent: ResourceId,
-    /// Its revision when it was seen to be down; absent once it is not.
+    /// Its revision when it was observed to be down, or `None` once it has recovered.
     pub down: Option<Revision>,
 }
 
-/// A configuration document as `meta` keeps it.
+/// A configuration document as stored in `meta`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ConfigDocument {
     /// The version that this replaces: compare-and-set (SEMANTICS 19).
@@ -400,6 +398,6 @@ pub struct ConfigDocument {
     pub digest: String,
     /// The document, as JSON text.
     pub document: String,
-    /// Where it was loaded from.
+    /// The location that it was loaded from.
     pub origin: String,
 }

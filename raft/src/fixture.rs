@@ -1,4 +1,4 @@
-//! What several tests need: a declaration, a clock that stands still, what lies on a disk.
+//! Shared test helpers: a resource spec, a manual clock and a dump of a disk.
 
 use std::{
     ops::ControlFlow,
@@ -20,7 +20,7 @@ use crate::{
     },
 };
 
-/// A probed endpoint, each second.
+/// An endpoint that is probed every second.
 pub(crate) fn spec(id: &str) -> ResourceSpec {
     ResourceSpec {
         id: id.parse().unwrap(),
@@ -54,7 +54,7 @@ pub(crate) fn register(spec: ResourceSpec) -> Command {
     Command::Register(Box::new(registration(spec)))
 }
 
-/// A clock that moves when it is told to.
+/// A clock that advances only on request.
 #[derive(Debug, Default)]
 pub(crate) struct ManualClock(AtomicU64);
 
@@ -81,7 +81,7 @@ impl Clock for ManualClock {
 /// Keys and values.
 pub(crate) type Stored = Vec<(Vec<u8>, Vec<u8>)>;
 
-/// Everything that a space holds of a group.
+/// Returns all keys and values of a group in one space.
 pub(crate) fn stored(view: &dyn View, space: Space, keys: Keys) -> Stored {
     let (from, to) = keys.everything();
     let mut found = Vec::new();
@@ -92,14 +92,13 @@ pub(crate) fn stored(view: &dyn View, space: Space, keys: Keys) -> Stored {
     all.map(|()| found).unwrap()
 }
 
-/// A fixed seed per test is no use, one that is not shown neither: `BELLWETHER_SEED` repeats
-/// a failure.
+/// Returns a random seed, or `BELLWETHER_SEED` to reproduce a failure.
 pub(crate) fn seed() -> u64 {
     let given = std::env::var("BELLWETHER_SEED").ok().and_then(|text| text.parse().ok());
     given.unwrap_or_else(rand::random::<u64>)
 }
 
-/// Shares a value as the trait object that options want.
+/// Converts a clock to the trait object that the options need.
 pub(crate) fn as_clock(clock: &Arc<ManualClock>) -> Arc<dyn Clock> {
     Arc::<ManualClock>::clone(clock)
 }

@@ -1,4 +1,4 @@
-//! What the nodes of a cluster are to each other: who belongs to it, what each knows, and where replicas and leads go.
+//! Cluster management: membership, node status, and the placement of replicas and leaders.
 
 pub(crate) mod ask;
 pub(crate) mod calls;
@@ -31,13 +31,13 @@ use reconcile::Moves;
 use survey::SinkSource;
 use turns::Renewals;
 
-/// This node among the others.
+/// This node's groups and its role in the cluster.
 pub(crate) struct Fleet {
     transport: Arc<dyn PeerTransport>,
     moves: Moves,
-    /// Whether it wants no leads: it hands its own over, or what works for leaders does not run yet.
+    /// True if this node must not be given leadership, because it is stopping or its leader tasks are not running yet.
     leaving: AtomicBool,
-    /// Lent by whoever runs the sinks.
+    /// Registered by the component that runs the sinks.
     sinks: OnceLock<SinkSource>,
     pub(crate) handlers: Handlers,
     renewals: Renewals,
@@ -59,28 +59,28 @@ impl Fleet {
         })
     }
 
-    /// A group by its number.
+    /// Returns a group by its number.
     pub(crate) fn group_of(&self, group: u64) -> Result<&Group, MembersError> {
         let found = usize::try_from(group).ok().and_then(|n| self.groups.all.get(n));
         found
             .ok_or_else(|| MembersError::Refused { group, detail: "there is no such group".into() })
     }
 
-    /// Says whether this node is to be given leads.
+    /// Sets whether this node may be given leadership.
     pub(crate) fn accept_leads(&self, accepts: bool) {
         self.leaving.store(!accepts, Ordering::Relaxed);
     }
 
-    /// Whether it is to be given none.
+    /// Returns true if this node must not be given leadership.
     fn is_leaving(&self) -> bool {
         self.leaving.load(Ordering::Relaxed)
     }
 
-    /// Hands every lead of this node to another voter that is level, where there is one.
+    /// Transfers each leadership of this node to a caught-up voter, if there is one.
     pub(crate) async fn yield_leads(&self, patience: Duration) {
         self.accept_leads(false);
         let yielding = self.groups.all.iter().map(Group::yield_lead);
-        // Whoever is left without a leader elects one.
+        // After a timeout, the remaining groups hold an election.
         let _ = timeout(patience, join_all(yielding)).await;
     }
 }

@@ -1,6 +1,6 @@
-//! What must hold of any bytes that lie in the store.
+//! Properties that must hold for arbitrary bytes in the store.
 //!
-//! `make fuzz` drives this under coverage, the test below over the corpus and mutations.
+//! `make fuzz` runs this with coverage guidance; the test below runs it on the corpus and mutations of it.
 
 use model::{
     ResourceId, ResourceSpec,
@@ -23,7 +23,7 @@ use crate::{
     },
 };
 
-/// Reads a value under its key as one kind of record.
+/// Decodes a value under its key as one record type.
 type Read = fn(&[u8], &[u8]);
 
 /// Every kind of record, in the order of the input's first byte.
@@ -51,11 +51,11 @@ const KINDS: [Read; 21] = [
     kept::<Content>,
 ];
 
-/// Stored bytes are read as their kind or refused with their key; what is read is written so
-/// that it reads the same. The first byte chooses the kind.
+/// Checks that stored bytes either decode or fail with an error that names their key, and that a decoded record
+/// round-trips. The first byte selects the record type.
 ///
 /// # Panics
-/// Where that does not hold.
+/// If a property is violated.
 pub fn record(bytes: &[u8]) {
     let Some((kind, body)) = bytes.split_first() else { return };
     let key = [&Keys::new(7).everything().0[..], &[*kind], b"host:n1"].concat();
@@ -66,20 +66,20 @@ fn kept<R: Record>(key: &[u8], bytes: &[u8]) {
     if let Ok(record) = decode::<R>(key, bytes) {
         reads_back(key, &record);
     }
-    // Damage under a sound checksum: a fault of ours, or memory that lied.
+    // Corruption under a valid checksum, as caused by a bug or by faulty memory.
     let sealed = seal(key, [&[R::VERSION], bytes].concat());
     match decode::<R>(key, &sealed) {
         Ok(record) => reads_back(key, &record),
         Err(damaged) => assert!(damaged.to_string().contains(&show(key)), "{damaged}"),
     }
     let foreign = [key, b"x"].concat();
-    assert!(decode::<R>(&foreign, &sealed).is_err(), "read at {}", show(&foreign));
+    assert!(decode::<R>(&foreign, &sealed).is_err(), "decoded under the wrong key {}", show(&foreign));
 }
 
 fn reads_back<R: Record>(key: &[u8], record: &R) {
     let written = encode(key, record);
     let again = decode::<R>(key, &written).unwrap_or_else(|damaged| panic!("{damaged}"));
-    assert_eq!(encode(key, &again), written, "reads otherwise than it was written");
+    assert_eq!(encode(key, &again), written, "the record does not round-trip");
 }
 
 #[cfg(test)]

@@ -1,36 +1,37 @@
-//! The configuration that somebody applies to the whole cluster, over any of its nodes.
+//! The commands of `config apply`, which can be sent to any node.
 //!
-//! It has commands of its own, because what the founder's file declares may name files of the nodes, and this may not.
+//! They are separate from those for the bootstrap node's configuration file, because only that file may refer to local
+//! files on the nodes.
 
 use model::ResourceSpec;
 use serde::{Deserialize, Serialize};
 
 use super::ConfigDocument;
 
-/// One step of it.
+/// One step of applying a configuration.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub enum Applied {
     /// `meta`: records the document.
     Document {
         /// The document.
         document: ConfigDocument,
-        /// Who applies it, for people.
+        /// The caller's display name.
         by: String,
     },
-    /// A shard: keeps a part of it until it is adopted.
+    /// Shard: stores a part of the configuration until it is adopted.
     Stage {
         /// The version that the part belongs to.
         version: u64,
-        /// Which part, from 0.
+        /// The part number, starting at 0.
         part: u32,
-        /// The shard's resources of this part.
+        /// The shard's resources in this part.
         specs: Vec<ResourceSpec>,
     },
-    /// A shard: makes the staged parts of a version its configuration.
+    /// Shard: makes the staged parts of a version its configuration.
     Adopt {
         /// The version.
         version: u64,
-        /// How many parts must be there.
+        /// The number of parts that must be staged.
         parts: u32,
     },
 }

@@ -1,32 +1,32 @@
-//! Changes that people and programs ask for, who they are, and the tokens by which they are known.
+//! Audited changes, their callers, and API tokens.
 
 use model::{NodeId, WallTime, access::Role, maintenance::Maintenance, selector::Selector};
 use serde::{Deserialize, Serialize};
 
 use super::{Command, NodeStanding, Registration, Removal, SinkChange, TurnChange};
 
-/// A change, and what is remembered of who asked for it: both are stored, or neither is.
+/// A change and its audit record. Both are stored atomically.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Audited {
-    /// Who asked.
+    /// The audit record.
     pub deed: Deed,
-    /// What for.
+    /// The requested change.
     pub asked: Asked,
 }
 
-/// What is remembered of who asked for something.
+/// The audit record of a request, and the caller's scope.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Deed {
-    /// A JSON object in one line, as the node has written it that was asked.
+    /// A single-line JSON object, written by the node that received the request.
     pub text: String,
-    /// The resources that its author reaches; others stay as they are.
+    /// The caller's scope. Resources outside it cannot be changed.
     pub within: Selector,
 }
 
-/// What somebody can ask for.
+/// An action that can be audited.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub enum Asked {
-    /// `meta`: something that no group does. It is remembered before it is done.
+    /// `meta`: an action outside the replicated state. It is audited before it is performed.
     Elsewhere,
     /// See [`Command::Register`].
     Register(Box<Registration>),
@@ -41,23 +41,23 @@ pub enum Asked {
     },
     /// See [`Command::StandNode`].
     StandNode {
-        /// Which node.
+        /// The node.
         node: NodeId,
-        /// What is to become of its replicas.
+        /// The new state.
         standing: NodeStanding,
-        /// How many had left when it was looked whether this one may.
+        /// The number of removed nodes when the safety check ran.
         left: usize,
     },
     /// See [`Command::AllowNode`].
     AllowNode {
-        /// Its former id.
+        /// Its old id.
         node: NodeId,
     },
     /// See [`Command::ChangeSink`].
     ChangeSink(SinkChange),
-    /// `meta`: somebody is to be known by a token.
+    /// `meta`: adds a token.
     AddToken(Box<Token>),
-    /// `meta`: a token opens nothing any more.
+    /// `meta`: revokes the token with this id.
     RevokeToken(String),
     /// See [`Command::Turn`].
     Turn(TurnChange),
@@ -65,39 +65,39 @@ pub enum Asked {
     ReplaceNode {
         /// Its id.
         node: NodeId,
-        /// How many had left when it was looked whether this one may.
+        /// The number of removed nodes when the safety check ran.
         left: usize,
     },
 }
 
-/// A token, as `meta` keeps it: who has its secret is known by it.
+/// An API token as stored in `meta`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Token {
-    /// Its public part.
+    /// The public id.
     pub id: String,
-    /// The SHA-256 digest of its secret part.
+    /// The SHA-256 digest of the secret.
     pub digest: [u8; 32],
-    /// Whom it is for, for people.
+    /// The display name of its holder.
     pub name: String,
-    /// What its bearer may do.
+    /// The holder's role.
     pub role: Role,
-    /// The resources that its bearer reaches.
+    /// The holder's scope.
     pub within: Selector,
-    /// From then on it opens nothing.
+    /// The expiry time, if any.
     pub expires_at: Option<WallTime>,
-    /// When it was made; the group says so.
+    /// The creation time, assigned when the command is applied.
     pub made_at: WallTime,
-    /// Whether it is that of somebody who has signed in, by a provider.
+    /// True for the login session of a user who signed in through an identity provider.
     pub is_session: bool,
 }
 
 impl Asked {
-    /// Whether `meta` does it.
+    /// Returns true if the action is applied in `meta`.
     pub(crate) const fn is_for_meta(&self) -> bool {
         !matches!(self, Self::Register(_) | Self::Remove(_) | Self::ChangeSink(_))
     }
 
-    /// The command that does it: as it was asked for by `deed`, or where nobody is remembered, as it is.
+    /// Converts the action to a command, which is audited if `deed` is given.
     pub(crate) fn by(self, deed: Option<Deed>) -> Command {
         let Some(deed) = deed else { return self.unaudited() };
         Command::Audited(Box::new(Audited { deed, asked: self }))
@@ -113,7 +113,7 @@ impl Asked {
             Self::ChangeSink(change) => Command::ChangeSink(change),
             Self::Turn(change) => Command::Turn(change),
             Self::ReplaceNode { node, left } => Command::ReplaceNode { node, left },
-            // These are never done without a name to them.
+            // These actions are always audited.
             Self::Elsewhere | Self::AddToken(_) | Self::RevokeToken(_) => {
                 Self::by(self, Some(Deed::default()))
             }

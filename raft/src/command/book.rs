@@ -1,19 +1,19 @@
-//! The book: what alerting keeps in `meta`. Only alerting reads the values.
+//! The replicated key-value store in `meta`. Its values are opaque here; only alerting reads them.
 
 use std::sync::Arc;
 
 use model::Term;
 use serde::{Deserialize, Serialize};
 
-/// A change of the book. Applying it twice does no harm.
+/// A change of the key-value store. It is idempotent.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct BookChange {
-    /// It counts only in this term of `meta`: a deposed leader decides nothing.
+    /// If set, the change is valid only in this term of `meta`, which fences off a deposed leader.
     pub term: Option<Term>,
-    /// Pages that every node holds in memory; without a value a page is deleted.
+    /// Active records, which every node also holds in memory. `None` deletes a record.
     pub open: Vec<(String, Option<Arc<[u8]>>)>,
-    /// Pages that are kept on disk only.
+    /// Archived records, which are stored on disk only.
     pub filed: Vec<(String, Arc<[u8]>)>,
-    /// Filed pages before this key are deleted.
+    /// Deletes the archived records before this key.
     pub forget_before: Option<String>,
 }

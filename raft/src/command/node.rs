@@ -1,59 +1,59 @@
-//! What a node says of itself, and what its certificate says of it.
+//! A node's self-reported information and its certificate identity.
 
 use std::fmt;
 
 use model::NodeId;
 use serde::{Deserialize, Serialize};
 
-/// The id of the node that founded the cluster; nobody has let it in.
+/// The id of the node that bootstrapped the cluster. It is the only node that never joined.
 pub(crate) const FOUNDER: NodeId = NodeId(1);
 
 /// The SHA-256 digest of a public key, as certificates carry it (RFC 5280, `subjectPublicKeyInfo`).
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct KeyDigest(pub [u8; 32]);
 
-/// What a node's certificate says of it.
+/// The identity in a node's certificate.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Shown {
-    /// The names that it carries.
+    /// The names in the certificate.
     pub names: Vec<String>,
-    /// Of its public key.
+    /// The digest of its public key.
     pub key: KeyDigest,
 }
 
 impl Shown {
-    /// Whether a node of this name may show it. Names of hosts have no case.
+    /// Returns true if the certificate contains this name, ignoring case.
     #[must_use]
     pub fn carries(&self, name: &str) -> bool {
         self.names.iter().any(|carried| carried.eq_ignore_ascii_case(name))
     }
 }
 
-/// What a node says of itself.
+/// The information that a node reports about itself.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NodeFacts {
-    /// Its name; two nodes of a cluster never share one.
+    /// Its name, unique within the cluster.
     pub name: String,
-    /// Its region, or nothing.
+    /// Its region; may be empty.
     pub region: String,
-    /// Its zone, or nothing.
+    /// Its zone; may be empty.
     pub zone: String,
-    /// Where other nodes reach it, or nothing where it is alone.
+    /// Its address for other nodes; empty for a standalone node.
     pub address: String,
-    /// Where people and programs reach it.
+    /// Its API address.
     pub api: String,
     /// The version that it runs.
     pub version: String,
 }
 
-/// What is to become of a node's replicas.
+/// A node's membership state.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum NodeStanding {
-    /// It takes part.
+    /// The node is a regular member.
     Active,
-    /// Its leads and replicas move to others.
+    /// Its leaderships and replicas are being moved to other nodes.
     Draining,
-    /// It has left, or is lost. It never comes back under this id.
+    /// The node has left or is lost. Its id is never used again.
     Removed,
 }
 

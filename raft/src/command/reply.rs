@@ -1,4 +1,4 @@
-//! What a command answers.
+//! Replies to commands.
 
 use model::{
     Generation, NodeId, Owner, Resource, ResourceId, Revision,
@@ -6,145 +6,145 @@ use model::{
 };
 use serde::{Deserialize, Serialize};
 
-/// The answer to one command.
+/// The reply to one command.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub enum Reply {
-    /// Done; there is nothing to say.
+    /// Success, without a result.
     Done,
     /// A resource was declared.
     Declared {
-        /// What that changed.
+        /// The effect of the declaration.
         outcome: DeclareOutcome,
-        /// The row as it is now.
+        /// The resulting row.
         resource: Box<Resource>,
     },
     /// A resource was removed.
     Removed {
-        /// At which revision.
+        /// The revision of the removal.
         revision: Revision,
     },
-    /// What became of each report, in order.
+    /// The outcome of each report, in order.
     Observed(Vec<ReportReply>),
-    /// A push was taken in.
+    /// A push was accepted.
     Pushed {
-        /// At which revision.
+        /// The revision of the push.
         revision: Revision,
     },
-    /// A document has this version.
+    /// A version, epoch or time, depending on the command.
     Version(u64),
-    /// The command changed nothing.
+    /// The command was rejected and changed nothing.
     Refused(Refusal),
-    /// A node has this id.
+    /// The id assigned to a node.
     Node(NodeId),
-    /// A sink's cursor, as the change has left it.
+    /// A sink's cursor after the change.
     Sink(SinkCursor<String>),
-    /// What a source has found is taken in.
+    /// A source's batch was applied.
     Fed {
-        /// At which revision.
+        /// The revision of the batch.
         revision: Revision,
-        /// Ids that somebody else owns: they stay as they are.
+        /// Ids that were skipped because they have another owner.
         skipped: Vec<ResourceId>,
     },
 }
 
-/// What a declaration changed.
+/// The effect of a declaration.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum DeclareOutcome {
     /// The resource is new.
     Created,
-    /// It existed, and its declaration is another now.
+    /// The resource existed with a different spec.
     Replaced,
-    /// It was declared so already.
+    /// The resource already had this spec.
     Unchanged,
 }
 
-/// What became of one report.
+/// The outcome of one report.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ReportReply {
-    /// The slot has its end.
+    /// The slot was recorded.
     Accepted,
-    /// The report came too late: the slot, the declaration or the resource is gone.
+    /// The report came too late: its slot, generation or resource no longer exists.
     Stale(String),
 }
 
-/// Why a command changed nothing.
+/// The reason why a command was rejected.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
 pub enum Refusal {
-    /// Somebody else declared it.
+    /// The resource has another owner.
     #[error("the resource is managed by {0}")]
     OwnedBy(Owner),
-    /// It is not as the caller expects.
+    /// The precondition failed. Contains the current generation.
     #[error("precondition failed: the generation is {}", .0.map_or_else(|| "none".to_owned(), |g| g.to_string()))]
     Precondition(Option<Generation>),
     /// There is no such resource.
     #[error("there is no such resource")]
     NotFound,
-    /// Its check is not `push`.
-    #[error("the resource is probed; only resources with a push check take observations")]
+    /// The resource's check is not `push`.
+    #[error("the resource is probed; only resources with a push check accept observations")]
     NotPush,
     /// The push is not newer than the last one.
-    #[error("observed_at does not move forward: {0} was taken in already")]
+    #[error("observed_at must be later than that of the last accepted report, {0}")]
     Older(model::WallTime),
     /// The push is too far ahead of the clock.
     #[error("observed_at is more than 5 minutes ahead of {0}")]
     Ahead(model::WallTime),
-    /// The document is not at the version that the caller replaces.
+    /// The compare-and-set failed. Contains the current version.
     #[error("the document is at version {0}")]
     Version(u64),
     /// Parts of the version are missing; stage them again.
     #[error("configuration version {0} is not staged completely")]
     NotStaged(u64),
-    /// The group is not one that takes this command, or is not founded yet.
-    #[error("the group does not take this command")]
+    /// The command is not valid for this group, or the group is not bootstrapped yet.
+    #[error("the group does not accept this command")]
     WrongGroup,
     /// A limit of the group is reached.
     #[error("{0}")]
     Full(String),
-    /// A node that has not left has this name.
+    /// Another member has this name.
     #[error("node {1} is named {0} already; give this one another node.name")]
     NodeName(String, NodeId),
-    /// A node of another name has joined with this key.
+    /// A node with another name has joined with this join key.
     #[error("node {0} ({1}) has joined with a copy of this data_dir; empty it")]
     NodeKey(NodeId, String),
-    /// The nodes have changed since they were looked at.
-    #[error("another node was removed at the same time; look again")]
+    /// Another node was removed after the safety check.
+    #[error("another node was removed at the same time; check bellwether cluster status and retry")]
     NodesChanged,
     /// There is no such node.
     #[error("there is no node {0} in this cluster")]
     NoSuchNode(NodeId),
-    /// The node has left, and ids are not used again.
+    /// The node was removed, and ids are never reused.
     #[error(
-        "node {0} was removed from the cluster; to have it back as a new node, let it in again (bellwether \
-         cluster allow {0}, at another node) and give it an empty data_dir"
+        "node {0} was removed from the cluster; to add it back as a new node, run bellwether cluster allow {0} \
+         against another node and start it with an empty data_dir"
     )]
     NodeRemoved(NodeId),
-    /// Another session of the sink's publishers has begun.
+    /// A newer publisher session of the sink has started.
     #[error("{0}")]
     SinkOutdated(Outdated),
-    /// Another request came under the same idempotency key.
+    /// The idempotency key was used for a different request.
     #[error("the Idempotency-Key was used for another request within the last 10 minutes")]
     KeyReused,
-    /// The certificate is that of a node that was removed.
+    /// The certificate belongs to a removed node.
     #[error(
-        "its certificate is that of node {0} ({1}), which was removed from the cluster; to let it in again: \
-         bellwether cluster allow {1}, at a node of the cluster"
+        "its certificate belongs to node {0} ({1}), which was removed from the cluster; to allow it to rejoin, \
+         run bellwether cluster allow {1} against a member"
     )]
     NodeBarred(NodeId, String),
-    /// Only who was removed needs to be let in again.
+    /// Only a removed node needs permission to rejoin.
     #[error("node {0} was not removed from the cluster")]
     NodeNotRemoved(NodeId),
-    /// A later start of the source has begun here, or this one has not.
-    #[error("the source was started again elsewhere")]
+    /// A newer run of the source has started in this shard, or this run has not started yet.
+    #[error("the source was restarted on another node")]
     SourceReplaced,
-    /// Its author may change other resources only.
-    #[error("your rights end with resources that match {0}")]
+    /// The resource is outside the caller's scope.
+    #[error("your permissions are limited to resources that match {0}")]
     OutOfReach(String),
-    /// Only who is lost is replaced.
-    #[error("node {0} still answers; stop it first")]
+    /// The node cannot be replaced, because it still responds.
+    #[error("node {0} still responds; stop it first")]
     NodeAnswers(NodeId),
-    /// Others are away, too.
+    /// The node cannot be replaced, because a group would lose its quorum.
     #[error(
-        "without node {0} {1} would have no majority; start the nodes that are away, or add one"
+        "without node {0}, {1} would have no majority; start the nodes that are down, or add one"
     )]
     NodeNeeded(NodeId, String),
 }

@@ -1,49 +1,49 @@
-//! What a source writes into the shards, which it does not lead (SEMANTICS 20).
+//! The updates that a discovery source writes to the shards, including shards led by other nodes (SEMANTICS 20).
 
 use model::{ResourceId, ResourceSpec, sighting::Sighting};
 use serde::{Deserialize, Serialize};
 
-/// One batch of a source for one shard. It has the next one sent only once this one is answered.
+/// One batch from a source for one shard. The source sends the next batch only after the reply to this one.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Feeding {
     /// The source.
     pub source: ResourceId,
-    /// Which start of it; what a former one still sends is refused.
+    /// The epoch of the source's run. Batches from older epochs are rejected.
     pub epoch: u64,
-    /// Its place among the batches of this start for this shard. The one with 0 begins, and finds nothing.
+    /// The batch's sequence number within this epoch and shard. Batch 0 opens the epoch and has no updates.
     pub number: u64,
-    /// What is otherwise than the shard has it.
+    /// The differences from the shard's current state.
     pub findings: Vec<Finding>,
-    /// What each of its feeds sees. One that is not named has nothing to say yet.
+    /// The status of each feed. A feed that is not listed has no status yet.
     pub feeds: Vec<FeedSight>,
 }
 
-/// What a source has found of a resource.
+/// A source's update for one resource.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub enum Finding {
-    /// It is new, or declared otherwise, and looks so.
+    /// A new or changed resource, with its observed state.
     Declared(Box<ResourceSpec>, Sighting),
-    /// It looks so.
+    /// The observed state of an existing resource.
     Seen(ResourceId, Sighting),
-    /// It is gone.
+    /// The resource no longer exists.
     Gone(ResourceId),
-    /// It is new, or declared otherwise, and a check of its own says how it is.
+    /// A new or changed resource whose health comes from its own check.
     Checked(Box<ResourceSpec>),
 }
 
 impl Finding {
-    /// How many bytes it takes in the log.
+    /// Returns the encoded size in bytes.
     #[must_use]
     pub fn size(&self) -> usize {
         super::serialized_size(self)
     }
 }
 
-/// Whether a feed sees its resources.
+/// The status of a feed.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FeedSight {
-    /// Its name.
+    /// The feed's name.
     pub feed: String,
-    /// Why it sees nothing; absent where it sees all of them.
+    /// The reason why the feed is failing, or `None` if it observes all its resources.
     pub blind: Option<String>,
 }

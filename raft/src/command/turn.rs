@@ -1,24 +1,24 @@
-//! Turns: which node may be away for a restart.
+//! Commands of the restart lock, which determines which node may be down for a restart.
 
 use model::{NodeId, WallTime};
 use serde::{Deserialize, Serialize};
 
-/// One run of a node: it begins when the node has opened its store, by its own clock.
+/// One run of a node, identified by the time at which it opened its store.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NodeRun {
     /// The node.
     pub node: NodeId,
-    /// When.
+    /// The start time, by the node's own clock.
     pub since: WallTime,
 }
 
-/// What becomes of the turns, in `meta`.
+/// A change of the restart lock in `meta`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum TurnChange {
-    /// A node wants to be away, or still does.
+    /// Requests the lock, or renews the request.
     Wait(NodeRun),
-    /// One that waits may be away now; or who has the turn may be so again.
+    /// Grants the lock to a waiting node, or again to its holder.
     Give(NodeRun),
-    /// A node is back, or does not want to be away any more.
+    /// Releases the lock or withdraws the request.
     End(NodeId),
 }

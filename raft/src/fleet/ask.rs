@@ -1,4 +1,4 @@
-//! What nodes ask each other that is about no single replica.
+//! Requests between nodes that are not addressed to a single replica.
 
 use std::time::Duration;
 
@@ -16,19 +16,19 @@ use crate::group::{
     peer::{Call, Haste, decode, encode},
 };
 
-/// Where a group's number stands in other calls.
+/// The group number that addresses the node itself.
 pub(crate) const NODE: u64 = u64::MAX;
 
-/// What one node asks another.
+/// A request from one node to another.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum NodeRequest {
-    /// What does it know?
+    /// Requests the node's status report.
     Report,
-    /// End a change of voters that nobody has ended, of a group that it leads.
+    /// Completes an interrupted membership change of a group that the node leads.
     Finish { group: u64 },
-    /// Change the replicas of a group that it leads.
+    /// Changes the replicas of a group that the node leads.
     Change { group: u64, action: Action },
-    /// How do its sinks do?
+    /// Requests the status of the node's sinks.
     Sinks,
     /// One of the [`legacy`] calls. Version 0.2.0 ignores `name`, and from it `name` is empty.
     LegacyCall { body: Vec<u8>, millis: u64, name: String },
@@ -36,7 +36,7 @@ pub(crate) enum NodeRequest {
     Call { name: String, body: Vec<u8>, millis: u64 },
 }
 
-/// What is answered.
+/// The response to a [`NodeRequest`].
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum NodeResponse {
     Report(NodeReport),
@@ -46,18 +46,18 @@ pub(crate) enum NodeResponse {
 }
 
 impl Fleet {
-    /// Another node can be reached again: it is sent what it lacks at once.
+    /// Resumes replication immediately to a node that is reachable again.
     pub(crate) fn reached(&self, node: NodeId) {
         for group in &self.groups.all {
-            // A group whose queue is full is told by the next try.
+            // If a group's queue is full, its next retry reaches the node anyway.
             let _ = at_once(group.raft.trigger().reset_backoff([node.0]));
         }
     }
 
-    /// Asks another node.
+    /// Sends a request to another node.
     ///
     /// # Errors
-    /// Says why there is no answer, or why it will not.
+    /// The node does not respond or rejects the request.
     pub(crate) async fn ask_node(
         &self,
         node: NodeId,
@@ -69,7 +69,7 @@ impl Fleet {
         decode(&answer).map_err(|unreadable| unreadable.to_string())
     }
 
-    /// Answers what the node `from` asks a group of this one, or the node itself.
+    /// Handles a request from the node `from` to one of this node's groups or to the node itself.
     pub(crate) async fn answer(
         &self,
         from: NodeId,
@@ -79,7 +79,7 @@ impl Fleet {
         if group == NODE {
             return self.answer_node(body).await;
         }
-        let found = self.group_of(group).map_err(|_| format!("there is no group {group} here"))?;
+        let found = self.group_of(group).map_err(|_| format!("this node has no group {group}"))?;
         found.answer(from, body, self.groups.meta()).await
     }
 
@@ -87,11 +87,11 @@ impl Fleet {
         let request = decode(body).map_err(|unreadable| unreadable.to_string())?;
         let response = match request {
             NodeRequest::Report if self.is_leaving() => {
-                // It is to be counted on for nothing: placement would give it leads.
+                // Respond with an error, or placement would give this node leadership.
                 return Err("this node is starting or stopping".to_owned());
             }
             NodeRequest::Report if self.groups.workers.sync.hung_lately() => {
-                return Err("the disk of this node hangs, or did a moment ago".to_owned());
+                return Err("the disk of this node is stalled, or was within the last 10 s".to_owned());
             }
             NodeRequest::Report => NodeResponse::Report(self.node_report()),
             NodeRequest::Sinks => NodeResponse::Sinks(self.node_sinks()),

@@ -75,17 +75,17 @@ fn request(name: &str, body: Vec<u8>, time_limit: Duration) -> NodeRequest {
 }
 
 impl Fleet {
-    /// The members, with what they say of themselves.
+    /// Returns the members and their self-reported information.
     fn members(&self) -> impl Iterator<Item = (NodeId, NodeFacts)> {
         let nodes = self.nodes().into_iter();
         let here = nodes.filter(|(_, node)| node.standing != NodeStanding::Removed);
         here.map(|(id, node)| (id, node.facts))
     }
 
-    /// The nodes of a region.
+    /// Returns the nodes of a region.
     ///
     /// # Errors
-    /// It has none. Says which regions have.
+    /// The region has no nodes. The message lists the regions that have.
     pub(crate) fn region(&self, region: &str) -> Result<Vec<NodeId>, String> {
         let members: Vec<_> = self.members().collect();
         let there = members.iter().filter(|(_, facts)| facts.region == region);
@@ -98,7 +98,7 @@ impl Fleet {
         let regions: Vec<&str> = regions.into_iter().collect();
         Err(match regions[..] {
             [] => format!("no node is in region {region}, nor in any other: set node.region"),
-            _ => format!("no node is in region {region}; there are {}", regions.join(", ")),
+            _ => format!("no node is in region {region}; regions with nodes: {}", regions.join(", ")),
         })
     }
 
@@ -121,7 +121,7 @@ impl Fleet {
         let response = self.ask_node(node, &request(name, body, time_limit), timeout).await;
         match response.map_err(|error| legacy::explain(error, name))? {
             NodeResponse::Called(body) => Ok(body),
-            _ => Err("its answer makes no sense".to_owned()),
+            _ => Err("the node sent an unexpected response".to_owned()),
         }
     }
 }

@@ -1,4 +1,4 @@
-//! Who belongs to the cluster: nodes come, say who they are, and leave.
+//! Cluster membership: joining, describing and removing nodes.
 
 use model::NodeId;
 
@@ -10,13 +10,13 @@ use crate::{
 };
 
 impl Fleet {
-    /// All nodes that ever were, from this node's replica of `meta`.
+    /// Returns all nodes, including removed ones, from the local replica of `meta`.
     pub(crate) fn nodes(&self) -> Vec<(NodeId, NodeRecord)> {
         let state = self.groups.meta().replica.state.read();
         state.nodes.iter().map(|(id, record)| (*id, record.clone())).collect()
     }
 
-    /// Lets a node into the cluster. Repeated with the same key, it gets the same id.
+    /// Joins a node to the cluster. A retry with the same key gets the same id.
     pub(crate) async fn admit_node(
         &self,
         key: String,
@@ -32,7 +32,7 @@ impl Fleet {
         }
     }
 
-    /// Tells the cluster what this node says of itself now; nothing where that is known.
+    /// Publishes this node's information, unless it is unchanged.
     pub(crate) async fn describe_self(
         &self,
         facts: NodeFacts,
@@ -45,7 +45,7 @@ impl Fleet {
         self.change_node(Command::DescribeNode { node, facts: Box::new(facts) }).await
     }
 
-    /// Tells the cluster which key this node's certificate has now; nothing where that is known.
+    /// Publishes the key of this node's certificate, unless it is unchanged.
     pub(crate) async fn show_key(
         &self,
         key: KeyDigest,
@@ -58,7 +58,7 @@ impl Fleet {
         self.change_node(Command::ShowKey { node, key }).await
     }
 
-    /// Lets a node that was removed join again, as a new one.
+    /// Allows a removed node to join again under a new id.
     pub(crate) async fn allow_node(
         &self,
         node: NodeId,
@@ -68,13 +68,12 @@ impl Fleet {
         self.change_node(self.groups.asked(self.groups.meta(), allowing, by)?).await
     }
 
-    /// How many nodes have left.
+    /// Returns the number of removed nodes.
     pub(crate) fn nodes_left(&self) -> usize {
         left(self.groups.meta().replica.state.read().nodes.values())
     }
 
-    /// Changes what is to become of a node's replicas. `left` is [`Self::nodes_left`] from
-    /// before it was looked whether that may be.
+    /// Sets a node's membership state. `left` is the value of [`Self::nodes_left`] from before the safety check.
     pub(crate) async fn set_standing(
         &self,
         node: NodeId,

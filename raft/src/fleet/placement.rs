@@ -1,14 +1,14 @@
-//! Where the replicas of the groups are to be, and who is to lead.
+//! Plans the placement of replicas and leaders.
 //!
-//! Desired minus actual gives a plan that can be printed; whoever leads `meta` executes it and
-//! asks again. No clock, no randomness, no hash order: the same view gives the same plan.
+//! The difference between the desired and the actual state is a printable plan. The leader of `meta` executes it and
+//! then plans again. There is no clock, no randomness and no hash order, so the same view gives the same plan.
 //!
 //! Invariants:
-//! - a group gets at most one step of a plan;
-//! - no step takes a live quorum away: voters change only where a majority of the old set lives,
-//!   a majority of the new set lives and is level, and the leader stays;
-//! - a node that is away for less than [`Policy::replace_after`] loses no replica;
-//! - a number of voters is even only after a removal, or while an only voter hands over.
+//! - a plan has at most one step per group;
+//! - no step destroys a live quorum: voters change only if a majority of the old set is alive, a majority of the new
+//!   set is alive and caught up, and the leader stays;
+//! - a node that is down for less than [`Policy::replace_after`] loses no replica;
+//! - the number of voters is even only after a removal, or while a sole voter hands over.
 
 mod aim;
 mod cluster;
@@ -35,7 +35,7 @@ use cluster::Cluster;
 /// The group that every node holds a replica of.
 const META: u64 = 0;
 
-/// What is known of the cluster.
+/// The observed state of the cluster.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct View {
     /// The nodes that have joined.
@@ -47,63 +47,62 @@ pub struct View {
 /// A node that has joined.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Node {
-    /// What people call it; may be empty.
+    /// Its name; may be empty.
     pub name: String,
-    /// Where it stands; may be empty.
+    /// Its region; may be empty.
     pub region: String,
-    /// Which part of the region fails as one; may be empty.
+    /// Its failure domain within the region; may be empty.
     pub zone: String,
-    /// What the operator wants of it.
+    /// Its membership state.
     pub standing: Standing,
-    /// For how long nothing was heard of it; none where it lives.
+    /// How long it has been unreachable, or `None` if it is alive.
     pub away: Option<Duration>,
 }
 
-/// What the operator wants of a node.
+/// A node's membership state, as set by the operator.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Standing {
-    /// It holds replicas and leads.
+    /// The node holds replicas and leads groups.
     Active,
-    /// It is to lead nothing, and to vote nowhere once another node has taken its place.
+    /// The node must not lead, and gives up each vote once another node can take it.
     Draining,
-    /// It is to vote nowhere, even where no node takes its place.
+    /// The node must not vote, even if no other node can take its place.
     Removed,
 }
 
 /// The replicas of a group.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Group {
-    /// Who votes; while a change is under way, who is to vote after it.
+    /// The voters. During a membership change, the new set.
     pub voters: BTreeSet<NodeId>,
-    /// Who has a replica without a vote, and whether it is level.
+    /// The learners, each with true if it is caught up.
     pub learners: BTreeMap<NodeId, bool>,
-    /// Who leads, where that is known.
+    /// The leader, if known.
     pub leader: Option<NodeId>,
-    /// Whether a change of voters is under way.
+    /// True during a membership change.
     pub changing: bool,
-    /// The voters that are not level.
+    /// The voters that are not caught up.
     pub lagging: BTreeSet<NodeId>,
-    /// The voters whose disk is full: they take what others lead, and would lead badly.
+    /// The voters whose disk is full. They still replicate, but would reject writes as leader.
     pub full: BTreeSet<NodeId>,
 }
 
 /// How replicas are placed.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Policy {
-    /// The voters of a group. An even number counts as the odd one below it.
+    /// The number of voters per shard. An even number is rounded down to an odd one.
     pub replicas: usize,
-    /// The voters of `meta`, where there are that many nodes.
+    /// The number of voters of `meta`, if there are enough nodes.
     pub meta_replicas: usize,
-    /// For how long a node may be away before others take its replicas.
+    /// Downtime after which a node's replicas move to other nodes.
     pub replace_after: Duration,
-    /// Where leaders are to be, if voters are there.
+    /// The region for leaders, if a group has voters there.
     pub preferred_region: Option<String>,
-    /// Whether every node holds a replica of every group, with or without a vote, and not of
-    /// `meta` alone.
+    /// True if every node holds a replica (voter or learner) of every group, not only of `meta`.
     pub everywhere: bool,
-    /// The groups in motion at the same time, and the transfers of one plan. With 0 all stays.
+    /// Maximum number of groups that move concurrently, and of leadership transfers per plan. With 0 nothing moves.
     pub at_once: usize,
-    /// Whether the cluster is short of CPU. Leaders are then not rebalanced while a node is briefly away.
+    /// True if the cluster is short of CPU. Leaders are then not rebalanced while a node is briefly down.
     pub overloaded: bool,
 }
 
@@ -121,71 +120,71 @@ impl Default for Policy {
     }
 }
 
-/// What to do now, ordered by group. Printed, it is a line per group, or "nothing to move".
+/// The next steps, ordered by group. Displayed as one line per group, or "nothing to move".
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Plan {
-    /// At most one step for a group.
+    /// At most one step per group.
     pub steps: Vec<Step>,
-    /// What is wanted and cannot be done now, for groups without a step.
+    /// Desired changes that are not possible now, for groups without a step.
     pub blocked: Vec<Blocked>,
-    /// How many more groups have a step to take once others are done.
+    /// The number of groups whose step is deferred by the concurrency limit.
     pub waiting: usize,
 }
 
 impl Plan {
-    /// Whether all is as it should be.
+    /// Returns true if the actual state matches the desired state.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.steps.is_empty() && self.blocked.is_empty() && self.waiting == 0
     }
 }
 
-/// One thing to do for a group, at its leader.
+/// One action for a group, executed by its leader.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Step {
-    /// Which group.
+    /// The group.
     pub group: u64,
-    /// What to do.
+    /// The action.
     pub action: Action,
-    /// Why, for people.
+    /// The explanation for operators.
     pub why: String,
 }
 
-/// What is done to a group.
+/// A change of a group's replicas or leader.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Action {
-    /// Give a node a replica without a vote.
+    /// Adds a learner.
     AddLearner {
-        /// Which node.
+        /// The node.
         node: NodeId,
     },
-    /// Make these the voters. Those that are new are level learners.
+    /// Sets the voters. New voters must be caught-up learners.
     SetVoters {
-        /// All of them.
+        /// The complete new set.
         voters: BTreeSet<NodeId>,
     },
-    /// Hand the lead over.
+    /// Transfers leadership.
     Transfer {
-        /// To a level live voter.
+        /// A live, caught-up voter.
         to: NodeId,
     },
-    /// Take a replica without a vote away.
+    /// Removes a learner.
     DropLearner {
-        /// Which node's.
+        /// The node.
         node: NodeId,
     },
 }
 
-/// What is wanted of a group and cannot be done now.
+/// A desired change that is not possible now.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Blocked {
-    /// Which group.
+    /// The group.
     pub group: u64,
-    /// Why, for people.
+    /// The explanation for operators.
     pub why: String,
 }
 
-/// Desired minus actual.
+/// Computes the next steps from the actual towards the desired state.
 #[must_use]
 pub fn plan(view: &View, policy: &Policy) -> Plan {
     schedule::plan(&Cluster::new(view, policy))

@@ -1,5 +1,5 @@
-//! Brings the replicas of all groups to where they should be: whoever leads `meta` asks every
-//! node what there is, plans, and has each step done by the leader of its group.
+//! The placement loop: the leader of `meta` polls every node, computes a plan, and sends each step to the leader of its
+//! group.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -29,37 +29,36 @@ use crate::{
     state::NodeRecord,
 };
 
-/// Between two looks.
+/// Poll interval while nothing moves.
 const LOOK: Duration = Duration::from_secs(1);
-/// Between two steps: long enough to see what the former one has led to.
+/// Delay after a step, long enough to observe its effect.
 const NEXT: Duration = Duration::from_millis(100);
-/// A step may take this long: a new replica may have to fetch a snapshot.
+/// Timeout of a step. A new replica may have to fetch a snapshot.
 const STEP: Duration = Duration::from_secs(110);
-/// The second step of a change of voters takes a moment; who began it has gone after so long.
+/// The second phase of a membership change is quick. After this long, its initiator is presumed gone.
 const ORPHANED: Duration = Duration::from_secs(5);
-/// How long the end of a change may take.
+/// Timeout for completing an interrupted membership change.
 const FINISH: Duration = Duration::from_secs(10);
-/// A replica that lacks no more entries than this is level: it catches up within a moment.
+/// A replica that lags by at most this many entries counts as caught up.
 pub(super) const NEAR: u64 = 1_000;
 
-/// What is being moved, told to people.
+/// The current plan as text, for operators.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Moves(Arc<Mutex<Vec<String>>>);
 
-/// What one who reconciles remembers between two looks.
+/// The reconciler's state between rounds.
 #[derive(Default)]
 struct Memory {
-    /// Since when a node does not answer.
+    /// The time since which each node has been unreachable.
     silent: BTreeMap<NodeId, Instant>,
-    /// Since when the voters of a group change.
+    /// The start of each group's membership change.
     changing: BTreeMap<u64, Instant>,
-    /// What was told last: the same is not told again.
+    /// The last logged plan, to avoid logging it again.
     told: String,
 }
 
 impl Fleet {
-    /// Keeps the replicas where `policy` wants them, for as long as this node runs and leads
-    /// `meta`.
+    /// Starts the task that enforces `policy` whenever this node leads `meta`.
     pub(crate) fn reconcile(self: Arc<Self>, policy: Policy) -> JoinHandle<()> {
         tokio::spawn(async move {
             let mut memory = Memory::default();
@@ -76,13 +75,13 @@ impl Fleet {
         })
     }
 
-    /// What is being moved and what cannot be, where this node leads `meta`.
+    /// Returns the current and the blocked moves, if this node leads `meta`.
     pub(crate) fn moves(&self) -> Vec<String> {
         self.moves.0.lock().clone()
     }
 
-    /// Whether this node leads `meta`, and is known there: one that has founded the cluster a
-    /// moment ago is not yet. One that is leaving would give itself the leads back.
+    /// Returns true if this node leads `meta`, is registered there (it is not right after bootstrap), and is not
+    /// stopping (it would transfer leadership back to itself).
     fn is_to_reconcile(&self) -> bool {
         let meta = self.groups.meta();
         let known = || meta.replica.state.read().nodes.contains_key(&self.groups.node_id());
@@ -90,7 +89,7 @@ impl Fleet {
         meta.role_now().is_leader() && known() && !leaving
     }
 
-    /// Says whether anything was moved.
+    /// Runs one round. Returns true if anything moved.
     async fn reconcile_once(&self, policy: &Policy, memory: &mut Memory) -> bool {
         let survey = self.survey().await;
         if !self.is_to_reconcile() {
@@ -107,7 +106,7 @@ impl Fleet {
         join_all(steps).await.contains(&true)
     }
 
-    /// Ends changes of voters that have lost who began them.
+    /// Completes membership changes whose initiator is gone.
     async fn finish_changes(&self, survey: &Survey, memory: &mut Memory) {
         for (group, leader) in memory.orphans(survey, self.groups.shard_count()) {
             let request = NodeRequest::Finish { group };
@@ -125,7 +124,7 @@ impl Fleet {
         }
     }
 
-    /// Has one step done by the leader of its group. Says whether it was.
+    /// Executes one step on the leader of its group. Returns true on success.
     async fn take(&self, step: &Step, survey: &Survey) -> bool {
         let Some((leader, _)) = survey.leader_of(step.group) else { return false };
         let done = if leader == self.groups.node_id() {
@@ -135,7 +134,7 @@ impl Fleet {
             self.ask_node(leader, &request, STEP).await.map(drop)
         };
         if let Err(why) = &done {
-            warn!(group = step.group, node = %leader, why, "a replica was not moved; trying again");
+            warn!(group = step.group, node = %leader, why, "moving a replica failed; retrying");
         }
         done.is_ok()
     }
@@ -154,7 +153,7 @@ impl Fleet {
         }
     }
 
-    /// Ends a change of voters that has lost who began it, of a group that this node leads.
+    /// Completes an interrupted membership change of a group that this node leads.
     ///
     /// # Errors
     /// See [`MembersError`].
@@ -162,15 +161,14 @@ impl Fleet {
         self.group_of(group)?.finish_change().await
     }
 
-    /// How many groups a node leads that answers.
+    /// Returns how many groups a node leads, or 0 if it does not respond.
     pub(crate) async fn leads_of(&self, node: NodeId) -> usize {
         let survey = self.survey().await;
         let report = survey.reports.get(&node);
         report.map_or(0, |report| report.groups.values().filter(|group| group.leads).count())
     }
 
-    /// Whether the cluster goes on without a node: names the groups that would lose their
-    /// quorum, or whose only replica it has.
+    /// Returns the groups that would lose their quorum or their only replica without this node.
     pub(crate) async fn would_lose(&self, node: NodeId) -> Result<Vec<u64>, ProposeError> {
         let survey = self.survey().await;
         let groups = 0..=u64::from(self.groups.shard_count());
@@ -202,7 +200,7 @@ impl Memory {
         Some(self.silent.entry(node).or_insert_with(Instant::now).elapsed())
     }
 
-    /// The groups whose voters change for so long that nobody can be at it, and their leaders.
+    /// Returns the groups whose membership change has been abandoned, with their leaders.
     fn orphans(&mut self, survey: &Survey, shards: u32) -> Vec<(u64, NodeId)> {
         let groups = (0..=u64::from(shards)).filter_map(|group| {
             let (leader, found) = survey.leader_of(group)?;
@@ -263,7 +261,7 @@ fn group_of(found: &GroupReport, leader: Option<NodeId>, survey: &Survey) -> pla
         let has = found.matched.get(node).copied().unwrap_or(0);
         Some(*node) == leader || has.saturating_add(NEAR) >= found.last
     };
-    // It takes what others lead, and would refuse what it led itself.
+    // A node with a full disk still replicates, but would reject writes as leader.
     let full = |node: &NodeId| {
         let disk = survey.reports.get(node).and_then(|report| report.disk.as_ref());
         disk.is_some_and(|disk| disk.full)

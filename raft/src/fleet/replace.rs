@@ -1,6 +1,6 @@
-//! Replaces a node that has lost its disk: it leaves, and the next one with its certificate may join.
+//! Replaces a node that has lost its disk: it is removed, and the next node with its certificate may join.
 //!
-//! Invariant: a node that answers is not replaced, nor one that a group needs for its majority.
+//! Invariant: a node is not replaced while it responds or while a group needs it for its quorum.
 
 use std::time::Duration;
 
@@ -17,11 +17,11 @@ use crate::{
     node::propose::knows_all,
 };
 
-/// How long a node may take to answer before it counts as silent.
+/// Time after which a node counts as unreachable.
 const PATIENCE: Duration = Duration::from_secs(2);
 
 impl Fleet {
-    /// Takes a lost node out of the cluster and lets its successor in, in one step.
+    /// Removes a lost node and allows its replacement to join, in one entry.
     pub(crate) async fn replace_lost(
         &self,
         node: NodeId,
@@ -29,7 +29,7 @@ impl Fleet {
     ) -> Result<Result<(), Refusal>, ProposeError> {
         let meta = self.groups.meta();
         knows_all(meta)?;
-        // From before it is looked whether it may: of two at once, one looks again.
+        // Read before the safety checks, so that one of two concurrent removals is rejected.
         let left = self.nodes_left();
         if self.is_heard(node).await {
             return Ok(Err(Refusal::NodeAnswers(node)));
@@ -41,7 +41,7 @@ impl Fleet {
         self.change_node(self.groups.asked(meta, replacing, by)?).await
     }
 
-    /// Whether a node says anything: one that is starting, or whose disk hangs, does.
+    /// Returns true if the node responds at all, even with an error because it is starting or its disk is stalled.
     pub(crate) async fn is_heard(&self, node: NodeId) -> bool {
         if node == self.groups.node_id() {
             return true;

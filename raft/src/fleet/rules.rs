@@ -1,4 +1,4 @@
-//! Brings every group to the newest rules that all of its nodes know, by itself.
+//! Automatically raises every group to the newest rules version that all nodes support.
 
 use std::time::Duration;
 
@@ -9,12 +9,12 @@ use tracing::{debug, info};
 use super::Fleet;
 use crate::{base::error::ProposeError, command::Command, group::Group};
 
-/// Between two looks at whether the other nodes run a version that knows the rules.
+/// Interval at which the other nodes' versions are polled.
 const LOOK: Duration = Duration::from_secs(2);
 
 impl Fleet {
-    /// Raises the rules of the groups that this node leads, as soon as all nodes of the cluster know them. Ends when
-    /// nothing is left to raise, or the node closes.
+    /// Raises the rules version of the groups that this node leads once all nodes support it. Returns when all groups
+    /// are current or the node closes.
     pub(crate) async fn raise_rules(&self) {
         while !self.groups.is_closing() && self.old_rules().next().is_some() {
             self.raise_once().await;
@@ -28,12 +28,12 @@ impl Fleet {
         }
         for group in 0..self.groups.all.len() {
             if let Err(error) = self.raise(group).await {
-                debug!(group, %error, "the rules are not raised yet; trying again");
+                debug!(group, %error, "raising the rules version failed; retrying");
             }
         }
     }
 
-    /// Sees to it that all nodes can read these resources, before they come into a log.
+    /// Checks that all nodes can decode these resources, before they are written to a log.
     pub(crate) async fn can_be_read(&self, specs: &[ResourceSpec]) -> Result<(), ProposeError> {
         if self.old_rules().next().is_none() {
             return Ok(());
@@ -41,14 +41,14 @@ impl Fleet {
         let needed = specs.iter().map(|spec| spec.readable_since()).max().unwrap_or_default();
         let lacks = |group: &&Group| group.replica.state.read().head.rules_version < needed;
         if self.groups.all.iter().any(|group| lacks(&group)) {
-            // A node that was upgraded alone has yet to do it.
+            // A just-upgraded single node may not have raised its rules version yet.
             self.raise_once().await;
         }
         let lacking = self.groups.all.iter().find(lacks);
         lacking.map_or(Ok(()), |group| Err(ProposeError::OlderNodes(group.shard)))
     }
 
-    /// The groups that go by older rules, whoever leads them.
+    /// Returns the groups with an older rules version, regardless of their leader.
     fn old_rules(&self) -> impl Iterator<Item = usize> {
         let groups = self.groups.all.iter().enumerate();
         groups
@@ -69,7 +69,7 @@ impl Fleet {
             return Ok(());
         }
         group.propose(Command::RaiseRules(RULES).into()).await?;
-        info!(group = number, rules = RULES, "newer rules decide health from now on");
+        info!(group = number, rules = RULES, "health is now evaluated with a newer rules version");
         Ok(())
     }
 }

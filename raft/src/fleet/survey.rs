@@ -1,4 +1,4 @@
-//! What each node knows of its groups, gathered from all of them.
+//! Collects a status report from every node.
 
 mod sinks;
 
@@ -16,48 +16,48 @@ use crate::{command::NodeStanding, group::report::GroupReport};
 
 pub use sinks::{SinkHealth, SinkSource, SinkState, SinkStatus, SinkSurvey};
 
-/// How long a node may take to say what it knows.
+/// Timeout of a status request.
 const PATIENCE: Duration = Duration::from_secs(1);
 
-/// What one node knows.
+/// One node's status.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NodeReport {
     /// The node.
     pub node: NodeId,
-    /// The groups of which it is a replica.
+    /// The groups of which it has a replica.
     pub groups: BTreeMap<u64, GroupReport>,
-    /// What is free on its data directory's file system and what the whole has, in bytes.
+    /// The disk space of its data directory.
     pub disk: Option<DiskReport>,
-    /// What is being moved, where it leads `meta`.
+    /// The current moves, if it leads `meta`.
     pub moves: Vec<String>,
-    /// The newest rules for health that it knows.
+    /// The newest rules version that it supports.
     pub rules: u32,
-    /// When it was started, by its own clock; nothing where its version does not say.
+    /// Its start time, by its own clock; zero from versions that do not report it.
     pub started: WallTime,
-    /// Whether it is ready: it has caught up with the others since.
+    /// True if it has caught up since its start and is ready.
     pub ready: bool,
 }
 
-/// Room for the data directory.
+/// The disk space of a data directory.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DiskReport {
-    /// What may still be written, in bytes.
+    /// Free space in bytes.
     pub free: u64,
-    /// Whether writes are refused.
+    /// True if writes are rejected.
     pub full: bool,
 }
 
-/// What all nodes know, by node; of those that do not answer, nothing.
+/// The status of all nodes.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Survey {
-    /// Who has answered.
+    /// The reports of the nodes that responded.
     pub reports: BTreeMap<NodeId, NodeReport>,
-    /// Who has not, and why.
+    /// The error of each node that did not respond.
     pub silent: BTreeMap<NodeId, String>,
 }
 
 impl Survey {
-    /// What the leader of a group says of it: of two that take themselves for it, the later.
+    /// Returns a group's leader and its report. If two nodes claim leadership, the higher term wins.
     #[must_use]
     pub fn leader_of(&self, group: u64) -> Option<(NodeId, &GroupReport)> {
         let all = self.reports.iter().filter_map(|(node, report)| {
@@ -66,8 +66,7 @@ impl Survey {
         all.max_by_key(|(_, found)| found.term)
     }
 
-    /// The latest that is known of a group: its leader's word, else that of the replica that is
-    /// furthest.
+    /// Returns the most recent report of a group: the leader's, or else that of the most advanced replica.
     #[must_use]
     pub fn latest_of(&self, group: u64) -> Option<&GroupReport> {
         let all = self.reports.values().filter_map(|report| report.groups.get(&group));
@@ -78,7 +77,7 @@ impl Survey {
 }
 
 impl Fleet {
-    /// Asks all nodes of the cluster, each for a second times the slowdown at most.
+    /// Polls all nodes, with a timeout of one second times the slowdown factor.
     pub(crate) async fn survey(&self) -> Survey {
         let (answers, silent) = self.ask_all(&NodeRequest::Report).await;
         let answers = answers.into_iter().filter_map(|(node, answer)| match answer {
@@ -89,7 +88,7 @@ impl Fleet {
         Survey { reports, silent }
     }
 
-    /// What all other nodes answer, and of those that do not, why.
+    /// Sends a request to all other nodes and returns the responses and the errors.
     async fn ask_all(
         &self,
         request: &NodeRequest,
@@ -114,7 +113,7 @@ impl Fleet {
         (answers, silent)
     }
 
-    /// What this node knows.
+    /// Returns this node's status.
     pub(crate) fn node_report(&self) -> NodeReport {
         let groups = (0..).zip(&self.groups.all);
         let groups = groups.map(|(number, group)| (number, group.report()));

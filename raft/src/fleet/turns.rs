@@ -1,7 +1,7 @@
-//! Turns for restarts: of the nodes that are to be restarted, one at a time may be away.
+//! The restart lock: only one node at a time may be down for a restart.
 //!
-//! Whoever is to go asks, and waits in a queue of `meta`. The leader of `meta`, which asks all nodes how they are anyway,
-//! gives the turn once the others can do without the node, and takes it back once it has returned.
+//! A node requests the lock and waits in a queue in `meta`. The leader of `meta`, which polls all nodes anyway, grants
+//! the lock once the cluster can spare the node, and releases it once the node has returned.
 
 mod judge;
 
@@ -22,19 +22,19 @@ use crate::{
 };
 use judge::{Judge, RENEWED};
 
-/// An election takes less. Whoever is to go while `meta` has no majority for longer goes.
+/// Longer than an election. If `meta` has had no quorum for this long, a node may restart without the lock.
 const LOST: Duration = Duration::from_secs(10);
 
-/// What a node is told that asks whether it may be away.
+/// The response to a request for the restart lock.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TurnAnswer {
-    /// Whether it may be stopped now.
+    /// True if the node may be stopped now.
     pub may_go: bool,
-    /// Why, or what it waits for.
+    /// The reason, or what the node is waiting for.
     pub reason: String,
 }
 
-/// When nodes have asked here last: each look need not be an entry of the log.
+/// The time of each node's last renewal through this node, so that not every poll writes a log entry.
 #[derive(Debug, Default)]
 pub(super) struct Renewals(Mutex<BTreeMap<NodeId, Instant>>);
 
@@ -60,12 +60,13 @@ impl TurnAnswer {
 }
 
 impl Fleet {
-    /// Who has the turn and who waits, as this node has it.
+    /// Returns the holder and the queue of the restart lock, from the local replica.
     pub(crate) fn turns(&self) -> Turns {
         self.groups.meta().replica.state.read().turns.clone()
     }
 
-    /// Whether a node may be away now. One that may not keeps its place in the queue if it asks again within seconds.
+    /// Requests the restart lock for a node. A waiting node retains its queue position if it polls again within
+    /// seconds.
     pub(crate) async fn ask_for_turn(
         &self,
         node: NodeId,
@@ -74,10 +75,10 @@ impl Fleet {
         let (survey, nodes) = (self.survey().await, self.nodes());
         let judge = Judge { nodes: &nodes, survey: &survey, shards: self.groups.shard_count() };
         if judge.others(node).next().is_none() {
-            return Ok(Ok(TurnAnswer::go("no other node waits for it")));
+            return Ok(Ok(TurnAnswer::go("no other node depends on it")));
         }
         if self.groups.meta().silence().is_none_or(|silence| silence >= LOST) {
-            let lost = "the cluster has no majority, so that nobody can give turns";
+            let lost = "the cluster has no majority, so the restart lock cannot be granted";
             return Ok(Ok(TurnAnswer::go(lost)));
         }
         let Some(report) = survey.reports.get(&node) else {
@@ -86,7 +87,7 @@ impl Fleet {
         let run = NodeRun { node, since: report.started };
         let turns = self.turns();
         if turns.has(run) {
-            return Ok(Ok(TurnAnswer::go("it has the turn")));
+            return Ok(Ok(TurnAnswer::go("it holds the restart lock")));
         }
         let waits = turns.waiting.iter().any(|turn| turn.run == run);
         if self.renewals.is_due(node) || !waits {
@@ -97,7 +98,7 @@ impl Fleet {
                 Err(ProposeError::NotLeader { .. }) => {
                     return Ok(Ok(TurnAnswer::wait("`meta` has no leader now".to_owned())));
                 }
-                // It may be better a moment later.
+                // The error may be transient.
                 Err(error) => return Ok(Ok(TurnAnswer::wait(error.to_string()))),
                 Ok(Err(refusal)) => return Ok(Err(refusal)),
             }
@@ -105,14 +106,14 @@ impl Fleet {
         Ok(Ok(TurnAnswer::wait(judge.reason(&turns, node))))
     }
 
-    /// Ends the turn of a node, or its waiting.
+    /// Releases a node's restart lock or withdraws its request.
     pub(crate) async fn end_turn(
         &self,
         node: NodeId,
         by: Option<Deed>,
     ) -> Result<Result<(), Refusal>, ProposeError> {
         match self.change_turns(TurnChange::End(node), by).await? {
-            // It is so already.
+            // Already released.
             Err(Refusal::NotFound) => Ok(Ok(())),
             ended => Ok(ended),
         }
@@ -134,7 +135,7 @@ impl Fleet {
         }
     }
 
-    /// Gives a turn or ends one, where this node leads `meta` and it is time for it.
+    /// Grants or releases the lock when due, if this node leads `meta`.
     pub(super) async fn judge_turns(&self, survey: &Survey) {
         let turns = self.turns();
         let Role::Leader(leadership) = self.groups.meta().role_now() else { return };
@@ -147,11 +148,11 @@ impl Fleet {
         let Some(change) = judge.next(&turns, now) else { return };
         match self.change_turns(change, None).await {
             Ok(Ok(())) => match change {
-                TurnChange::Give(run) => info!(node = %run.node, "may be away for a restart"),
-                TurnChange::End(node) => info!(%node, "its turn for a restart is over"),
+                TurnChange::Give(run) => info!(node = %run.node, "restart lock granted"),
+                TurnChange::End(node) => info!(%node, "restart lock released"),
                 TurnChange::Wait(_) => {}
             },
-            other => debug!(?change, ?other, "a turn was not changed; trying again"),
+            other => debug!(?change, ?other, "updating the restart lock failed; retrying"),
         }
     }
 }

@@ -6,7 +6,7 @@ use bellwether_imports::{Source, src_of};
 
 /// The layers, from bottom to top.
 const LAYERS: [&str; 9] =
-    ["base", "command", "store", "state", "apply", "group", "node", "fleet", "shards"];
+    ["base", "command", "store", "state", "apply", "group", "groups", "cluster", "shards"];
 /// Modules outside the layers: the crate root, and code used only by tests and fuzzing.
 const OTHERS: [&str; 4] = ["lib", "fixture", "fuzzing", "simulation"];
 /// Macros, which are exported at the crate root wherever they are defined.

@@ -9,7 +9,7 @@ pub const HOST_CHECK: &str = "host-check";
 pub const REGION_CHECK: &str = "region-check";
 /// Queries the bill of a cloud source.
 pub const COST: &str = "cost";
-/// Copies parts of the history, or of the journal.
+/// Copies parts of the TSDB or of the journal.
 pub const HISTORY: &str = "history";
 
 pub(super) const NAMES: [&str; 4] = [HOST_CHECK, REGION_CHECK, COST, HISTORY];

@@ -1,4 +1,4 @@
-//! Which replicas a group is to have, as far as nodes that come and go decide it.
+//! Computes each group's target replicas from the nodes' availability.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,23 +11,23 @@ use super::{
     spread::{Load, best, counted, worst},
 };
 
-/// What a group is to become.
+/// A group's target membership.
 pub(super) struct Aim {
     pub(super) voters: BTreeSet<NodeId>,
-    /// The learners that are no voters in the making.
+    /// Learners that are not meant to become voters.
     pub(super) copies: BTreeSet<NodeId>,
-    /// Why the voters are not what they are.
+    /// The reason why the voters must change.
     pub(super) why: String,
-    /// Whether a voter has to be made up for.
+    /// True if a lost or leaving voter must be replaced.
     pub(super) urgent: bool,
-    /// Whether voters move for more even numbers alone.
+    /// True if voters move only to balance replica counts.
     pub(super) evens: bool,
-    /// Why a voter stays that is to leave.
+    /// The reason why a voter that should leave has to stay.
     pub(super) stays: Option<String>,
 }
 
-/// The aims of all groups, and what the nodes then hold. Groups that have begun go first, so that
-/// they find again what they have chosen.
+/// Returns the targets of all groups and the resulting load. Groups with a move in progress go first, so that they
+/// choose the same nodes again.
 pub(super) fn aims(cluster: &Cluster<'_>) -> (BTreeMap<u64, Aim>, Load) {
     let mut load = Load::now(cluster);
     let mut order: Vec<_> = cluster.view.groups.iter().collect();
@@ -57,7 +57,7 @@ fn aim(cluster: &Cluster<'_>, number: u64, group: &Group, load: &Load) -> Aim {
     Aim { voters, copies, why, urgent, evens: false, stays }
 }
 
-/// Nothing can be done to it, and what would be wanted is not to push others about.
+/// Returns the current membership as the target, so that a group that cannot change does not affect the others' plans.
 fn as_it_is(group: &Group) -> Aim {
     let (voters, copies) = (group.voters.clone(), group.learners.keys().copied().collect());
     Aim { voters, copies, why: String::new(), urgent: false, evens: false, stays: None }
@@ -81,8 +81,7 @@ fn voters(cluster: &Cluster<'_>, number: u64, group: &Group, load: &Load) -> BTr
     set
 }
 
-/// Keeps voters that are to leave where no others can be had, except removed ones, and these too
-/// where nobody else is left.
+/// Retains leaving voters if there are no replacements. Removed nodes are retained only if no other voter is left.
 fn fill(cluster: &Cluster<'_>, group: &Group, size: usize, set: &mut BTreeSet<NodeId>) {
     let mut rest: Vec<_> = group.voters.iter().copied().filter(|id| !set.contains(id)).collect();
     rest.retain(|id| !cluster.removed(*id));
@@ -94,8 +93,8 @@ fn fill(cluster: &Cluster<'_>, group: &Group, size: usize, set: &mut BTreeSet<No
     }
 }
 
-/// Of `meta` every node has a copy, and where the policy says so of all groups. Beside an only voter there is one, so that its node's loss
-/// need not be the data's.
+/// Returns the permanent learners. Every node replicates `meta`, and all groups if the policy requires it. A group with
+/// a sole voter gets one learner, so that the data survives the loss of that node.
 fn copies(
     cluster: &Cluster<'_>,
     number: u64,
@@ -135,7 +134,7 @@ fn stays(cluster: &Cluster<'_>, group: &Group, voters: &BTreeSet<NodeId>) -> Opt
     let ways_out = if rest == 0 || cluster.removed(id) {
         "add one".to_owned()
     } else {
-        format!("add one, or remove the node (bellwether cluster remove NODE) to go on with {rest}")
+        format!("add one, or remove the node (bellwether cluster remove NODE) to continue with {rest}")
     };
     Some(format!("{why}: no node to take its replica; {ways_out}"))
 }

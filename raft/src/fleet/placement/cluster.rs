@@ -1,4 +1,4 @@
-//! What a view says of nodes and of sets of them.
+//! Queries about the nodes in a view.
 
 use std::{collections::BTreeSet, time::Duration};
 
@@ -6,7 +6,7 @@ use model::NodeId;
 
 use super::{Group, Node, Policy, Standing, View};
 
-/// A view under a policy.
+/// A view combined with a policy.
 pub(super) struct Cluster<'a> {
     pub(super) view: &'a View,
     pub(super) policy: &'a Policy,
@@ -25,7 +25,7 @@ impl<'a> Cluster<'a> {
         self.view.nodes.get(&id)
     }
 
-    /// Whether it was heard of now.
+    /// Returns true if the node is currently reachable.
     pub(super) fn lives(&self, id: NodeId) -> bool {
         self.node(id).is_some_and(|node| node.away.is_none())
     }
@@ -34,7 +34,7 @@ impl<'a> Cluster<'a> {
         self.node(id).is_some_and(|node| node.standing == Standing::Removed)
     }
 
-    /// Whether a replica that a node has may stay there.
+    /// Returns true if the node may retain its replicas.
     pub(super) fn may_hold(&self, id: NodeId) -> bool {
         self.node(id).is_some_and(|node| {
             let lost = node.away.is_some_and(|away| away >= self.policy.replace_after);
@@ -42,7 +42,7 @@ impl<'a> Cluster<'a> {
         })
     }
 
-    /// Whether a node can take a new replica, or a lead, now.
+    /// Returns true if the node can accept a new replica or leadership now.
     pub(super) fn can_take(&self, id: NodeId) -> bool {
         self.may_hold(id) && self.lives(id)
     }
@@ -55,19 +55,19 @@ impl<'a> Cluster<'a> {
         2 * self.living(&group.voters) > group.voters.len()
     }
 
-    /// Who leads, where that can be relied on.
+    /// Returns the leader, if it is a live voter and the group has a quorum.
     pub(super) fn leader(&self, group: &Group) -> Option<NodeId> {
         let acts = |id: &NodeId| group.voters.contains(id) && self.lives(*id);
         group.leader.filter(acts).filter(|_| self.has_quorum(group))
     }
 
-    /// The voters that could take the lead, and may keep it.
+    /// Returns the voters that can take over and retain leadership.
     pub(super) fn heirs(&self, group: &Group) -> impl Iterator<Item = NodeId> {
         let voters = group.voters.iter().copied();
         voters.filter(|id| self.can_take(*id) && !group.lagging.contains(id))
     }
 
-    /// A name for a list.
+    /// Returns the node's short name, for lists.
     pub(super) fn name(&self, id: NodeId) -> String {
         match self.node(id) {
             Some(node) if !node.name.is_empty() => node.name.clone(),
@@ -75,7 +75,7 @@ impl<'a> Cluster<'a> {
         }
     }
 
-    /// A name for a sentence.
+    /// Returns the node's id and name, for sentences.
     pub(super) fn label(&self, id: NodeId) -> String {
         match self.node(id) {
             Some(node) if !node.name.is_empty() => format!("node {id} ({})", node.name),
@@ -83,7 +83,7 @@ impl<'a> Cluster<'a> {
         }
     }
 
-    /// Why a node is to hold no voters.
+    /// Returns the reason why a node must give up its votes, if any.
     pub(super) fn leaving(&self, id: NodeId) -> Option<String> {
         let label = self.label(id);
         match self.node(id) {
@@ -92,13 +92,13 @@ impl<'a> Cluster<'a> {
             Some(Node { standing: Standing::Removed, .. }) => Some(format!("{label} was removed")),
             Some(Node { standing: Standing::Draining, .. }) => Some(format!("{label} is draining")),
             Some(Node { away, .. }) => {
-                Some(format!("{label} is away for {}", about(away.unwrap_or_default())))
+                Some(format!("{label} has been down for {}", about(away.unwrap_or_default())))
             }
         }
     }
 }
 
-/// A duration in the largest unit that it has two of, minutes from the first.
+/// Formats a duration roughly: minutes from 1 min, hours from 2 h, days from 2 days.
 fn about(time: Duration) -> String {
     const MINUTE: u64 = 60;
     const HOUR: u64 = 60 * MINUTE;

@@ -1,4 +1,4 @@
-//! Who is to lead: as many groups each, in the preferred region where voters are there.
+//! Leader balancing: equal counts per node, within the preferred region if a group has voters there.
 
 use std::{
     cmp::Reverse,
@@ -9,15 +9,15 @@ use model::NodeId;
 
 use super::{Group, cluster::Cluster};
 
-/// A group that may be led by another of its voters.
+/// A group whose leadership can move to another voter.
 pub(super) struct Seat {
     pub(super) group: u64,
     leader: NodeId,
-    /// Who may lead it.
+    /// The voters that are eligible to lead.
     fit: Vec<NodeId>,
 }
 
-/// A transfer that makes leads more even, or brings one to its region.
+/// A transfer that balances leaders or moves one to the preferred region.
 pub(super) struct Transfer {
     pub(super) group: u64,
     pub(super) to: NodeId,
@@ -39,7 +39,7 @@ impl<'a> Leads<'a> {
         Self { cluster, of }
     }
 
-    /// Reckons with a transfer.
+    /// Updates the counts for a planned transfer.
     pub(super) fn count(&mut self, group: &Group, to: NodeId) {
         if let Some(from) = group.leader.and_then(|leader| self.of.get_mut(&leader)) {
             *from = from.saturating_sub(1);
@@ -47,12 +47,12 @@ impl<'a> Leads<'a> {
         *self.of.entry(to).or_default() += 1;
     }
 
-    /// The best of those who could take over.
+    /// Returns the best successor.
     pub(super) fn heir(&self, heirs: &[NodeId]) -> Option<NodeId> {
         heirs.iter().copied().min_by_key(|id| (!self.preferred(*id), self.leads(*id), *id))
     }
 
-    /// A group with a known leader, and who else it could be.
+    /// Returns a group's leader and eligible voters, if its leader is known.
     pub(super) fn seat(&self, number: u64, group: &Group) -> Option<Seat> {
         let leader = self.cluster.leader(group)?;
         let mut fit: Vec<_> =
@@ -63,7 +63,7 @@ impl<'a> Leads<'a> {
         Some(Seat { group: number, leader, fit })
     }
 
-    /// The next transfer that is worth it.
+    /// Returns the next transfer that improves the placement.
     pub(super) fn transfer(&self, seats: &[Seat]) -> Option<Transfer> {
         self.pinned(seats).or_else(|| self.evened(seats))
     }
@@ -86,8 +86,8 @@ impl<'a> Leads<'a> {
         tops.into_iter().find_map(|(id, _)| self.chain(*id, seats))
     }
 
-    /// The last transfer of the shortest chain of them from a node that leads many to one that
-    /// leads fewer by more than one: with few common groups no single transfer may do.
+    /// Finds the shortest chain of transfers from `top` to a node that leads at least two groups fewer, and returns its
+    /// last transfer. If nodes share few groups, no single transfer may help.
     fn chain(&self, top: NodeId, seats: &[Seat]) -> Option<Transfer> {
         let mut seen = BTreeSet::from([top]);
         let mut queue = VecDeque::from([top]);

@@ -1,4 +1,4 @@
-//! A plan as text for people, and for tests.
+//! Formats a plan for operators and tests.
 
 use std::{collections::BTreeSet, fmt};
 
@@ -25,8 +25,8 @@ impl fmt::Display for Plan {
 fn waiting(groups: usize) -> Option<String> {
     match groups {
         0 => None,
-        1 => Some("1 more group waits for its turn".to_owned()),
-        more => Some(format!("{more} more groups wait for their turn")),
+        1 => Some("1 more group is queued".to_owned()),
+        more => Some(format!("{more} more groups are queued")),
     }
 }
 

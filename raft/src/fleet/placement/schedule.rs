@@ -1,5 +1,4 @@
-//! Which groups move now: a bounded number, those that have lost a voter first, and of equal ones
-//! those that have begun.
+//! Selects a bounded number of groups to move: first those that have lost a voter, then those with a move in progress.
 
 use std::collections::BTreeMap;
 
@@ -38,13 +37,13 @@ fn courses<'a>(
     })
 }
 
-/// How many groups may be set in motion beside those that are.
+/// Returns how many more groups may start moving.
 fn free(cluster: &Cluster<'_>, aims: &BTreeMap<u64, Aim>) -> usize {
     let moving = courses(cluster, aims).filter(Course::in_motion).count();
     cluster.policy.at_once.saturating_sub(moving)
 }
 
-/// Whether the next step sets a group in motion.
+/// Returns true if the group's next step starts a move.
 fn starts(course: &Course<'_>) -> bool {
     let moves = match course.next() {
         Next::Do(action, _) => catches_up(&action),
@@ -57,7 +56,7 @@ fn catches_up(action: &Action) -> bool {
     matches!(action, Action::AddLearner { .. } | Action::SetVoters { .. })
 }
 
-/// A plan in the making, with what it may still use.
+/// A plan under construction, with its remaining budget of moves and transfers.
 struct Schedule<'a> {
     cluster: &'a Cluster<'a>,
     leads: Leads<'a>,
@@ -113,9 +112,9 @@ impl<'a> Schedule<'a> {
         self.plan.steps.push(Step { group, action: Action::Transfer { to }, why });
     }
 
-    /// After the moves, which have reckoned with their own transfers.
+    /// Balances leaders. Runs after the moves, whose own transfers are already counted.
     fn even_leaders(&mut self) {
-        // A transfer then leaves its group without a leader for seconds, and the node's return undoes it.
+        // Under overload a transfer leaves its group without a leader for seconds, and the node's return would undo it.
         let policy = self.cluster.policy;
         let members =
             self.cluster.view.nodes.values().filter(|node| node.standing != Standing::Removed);

@@ -1,4 +1,4 @@
-//! Which node is best to hold a replica: regions first, then zones, then nodes.
+//! Ranks nodes for holding a replica: spread over regions first, then zones, then nodes.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -6,11 +6,10 @@ use model::NodeId;
 
 use super::{Group, META, cluster::Cluster};
 
-/// How many others of a set are in a node's region, and how many of them in its zone.
+/// Counts the other members of a set that share a node's region, and those that also share its zone.
 ///
-/// A set in which no exchange of one node lowers this has as few pairs in one region as can be,
-/// then as few in one zone: the sum of the pairs is M-convex, where a local optimum is a global
-/// one (Murota, Discrete Convex Analysis, 2003, chapter 6).
+/// If no single swap lowers this, the set has the fewest possible pairs per region, and then per zone: the sum of the
+/// pairs is M-convex, so a local optimum is a global one (Murota, Discrete Convex Analysis, 2003, chapter 6).
 pub(super) fn crowding<'a>(
     cluster: &Cluster<'_>,
     id: NodeId,
@@ -24,8 +23,8 @@ pub(super) fn crowding<'a>(
     })
 }
 
-/// The node that is best to add to a set: of equally good places one that is level, where all nodes get a replica, then
-/// a learner, which has begun, then the one with the fewest replicas.
+/// Returns the best node to add to a set. Ties in spread prefer a caught-up replica (if all nodes replicate
+/// everything), then an existing learner, then the node with the fewest replicas.
 pub(super) fn best(
     cluster: &Cluster<'_>,
     group: &Group,
@@ -40,7 +39,7 @@ pub(super) fn best(
     })
 }
 
-/// The node that a set can best do without; of equal ones not the leader.
+/// Returns the best node to remove from a set. Ties spare the leader.
 pub(super) fn worst(
     cluster: &Cluster<'_>,
     group: &Group,
@@ -53,7 +52,7 @@ pub(super) fn worst(
         .max_by_key(|id| (crowding(cluster, *id, set), !leads(*id), load.of(*id), *id))
 }
 
-/// Those of a group's replicas that count.
+/// Returns the replicas of a group that count towards the load.
 pub(super) fn counted<'a>(
     cluster: &Cluster<'_>,
     voters: &'a BTreeSet<NodeId>,
@@ -63,12 +62,12 @@ pub(super) fn counted<'a>(
     voters.iter().chain(learners.filter(move |_| few))
 }
 
-/// How many replicas a node has. Those that every node has do not count: of `meta`, and learners
-/// where all nodes answer for all shards.
+/// The number of replicas per node. Replicas that every node has are not counted: those of `meta`, and learners if all
+/// nodes serve all shards.
 pub(super) struct Load(BTreeMap<NodeId, usize>);
 
 impl Load {
-    /// What the nodes hold now.
+    /// Computes the current load.
     pub(super) fn now(cluster: &Cluster<'_>) -> Self {
         let mut load = Self(BTreeMap::new());
         for (number, group) in &cluster.view.groups {

@@ -1,4 +1,4 @@
-//! The next step of a group towards its aim.
+//! Computes a group's next step towards its target.
 
 use std::collections::BTreeSet;
 
@@ -6,11 +6,11 @@ use model::NodeId;
 
 use super::{Action, Group, META, aim::Aim, cluster::Cluster};
 
-/// What a group needs next.
+/// A group's next step.
 pub(super) enum Next {
     Nothing,
     Blocked(String),
-    /// Another has to lead first.
+    /// Leadership must be transferred first.
     HandOver {
         heirs: Vec<NodeId>,
         why: String,
@@ -18,7 +18,7 @@ pub(super) enum Next {
     Do(Action, String),
 }
 
-/// A group on its way to its aim.
+/// A group together with its target.
 pub(super) struct Course<'a> {
     pub(super) cluster: &'a Cluster<'a>,
     pub(super) number: u64,
@@ -33,7 +33,7 @@ impl Course<'_> {
             return Next::Blocked(self.no_quorum());
         }
         if group.changing {
-            return Next::Blocked("a change of its voters is under way".to_owned());
+            return Next::Blocked("a membership change is in progress".to_owned());
         }
         let Some(leader) = cluster.leader(group) else {
             return self.leaderless();
@@ -49,15 +49,15 @@ impl Course<'_> {
         }
     }
 
-    /// Whether voters change or a replica catches up: what is bounded over the cluster. Without a
-    /// leader neither comes to an end, and others would wait for ever.
+    /// Returns true if voters are changing or a learner is catching up; the number of such groups is limited. A
+    /// leaderless group does not count, because it would block the others forever.
     pub(super) fn in_motion(&self) -> bool {
         let Self { cluster, group, .. } = self;
         let mut late = group.learners.iter().filter(|(_, level)| !**level).map(|(id, _)| *id);
         cluster.leader(group).is_some() && (group.changing || late.any(|id| cluster.lives(id)))
     }
 
-    /// Whether a learner is there that is to vote.
+    /// Returns true if a future voter is already a learner.
     pub(super) fn begun(&self) -> bool {
         self.group.learners.keys().any(|id| self.aim.voters.contains(id))
     }
@@ -66,7 +66,7 @@ impl Course<'_> {
         self.aim.voters == self.group.voters
     }
 
-    /// Whether all voters are alive, level and to stay.
+    /// Returns true if all voters are alive, caught up and staying.
     pub(super) fn well(&self) -> bool {
         self.cluster.heirs(self.group).count() == self.group.voters.len()
     }
@@ -83,14 +83,14 @@ impl Course<'_> {
         Next::Blocked("no leader is known".to_owned())
     }
 
-    /// Why a leader is to give way that takes no writes, where another would.
+    /// Returns a reason to transfer leadership if the leader's disk is full and a successor's is not.
     fn is_full(&self, leader: NodeId, heirs: &[NodeId]) -> Option<String> {
         let full = &self.group.full;
         let gives_way = full.contains(&leader) && heirs.iter().any(|id| !full.contains(id));
         gives_way.then(|| format!("the disk of {} is full", self.cluster.label(leader)))
     }
 
-    /// Who can lead now and is to stay: where there are such, one whose disk is not full.
+    /// Returns the staying voters that can lead now, preferring those whose disk is not full.
     fn heirs(&self, set: &BTreeSet<NodeId>) -> Vec<NodeId> {
         let heirs = self.cluster.heirs(self.group);
         let heirs = heirs.filter(|id| set.contains(id) && self.aim.voters.contains(id));
@@ -114,13 +114,13 @@ impl Course<'_> {
         self.set_voters(leader, voters)
     }
 
-    /// All that are new at once, so that no even number is passed through.
+    /// Adds all new voters at once, so that the count is never even.
     fn grown(&self, ready: &[NodeId], more: usize) -> BTreeSet<NodeId> {
         self.group.voters.iter().chain(&ready[..more]).copied().collect()
     }
 
-    /// One for another while there are others to come, then those that leave at once. An only
-    /// voter leads and cannot leave: it stays beside the new one until that one leads.
+    /// Swaps one voter at a time while there are replacements, then removes the rest at once. A sole voter is the
+    /// leader and cannot leave, so it stays next to the new voter until that one leads.
     fn moved(&self, leader: NodeId, ready: &[NodeId]) -> BTreeSet<NodeId> {
         let Some(new) = ready.first() else { return self.aim.voters.clone() };
         let mut voters = self.group.voters.clone();
@@ -142,13 +142,13 @@ impl Course<'_> {
         if 2 * able <= voters.len() {
             let all = voters.len();
             let why = &self.aim.why;
-            let lack = format!("{why}: only {able} of the next {all} voters alive and level");
+            let lack = format!("{why}: only {able} of the next {all} voters are alive and caught up");
             return Next::Blocked(lack);
         }
         self.act(Action::SetVoters { voters })
     }
 
-    /// To one that is to stay or, for want of such, to one that outlasts this step.
+    /// Transfers leadership to a staying voter or, failing that, to one that outlasts this step.
     fn hand_over(&self, leader: NodeId, voters: &BTreeSet<NodeId>) -> Next {
         let Self { cluster, group, aim, .. } = self;
         let mut heirs = self.heirs(voters);
@@ -166,18 +166,18 @@ impl Course<'_> {
     fn not_level(&self, missing: &[NodeId], ready: &[NodeId]) -> Next {
         let late = missing.iter().find(|id| !ready.contains(id));
         let label = late.map(|id| self.cluster.label(*id)).unwrap_or_default();
-        Next::Blocked(format!("{label} is not level yet: {}", self.aim.why))
+        Next::Blocked(format!("{label} has not caught up yet: {}", self.aim.why))
     }
 
-    /// The voters are right: what about the others?
+    /// Adds or removes learners once the voters match the target.
     fn learners(&self) -> Next {
         let Self { group, aim, .. } = self;
         let lacks = |id: &&NodeId| !group.learners.contains_key(id) && self.cluster.lives(**id);
         if let Some(node) = aim.copies.iter().find(lacks) {
-            let beside = "a copy beside its only voter";
+            let beside = "the group has only one voter and needs a second copy";
             let why = match self.number {
                 META => "every node holds a replica of meta",
-                _ if self.cluster.policy.everywhere => "every node answers for every shard",
+                _ if self.cluster.policy.everywhere => "every node serves every shard",
                 _ => beside,
             };
             return Next::Do(Action::AddLearner { node: *node }, why.to_owned());
@@ -191,8 +191,8 @@ impl Course<'_> {
         Some(Next::Do(Action::DropLearner { node }, why))
     }
 
-    /// A learner that nothing is made of. While a voter is behind or away, or the learner itself
-    /// or a copy that is wanted, it may be needed yet.
+    /// Returns an unneeded learner. A learner may still be needed while a voter is lagging or down, while it is down
+    /// itself, or while a wanted learner is catching up.
     fn surplus(&self) -> Option<NodeId> {
         let Self { cluster, group, aim, .. } = self;
         let late = |id: &NodeId| group.learners.get(id) == Some(&false) && cluster.lives(*id);

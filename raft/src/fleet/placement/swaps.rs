@@ -1,4 +1,4 @@
-//! Moves of healthy replicas, for a better spread or more even numbers.
+//! Moves healthy replicas to improve the spread or to balance replica counts.
 
 use std::{cmp::Reverse, collections::BTreeMap};
 
@@ -12,34 +12,34 @@ use super::{
     step::Course,
 };
 
-/// How much a spread gains, regions before zones; less is better.
+/// The change in crowding, by region and then by zone. Lower is better.
 type Gain = (isize, isize);
 
-/// One voter for another.
+/// Replaces one voter with another.
 struct Swap {
     number: u64,
     out: NodeId,
     new: NodeId,
     gain: Gain,
-    /// How many more replicas `out` has.
+    /// How many more replicas `out` has than `new`.
     excess: isize,
 }
 
 impl Swap {
-    /// Whether it is for the sake of numbers alone.
+    /// Returns true if the swap only balances replica counts.
     fn evens(&self) -> bool {
         self.gain == (0, 0)
     }
 }
 
-/// Finds the moves again that have begun: they have a learner already.
+/// Resumes the moves in progress, which are recognised by their learner.
 pub(super) fn resume(cluster: &Cluster<'_>, aims: &mut BTreeMap<u64, Aim>, load: &mut Load) {
     while let Some(swap) = find(cluster, aims, load, true) {
         apply(cluster, &swap, aims, load);
     }
 }
 
-/// Begins up to so many moves.
+/// Starts up to `most` moves.
 pub(super) fn begin(
     cluster: &Cluster<'_>,
     aims: &mut BTreeMap<u64, Aim>,
@@ -55,7 +55,7 @@ pub(super) fn begin(
     }
 }
 
-/// Whether nothing moves but for more even numbers: what else moves changes them.
+/// Returns true if only balancing moves are in progress. Any other move changes the counts.
 fn quiet(cluster: &Cluster<'_>, aims: &BTreeMap<u64, Aim>) -> bool {
     let mut groups = cluster.view.groups.iter();
     groups.all(|(number, group)| {
@@ -74,7 +74,7 @@ fn apply(cluster: &Cluster<'_>, swap: &Swap, aims: &mut BTreeMap<u64, Aim>, load
     aim.copies.remove(&swap.new);
 }
 
-/// The best move of a group that has a learner for it, or of one that is not in motion.
+/// Returns the best move: if `begun`, among groups that have a learner for it, otherwise among idle groups.
 fn find(
     cluster: &Cluster<'_>,
     aims: &BTreeMap<u64, Aim>,
@@ -90,17 +90,17 @@ fn find(
     swaps.min_by_key(|swap| (swap.gain, Reverse(swap.excess), swap.number))
 }
 
-/// Whether a move that has begun goes on: it does when a voter falls behind or away for a while.
-/// Learners of `meta` are no sign of a beginning.
+/// Returns true if a started move may continue, even while a voter is lagging or briefly down. Learners of `meta` do
+/// not indicate a started move.
 fn resumable(course: &Course<'_>) -> bool {
     let Course { cluster, number, group, .. } = course;
     let stay = group.voters.iter().all(|id| cluster.may_hold(*id));
-    // An only voter would pass through two.
+    // A group with a sole voter would temporarily have two.
     let movable = course.arrived() && group.voters.len() >= 3 && !group.changing;
     movable && stay && (*number != META || course.well())
 }
 
-/// Whether a move may begin.
+/// Returns true if a move may start.
 fn spare(course: &Course<'_>) -> bool {
     let led = course.cluster.leader(course.group).is_some();
     resumable(course) && course.well() && led && !course.in_motion()
@@ -133,7 +133,7 @@ fn best(
     })
 }
 
-/// A better spread is; so are more even numbers, but not for the sake of one replica.
+/// Returns true if the swap improves the spread, or reduces an imbalance of more than one replica.
 fn worthwhile(swap: &Swap) -> bool {
     let uneven = swap.number != META && swap.excess > 1;
     swap.gain < (0, 0) || (swap.evens() && uneven)

@@ -1,4 +1,4 @@
-//! Plans by example, and of random clusters under faults.
+//! Placement tests: examples, and random clusters under faults.
 
 mod chance;
 mod drains;

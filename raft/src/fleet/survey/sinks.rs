@@ -1,4 +1,4 @@
-//! How the sinks do, gathered from all nodes: each knows what it publishes itself.
+//! Collects the sink status from all nodes. Each node reports only on the shards that it publishes.
 
 use std::collections::BTreeMap;
 
@@ -10,33 +10,33 @@ use crate::fleet::{
     ask::{NodeRequest, NodeResponse},
 };
 
-/// How a sink does, from best to worst.
+/// A sink's state, ordered from best to worst.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum SinkState {
-    /// It takes events.
+    /// The sink accepts events.
     Ok,
-    /// It does not, and is tried again; nothing is lost.
+    /// Delivery is failing and being retried. No events are lost.
     Retrying,
-    /// Events are lost to it: retention has taken them, or the shard itself has lost them.
+    /// The sink has missed events: retention deleted them, or the shard lost them.
     Broken,
 }
 
-/// A sink as one node runs it: the worst of the shards that the node leads.
+/// A sink's health on one node: the worst state among the shards that the node leads.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SinkHealth {
     /// The sink's name.
     pub name: String,
-    /// What it is, such as `file` or `pulsar`.
+    /// Its type, such as `file` or `pulsar`.
     pub kind: String,
-    /// Where it writes: a topic, or a path on the node.
+    /// Its destination: a topic, or a path on the node.
     pub place: String,
-    /// Whether a person may say from where on it is sent events.
+    /// True if an operator may reset its position.
     pub can_be_reset: bool,
-    /// How it does.
+    /// Its state.
     pub state: SinkState,
-    /// What last went wrong, also where it is well again.
+    /// The last error, even if the sink has since recovered.
     pub last_error: Option<String>,
-    /// Events that it acknowledged to this node within the last minute.
+    /// The number of events that it acknowledged to this node within the last minute.
     pub last_minute: u64,
 }
 
@@ -45,7 +45,7 @@ pub struct SinkHealth {
 pub struct SinkStatus {
     /// The sink's name.
     pub sink: String,
-    /// Which shard.
+    /// The shard.
     pub shard: ShardId,
     /// Everything up to this offset is acknowledged.
     pub cursor: u64,
@@ -53,22 +53,22 @@ pub struct SinkStatus {
     pub head: u64,
 }
 
-/// What all nodes know of their sinks.
+/// The sink status of all nodes.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct SinkSurvey {
     /// The sinks that each node runs.
     pub nodes: BTreeMap<NodeId, Vec<SinkHealth>>,
-    /// Who has not answered, and why.
+    /// The error of each node that did not respond.
     pub silent: BTreeMap<NodeId, String>,
 }
 
-/// Says how the sinks of this node do.
+/// A callback that returns the health of this node's sinks.
 pub type SinkSource = Box<dyn Fn() -> Vec<SinkHealth> + Send + Sync>;
 
 impl Fleet {
-    /// Has this node say how its sinks do.
+    /// Registers the callback for the health of this node's sinks.
     pub(crate) fn lend_sinks(&self, source: SinkSource) {
-        // Whoever runs the sinks does so once for the life of the node.
+        // It is registered once per process.
         let _ = self.sinks.set(source);
     }
 
@@ -77,7 +77,7 @@ impl Fleet {
         self.sinks.get().map(|source| source()).unwrap_or_default()
     }
 
-    /// How far each sink is in each shard, as this node knows.
+    /// Returns each sink's progress in each shard, from the local replicas.
     pub(crate) fn sinks(&self) -> Vec<SinkStatus> {
         let mut found = Vec::new();
         for group in self.groups.shard_groups() {
@@ -93,7 +93,7 @@ impl Fleet {
         found
     }
 
-    /// Asks all nodes of the cluster for their sinks, each no longer than a second.
+    /// Polls all nodes for their sinks, with the same timeout as the status survey.
     pub(crate) async fn survey_sinks(&self) -> SinkSurvey {
         let (answers, silent) = self.ask_all(&NodeRequest::Sinks).await;
         let answers = answers.into_iter().filter_map(|(node, answer)| match answer {

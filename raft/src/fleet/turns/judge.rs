@@ -1,4 +1,4 @@
-//! Who may be away, as far as the state of all nodes decides it. No clock, no I/O.
+//! Decides from the status of all nodes which node may restart. No clock, no I/O.
 
 #[cfg(test)]
 mod tests;
@@ -15,14 +15,14 @@ use crate::{
     state::{NodeRecord, Turn, Turns},
 };
 
-/// Who waits asks again so often.
+/// Interval at which a waiting node renews its request.
 pub(super) const RENEWED: Duration = Duration::from_secs(5);
-/// Who has not asked for so long does not wait any more.
+/// A request that is not renewed for this long expires.
 const FORGOTTEN: Millis = Millis::from_secs(20);
-/// Who has the turn and does not stop within this time does not use it.
+/// A holder that has not stopped within this time loses the lock.
 const UNUSED: Millis = Millis::from_secs(120);
 
-/// What is known of all nodes at one moment.
+/// The status of all nodes at one moment.
 pub(super) struct Judge<'a> {
     pub(super) nodes: &'a [(NodeId, NodeRecord)],
     pub(super) survey: &'a Survey,
@@ -30,7 +30,7 @@ pub(super) struct Judge<'a> {
 }
 
 impl Judge<'_> {
-    /// What is to be changed of the turns now.
+    /// Returns the next change of the restart lock, if any.
     pub(super) fn next(&self, turns: &Turns, now: ShardTime) -> Option<TurnChange> {
         let waiting = || turns.waiting.iter();
         let may_go = |turn: &&Turn| self.obstacle(turn.run.node).is_none();
@@ -38,7 +38,7 @@ impl Judge<'_> {
             if let Some(gone) = waiting().find(|turn| now.since(turn.since) > FORGOTTEN) {
                 return Some(TurnChange::End(gone.run.node));
             }
-            // One that all others wait for goes before them.
+            // A node that blocks all others goes first, regardless of the queue order.
             return waiting().find(may_go).map(|turn| TurnChange::Give(turn.run));
         };
         let node = held.run.node;
@@ -46,30 +46,30 @@ impl Judge<'_> {
         if self.is_back(&held) || is_unused || self.has_left(&held) {
             return Some(TurnChange::End(node));
         }
-        // It was started, and is to be restarted once more before it is level.
+        // The holder has restarted and needs another restart before it has caught up.
         let mut again = waiting().filter(|turn| turn.run.node == node);
         again.find(may_go).map(|turn| TurnChange::Give(turn.run))
     }
 
-    /// What a node waits for, for people.
+    /// Explains to operators what a node is waiting for.
     pub(super) fn reason(&self, turns: &Turns, node: NodeId) -> String {
         if let Some(held) = turns.held.filter(|held| held.run.node != node) {
             let (name, at) = (self.name(held.run.node), held.at);
             let state = match self.survey.reports.get(&held.run.node) {
-                None => "is away",
+                None => "is down",
                 Some(_) if self.runs_on(&held) => "has not stopped yet",
-                Some(_) => "is not level yet",
+                Some(_) => "has not caught up yet",
             };
-            return format!("{name} has had the turn since {at}, and {state}");
+            return format!("{name} has held the restart lock since {at}, and {state}");
         }
         let first = turns.waiting.first().filter(|first| first.run.node != node);
         self.obstacle(node).unwrap_or_else(|| match first {
-            Some(first) => format!("{} has asked before", self.name(first.run.node)),
-            None => "the others are up; its turn comes within seconds".to_owned(),
+            Some(first) => format!("{} is ahead in the queue", self.name(first.run.node)),
+            None => "the other nodes are up; the restart lock will be granted within seconds".to_owned(),
         })
     }
 
-    /// The nodes that are to be up while this one is away: a drained one may be gone at any time.
+    /// Returns the nodes that must be up while this one is down. A fully drained node is not needed.
     pub(super) fn others(&self, node: NodeId) -> impl Iterator<Item = NodeId> {
         let counts = move |(id, record): &&(NodeId, NodeRecord)| match record.standing {
             NodeStanding::Active => *id != node,
@@ -79,13 +79,13 @@ impl Judge<'_> {
         self.nodes.iter().filter(counts).map(|(id, _)| *id)
     }
 
-    /// Why a node does not answer.
+    /// Explains why a node is unreachable.
     pub(super) fn away(&self, node: NodeId) -> String {
         let why = self.survey.silent.get(&node).map_or("it is not known yet", String::as_str);
-        format!("{} does not answer: {why}", self.name(node))
+        format!("{} does not respond: {why}", self.name(node))
     }
 
-    /// Why the others cannot do without a node now.
+    /// Returns the reason why the cluster cannot spare a node now.
     fn obstacle(&self, node: NodeId) -> Option<String> {
         let unfit = self.others(node).find_map(|other| match self.survey.reports.get(&other) {
             None => Some(self.away(other)),
@@ -99,7 +99,7 @@ impl Judge<'_> {
         })
     }
 
-    /// A removed node counts for majorities until each group has let it go.
+    /// Finds an unreachable voter. A removed node counts towards quorums until every group has dropped it.
     fn silent_voter(&self, node: NodeId) -> Option<String> {
         self.groups().find_map(|(name, _, group)| {
             let mut voters = group.voters.iter().chain(&group.former);
@@ -109,7 +109,7 @@ impl Judge<'_> {
         })
     }
 
-    /// Whether a drained node has stopped: it need never come back.
+    /// Returns true if the holder is drained and has stopped, so it need not return.
     fn has_left(&self, held: &Turn) -> bool {
         let node = held.run.node;
         let drains = |(id, record): &(NodeId, NodeRecord)| {
@@ -118,7 +118,7 @@ impl Judge<'_> {
         self.nodes.iter().any(drains) && !self.votes(node) && !self.runs_on(held)
     }
 
-    /// What a node lacks of the group of which it lacks most, if that is more than a moment's worth.
+    /// Describes a node's largest replication lag, unless it counts as caught up.
     fn lag(&self, node: NodeId) -> Option<String> {
         let late =
             self.groups().filter(|(_, leader, _)| *leader != node).map(|(name, _, group)| {
@@ -126,11 +126,11 @@ impl Judge<'_> {
                 (group.last.saturating_sub(has), name)
             });
         let (lacks, name) = late.max_by_key(|(lacks, _)| *lacks)?;
-        let told = || format!("{} lacks {lacks} entries of {name}", self.name(node));
+        let told = || format!("{} is {lacks} entries behind in {name}", self.name(node));
         (lacks > NEAR).then(told)
     }
 
-    /// The groups that have a leader, and what it says.
+    /// Returns the groups that have a leader, with the leader's report.
     fn groups(&self) -> impl Iterator<Item = (GroupName, NodeId, &GroupReport)> {
         let groups = 0..=u64::from(self.shards);
         groups.filter_map(|group| {
@@ -142,7 +142,7 @@ impl Judge<'_> {
         self.groups().any(|(_, _, group)| group.voters.contains(&node))
     }
 
-    /// Whether a node was started again since it got the turn, and is as it was.
+    /// Returns true if the holder has restarted since it got the lock, and is ready and caught up.
     fn is_back(&self, held: &Turn) -> bool {
         let report = self.survey.reports.get(&held.run.node);
         let ready = report.is_some_and(|report| report.ready);

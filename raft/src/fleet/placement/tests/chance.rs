@@ -1,4 +1,4 @@
-//! Random choices that follow from a seed.
+//! Seeded random choices.
 
 /// SplitMix64 (Steele, Lea, Flood, 2014).
 pub(super) struct Chance(u64);
@@ -15,7 +15,7 @@ impl Chance {
         mixed ^ (mixed >> 31)
     }
 
-    /// A number below this one.
+    /// Returns a number below `end`.
     pub(super) fn below(&mut self, end: u64) -> u64 {
         self.next() % end
     }
@@ -24,13 +24,13 @@ impl Chance {
         self.below(100) < chance
     }
 
-    /// One of these, where there are any.
+    /// Picks one element, or `None` from an empty slice.
     pub(super) fn one<T: Copy>(&mut self, of: &[T]) -> Option<T> {
         let count = u64::try_from(of.len()).ok().filter(|count| *count > 0)?;
         of.get(usize::try_from(self.below(count)).ok()?).copied()
     }
 
-    /// So many of these, or all.
+    /// Picks up to `count` elements.
     pub(super) fn some<T: Copy>(&mut self, mut of: Vec<T>, count: usize) -> Vec<T> {
         while of.len() > count {
             let end = u64::try_from(of.len()).unwrap();

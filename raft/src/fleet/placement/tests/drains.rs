@@ -1,4 +1,4 @@
-//! Nodes that are to hold nothing.
+//! Tests of draining and removing nodes.
 
 use super::sketch::nodes;
 use crate::fleet::placement::{Standing, View};
@@ -18,9 +18,7 @@ fn a_fourth_node_takes_the_replicas_of_a_draining_one() {
     );
     assert_eq!(
         four().group(&[1, 2, 4], &[]).group(&[2, 1, 3], &[4]).group(&[1, 2, 3], &[]).plan(),
-        "shard 0: set voters 1, 2, 4: node 3 (n3) is draining\n\
-         shard 1: add learner 4: node 3 (n3) is draining\n\
-         1 more group waits for its turn"
+        "shard 0: set voters 1, 2, 4: node 3 (n3) is draining\nshard 1: add learner 4: node 3 (n3) is draining\n1 more group is queued"
     );
     assert_eq!(
         four().group(&[1, 2, 4], &[3]).group(&[2, 1, 4], &[]).group(&[4, 1, 2], &[]).plan(),
@@ -34,13 +32,13 @@ fn without_a_fourth_node_a_draining_one_loses_its_leads_alone() {
     assert_eq!(
         three().group(&[3, 1, 2], &[]).plan(),
         "meta: blocked: node 3 (n3) is draining: no node to take its replica; add one, or \
-         remove the node (bellwether cluster remove NODE) to go on with 2\n\
+         remove the node (bellwether cluster remove NODE) to continue with 2\n\
          shard 0: transfer to 2: node 3 (n3) is draining"
     );
     assert_eq!(
         three().plan(),
         "meta: blocked: node 3 (n3) is draining: no node to take its replica; add one, or \
-         remove the node (bellwether cluster remove NODE) to go on with 2"
+         remove the node (bellwether cluster remove NODE) to continue with 2"
     );
 }
 
@@ -54,7 +52,7 @@ fn without_a_fourth_node_a_removed_one_leaves_two_voters() {
     assert_eq!(removed().group(&[1, 2], &[]).plan(), "nothing to move");
     assert_eq!(
         removed().away(2, 1).group(&[1, 2, 3], &[]).plan(),
-        "meta: blocked: node 3 (n3) was removed: only 1 of the next 2 voters alive and level"
+        "meta: blocked: node 3 (n3) was removed: only 1 of the next 2 voters are alive and caught up"
     );
 }
 
@@ -82,7 +80,7 @@ fn an_only_voter_hands_over_through_two() {
 fn of_those_that_leave_the_dead_go_first() {
     let view = draining(&["", "", "", "", ""], 2).away(3, 11).group(&[4, 1, 5], &[2, 3]);
     let view = view.group(&[1, 2, 3], &[4, 5]);
-    assert_eq!(view.plan(), "shard 0: set voters 1, 2, 4: node 3 (n3) is away for 11 min");
+    assert_eq!(view.plan(), "shard 0: set voters 1, 2, 4: node 3 (n3) has been down for 11 min");
 }
 
 #[test]

@@ -1,4 +1,4 @@
-//! What has to be so once nothing moves any more.
+//! Invariants of a cluster once placement has converged.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -15,7 +15,7 @@ struct End<'a> {
     world: &'a World,
     policy: &'a Policy,
     plan: Plan,
-    /// The active nodes that live.
+    /// The live, active nodes.
     nodes: BTreeSet<NodeId>,
 }
 
@@ -77,7 +77,7 @@ impl End<'_> {
         }
     }
 
-    /// No other set of as many nodes has fewer in one region, or then in one zone.
+    /// Checks that no other set of the same size is spread better over regions and then zones.
     fn spread(
         &self,
         number: u64,
@@ -125,8 +125,7 @@ impl End<'_> {
         assert!(!preferred || there(&leader), "group {number}: {group:?}");
     }
 
-    /// Nodes of one zone can stand in for each other: where all groups can move, they hold the
-    /// same but for one. With one zone that is all nodes.
+    /// Checks that, if all groups can move, the replica counts of nodes in one zone differ by at most one.
     fn balanced(&self) {
         let shards = || self.view().groups.iter().filter(|(number, _)| **number != META);
         let free = |group: &Group| group.voters.len() >= 3 && group.voters.is_subset(&self.nodes);
@@ -143,7 +142,7 @@ impl End<'_> {
         }
     }
 
-    /// Nobody leads more by two than a node that could be reached by transfers, however many.
+    /// Checks that no node leads two more groups than a node reachable by a chain of transfers.
     fn leaders_even(&self) {
         let groups = self.view().groups.values();
         let leads = count(groups.clone().filter_map(|group| group.leader));
@@ -162,7 +161,7 @@ impl End<'_> {
         }
     }
 
-    /// Who may lead a group.
+    /// Returns the nodes that are eligible to lead a group.
     fn fit(&self, group: &Group) -> Vec<NodeId> {
         if 2 * group.voters.iter().filter(|id| self.world.lives(**id)).count() <= group.voters.len()
         {

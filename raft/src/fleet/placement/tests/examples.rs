@@ -1,4 +1,4 @@
-//! Absences, leaders, groups that stand still.
+//! Examples with nodes that are down, leader balancing and blocked groups.
 
 use super::sketch::{ids, nodes};
 use crate::{
@@ -22,13 +22,13 @@ fn a_long_absence_gives_the_replicas_to_a_fourth_node() {
     let view = four().away(2, 11);
     assert_eq!(
         view.plan(),
-        "meta: set voters 1, 3, 4: node 2 (n2) is away for 11 min\n\
-         shard 0: add learner 4: node 2 (n2) is away for 11 min"
+        "meta: set voters 1, 3, 4: node 2 (n2) has been down for 11 min\n\
+         shard 0: add learner 4: node 2 (n2) has been down for 11 min"
     );
     assert_eq!(
         nodes(&["", "", ""]).group(&[1, 2, 3], &[]).away(2, 11).plan(),
-        "meta: blocked: node 2 (n2) is away for 11 min: no node to take its replica; add one, \
-         or remove the node (bellwether cluster remove NODE) to go on with 2"
+        "meta: blocked: node 2 (n2) has been down for 11 min: no node to take its replica; add one, \
+         or remove the node (bellwether cluster remove NODE) to continue with 2"
     );
 }
 
@@ -103,7 +103,7 @@ fn a_change_under_way_and_an_unknown_leader_are_waited_for() {
     view.groups.get_mut(&1).unwrap().leader = None;
     assert_eq!(
         view.plan(),
-        "meta: blocked: a change of its voters is under way\n\
+        "meta: blocked: a membership change is in progress\n\
          shard 0: blocked: no leader is known"
     );
 }

@@ -1,4 +1,4 @@
-//! From one node to three and more.
+//! Tests of growing from one node to three and more.
 
 use super::sketch::nodes;
 
@@ -13,9 +13,7 @@ fn a_second_node_gets_copies_and_no_vote() {
     let view = nodes(&["", ""]).group(&[1], &[]).group(&[1], &[]).group(&[1], &[]);
     assert_eq!(
         view.plan(),
-        "meta: add learner 2: every node holds a replica of meta\n\
-         shard 0: add learner 2: a copy beside its only voter\n\
-         1 more group waits for its turn"
+        "meta: add learner 2: every node holds a replica of meta\nshard 0: add learner 2: the group has only one voter and needs a second copy\n1 more group is queued"
     );
     let view = nodes(&["", ""]).group(&[1], &[2]).group(&[1], &[2]);
     assert_eq!(view.plan(), "nothing to move");
@@ -31,7 +29,7 @@ fn a_third_node_makes_three_voters_of_one_at_once() {
     );
     assert_eq!(
         three().group(&[1], &[2]).late(0, 3).group(&[1], &[2, 3]).plan(),
-        "meta: blocked: node 3 (n3) is not level yet: grows from 1 to 3 voters\n\
+        "meta: blocked: node 3 (n3) has not caught up yet: grows from 1 to 3 voters\n\
          shard 0: set voters 1, 2, 3: grows from 1 to 3 voters"
     );
     assert_eq!(three().group(&[1, 2, 3], &[]).group(&[2, 3, 1], &[]).plan(), "nothing to move");

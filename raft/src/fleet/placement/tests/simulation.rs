@@ -1,4 +1,4 @@
-//! Random clusters under faults: no step does harm, and what is left to do gets done.
+//! Random clusters under faults: every step is safe, and placement converges.
 
 use std::{collections::BTreeSet, time::Duration};
 
@@ -12,7 +12,7 @@ use crate::fleet::placement::{
 const CLUSTERS: u64 = 1_000;
 /// More than enough for 33 groups, two at a time.
 const CALM: u64 = 2_000;
-/// By then all that came back is level.
+/// Rounds after which all revived nodes have caught up.
 const AFTERMATH: u64 = 10;
 
 #[test]
@@ -25,11 +25,11 @@ fn random_clusters_keep_their_quorums_and_settle() {
     }
 }
 
-/// Says which seed has failed.
+/// Prints the seed if the test fails.
 struct Shown(u64);
 
 impl Drop for Shown {
-    #[expect(clippy::print_stderr, reason = "a failed test says how to repeat it")]
+    #[expect(clippy::print_stderr, reason = "a failed test prints how to reproduce it")]
     fn drop(&mut self) {
         if std::thread::panicking() {
             eprintln!("BELLWETHER_SEED={}", self.0);
@@ -52,8 +52,8 @@ fn live(seed: u64) {
     ends::check(&world, &policy);
 }
 
-/// Faults end: some nodes never come back, all else works. Rounds go on until nothing moves for
-/// longer than anything takes.
+/// Ends the faults, leaving some nodes down for good, and runs rounds until nothing has moved for longer than any step
+/// takes.
 fn calm(world: &mut World, policy: &Policy) {
     world.failing = 0;
     let away: Vec<_> = world.view.nodes.keys().copied().filter(|id| !world.lives(*id)).collect();
@@ -77,16 +77,16 @@ fn calm(world: &mut World, policy: &Policy) {
             return;
         }
     }
-    panic!("it does not settle:\n{}", plan(&world.view, policy));
+    panic!("placement does not converge:\n{}", plan(&world.view, policy));
 }
 
-/// What is begun while nothing goes wrong is brought to an end.
+/// Checks that a move started without faults is not abandoned.
 fn steadfast(plan: &Plan, added: &mut BTreeSet<(u64, NodeId)>) {
     for Step { group, action, .. } in &plan.steps {
         match action {
             Action::AddLearner { node } => drop(added.insert((*group, *node))),
             Action::DropLearner { node } => {
-                assert!(!added.contains(&(*group, *node)), "added for nothing:\n{plan}");
+                assert!(!added.contains(&(*group, *node)), "a learner was added and dropped again:\n{plan}");
             }
             Action::SetVoters { .. } | Action::Transfer { .. } => {}
         }
@@ -100,7 +100,7 @@ fn round(world: &mut World, policy: &Policy) -> Plan {
         harmless(world, policy, step);
         let before = world.commits(step.group);
         world.execute(step);
-        assert!(!before || world.commits(step.group), "{step} takes the quorum away");
+        assert!(!before || world.commits(step.group), "{step} destroys the quorum");
     }
     world.pass();
     plan
@@ -110,7 +110,7 @@ fn bounded(world: &World, plan: &Plan, policy: &Policy) {
     let mut groups = plan.steps.iter().map(|step| step.group).collect::<Vec<_>>();
     groups.extend(plan.blocked.iter().map(|blocked| blocked.group));
     let distinct: BTreeSet<_> = groups.iter().collect();
-    assert_eq!(distinct.len(), groups.len(), "a group twice:\n{plan}");
+    assert_eq!(distinct.len(), groups.len(), "a group appears twice:\n{plan}");
     let transfer = |step: &&Step| matches!(step.action, Action::Transfer { .. });
     let transfers = plan.steps.iter().filter(transfer).count();
     assert!(transfers <= policy.at_once, "too many transfers:\n{plan}");
@@ -144,7 +144,7 @@ fn voters_may_change(world: &World, policy: &Policy, group: &Group, voters: &BTr
     assert!(voters.contains(&group.leader.unwrap()), "the leader leaves");
     assert!(world.quorum(voters), "no quorum afterwards");
     let level = voters.difference(&group.voters).all(|id| group.learners.get(id) == Some(&true));
-    assert!(level, "a new voter is not level");
+    assert!(level, "a new voter is not caught up");
     let lost = group.voters.difference(voters).find(|id| kept(world, policy, **id));
     assert_eq!(lost, None, "moved for a short absence");
     let removed = |id: &NodeId| world.view.nodes[id].standing == Standing::Removed;
@@ -154,7 +154,7 @@ fn voters_may_change(world: &World, policy: &Policy, group: &Group, voters: &BTr
     assert!(!voters.len().is_multiple_of(2) || may_be_even, "an even number of voters");
 }
 
-/// Whether a node is away, but not for so long that its replicas are given up.
+/// Returns true if a node is down, but not long enough to lose its replicas.
 fn kept(world: &World, policy: &Policy, id: NodeId) -> bool {
     let node = &world.view.nodes[&id];
     let away = node.away.is_some_and(|away| away < policy.replace_after);

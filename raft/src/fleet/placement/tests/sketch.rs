@@ -1,4 +1,4 @@
-//! Views written down in few words.
+//! A concise builder for views.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -9,7 +9,7 @@ use model::NodeId;
 
 use crate::fleet::placement::{Group, Node, Policy, Standing, View, plan};
 
-/// A view of nodes 1, 2, … at these places ("region" or "region/zone").
+/// Builds a view of nodes 1, 2, … in these locations ("region" or "region/zone").
 pub(super) fn nodes(places: &[&str]) -> View {
     let nodes = (1..).zip(places).map(|(id, place)| (NodeId(id), node(id, place)));
     View { nodes: nodes.collect(), groups: BTreeMap::new() }
@@ -26,7 +26,7 @@ pub(super) fn ids(of: &[u64]) -> BTreeSet<NodeId> {
 }
 
 impl View {
-    /// The next group, with level learners. Its first voter leads.
+    /// Adds a group with caught-up learners. Its first voter is the leader.
     pub(super) fn group(mut self, voters: &[u64], learners: &[u64]) -> Self {
         let learners = ids(learners).into_iter().map(|id| (id, true)).collect();
         let leader = voters.first().copied().map(NodeId);
@@ -40,7 +40,7 @@ impl View {
         self
     }
 
-    /// The groups that it led have no leader then.
+    /// Marks a node as down. The groups that it led then have no leader.
     pub(super) fn away(mut self, id: u64, minutes: u64) -> Self {
         self.nodes.get_mut(&NodeId(id)).unwrap().away = Some(Duration::from_secs(60 * minutes));
         self
@@ -56,7 +56,7 @@ impl View {
         self
     }
 
-    /// Its plan as text, under the usual policy.
+    /// Returns the plan under the default policy, as text.
     pub(super) fn plan(&self) -> String {
         plan(self, &Policy::default()).to_string()
     }

@@ -1,6 +1,4 @@
-//! A simulated cluster: it executes plans, late and not always, while nodes come and go.
-//!
-//! A round takes half a minute.
+//! A simulated cluster that executes plans with delays and failures while nodes stop and start.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -12,17 +10,17 @@ use model::NodeId;
 use super::chance::Chance;
 use crate::fleet::placement::{Action, Group, Node, Standing, Step, View};
 
-/// Half a minute.
+/// The duration of one round.
 pub(super) const ROUND: Duration = Duration::from_secs(30);
 
 pub(super) struct World {
     pub(super) view: View,
     pub(super) chance: Chance,
-    /// Replicas that are not level yet, and for how many more rounds.
+    /// Lagging replicas, with the rounds that they still need.
     late: BTreeMap<(u64, NodeId), u64>,
-    /// Changes under way: the voters before, and for how many more rounds it is not committed.
+    /// Membership changes in progress: the old voters, and the rounds until the commit.
     joint: BTreeMap<u64, (BTreeSet<NodeId>, u64)>,
-    /// In a hundred, how many steps come to nothing.
+    /// The percentage of steps that fail.
     pub(super) failing: u64,
 }
 
@@ -39,13 +37,13 @@ impl World {
         2 * voters.iter().filter(|id| self.lives(**id)).count() > voters.len()
     }
 
-    /// Whether what a group commits now has the quorums it needs.
+    /// Returns true if the group has the quorums that it needs to commit.
     pub(super) fn commits(&self, number: u64) -> bool {
         let before = self.joint.get(&number).is_none_or(|(before, _)| self.quorum(before));
         self.quorum(&self.view.groups[&number].voters) && before
     }
 
-    /// The groups that change their voters, or bring a learner up to date.
+    /// Returns the groups that are changing voters or catching up a learner.
     pub(super) fn moving(&self) -> impl Iterator<Item = u64> {
         let late =
             |group: &Group| group.learners.iter().any(|(id, level)| !level && self.lives(*id));
@@ -90,12 +88,12 @@ impl World {
         self.commit(number);
     }
 
-    /// None for a transfer that fails: the group stands still until it elects.
+    /// Sets the leader. `None` is a failed transfer, which leaves the group leaderless until it elects.
     fn lead(&mut self, number: u64, leader: Option<NodeId>) {
         self.group(number).leader = leader;
     }
 
-    /// Ends a change whose rounds are over, if there is a leader and both quorums live.
+    /// Completes a membership change whose rounds are over, if there is a leader and both quorums are alive.
     fn commit(&mut self, number: u64) {
         let over = self.joint.get(&number).is_some_and(|(_, rounds)| *rounds == 0);
         if over && self.commits(number) && self.view.groups[&number].leader.is_some() {
@@ -104,7 +102,7 @@ impl World {
         }
     }
 
-    /// Half a minute goes by.
+    /// Advances by one round.
     pub(super) fn pass(&mut self) {
         for node in self.view.nodes.values_mut() {
             node.away = node.away.map(|away| away + ROUND);
@@ -120,7 +118,7 @@ impl World {
         }
     }
 
-    /// Any level live voter may win.
+    /// Elects any live, caught-up voter if the group has no leader.
     fn elect(&mut self, number: u64) {
         let group = &self.view.groups[&number];
         let commits = self.commits(number);
@@ -159,7 +157,7 @@ impl World {
         }
     }
 
-    /// What it holds is behind for a while. Where it alone makes the quorum nothing was missed.
+    /// Restarts a node. Its replicas lag for a while, except in groups that had no quorum without it.
     pub(super) fn revive(&mut self, id: NodeId) {
         let numbers: Vec<_> = self.view.groups.keys().copied().collect();
         let missed: Vec<_> = numbers.into_iter().filter(|group| self.commits(*group)).collect();

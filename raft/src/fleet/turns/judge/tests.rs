@@ -12,14 +12,14 @@ const N1: NodeId = NodeId(1);
 const N2: NodeId = NodeId(2);
 const N3: NodeId = NodeId(3);
 
-/// A cluster of three nodes, as it is seen at one moment.
+/// The status of a three-node cluster at one moment.
 struct World {
     nodes: Vec<(NodeId, NodeRecord)>,
     survey: Survey,
 }
 
 impl World {
-    /// All are up and level, and the first leads.
+    /// All nodes are up and caught up, and the first one leads.
     fn new() -> Self {
         let all = [N1, N2, N3];
         let nodes = all.map(|id| {
@@ -81,7 +81,7 @@ fn who_has_asked_first_goes_first_and_nobody_while_another_is_away() {
     assert_eq!(world.next(&waiting(&[]), 1), None);
     world.stop(N2);
     assert_eq!(world.next(&waiting(&[N3]), 1), None);
-    assert_eq!(world.judge().reason(&waiting(&[N3]), N3), "n2 does not answer: refused");
+    assert_eq!(world.judge().reason(&waiting(&[N3]), N3), "n2 does not respond: refused");
 }
 
 #[test]
@@ -96,7 +96,7 @@ fn one_that_the_others_wait_for_goes_before_them() {
 fn a_turn_ends_once_its_node_is_back_and_level() {
     let mut world = World::new();
     let mut report = world.stop(N3);
-    assert_eq!(world.next(&held(N3), 600), None, "it may be away for long");
+    assert_eq!(world.next(&held(N3), 600), None, "the holder may be down for a long time");
     report.started = WallTime(2);
     world.survey.reports.insert(N3, NodeReport { ready: false, ..report.clone() });
     assert_eq!(world.next(&held(N3), 600), None);
@@ -104,7 +104,7 @@ fn a_turn_ends_once_its_node_is_back_and_level() {
     let leader = world.survey.reports.get_mut(&N1).unwrap();
     leader.groups.get_mut(&1).unwrap().matched.insert(N3, 10);
     assert_eq!(world.next(&held(N3), 600), None);
-    assert_eq!(world.judge().lag(N3).unwrap(), "n3 lacks 4990 entries of shard 0");
+    assert_eq!(world.judge().lag(N3).unwrap(), "n3 is 4990 entries behind in shard 0");
     let leader = world.survey.reports.get_mut(&N1).unwrap();
     leader.groups.get_mut(&1).unwrap().matched.insert(N3, 4_900);
     assert_eq!(world.next(&held(N3), 600), Some(TurnChange::End(N3)));
@@ -140,7 +140,7 @@ fn a_drained_node_is_not_waited_for() {
         group.voters.remove(&N2);
     }
     assert_eq!(world.next(&waiting(&[N3]), 1), Some(TurnChange::Give(run(N3))));
-    assert_eq!(world.next(&held(N2), 1), Some(TurnChange::End(N2)), "nor does it keep a turn");
+    assert_eq!(world.next(&held(N2), 1), Some(TurnChange::End(N2)), "a drained node loses the lock");
 }
 
 #[test]
