@@ -1,4 +1,4 @@
-//! One Raft group on this node: its log, its replica, its batcher.
+//! One Raft group on this node: its log, replica and proposal batcher.
 
 pub(crate) mod applier;
 pub(crate) mod batcher;
@@ -47,49 +47,49 @@ use silence::Silence;
 use slowdown::Slowdown;
 use workers::Workers;
 
-/// Commands that wait for a place in an entry; beyond it callers are told to come back.
+/// Capacity of the proposal queue. Beyond it, proposals fail as overloaded.
 const QUEUE: usize = 16_384;
 
-/// Which part this node plays in a shard.
+/// This node's role in a group.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Role {
-    /// It follows, or the shard has no leader.
+    /// This node is a follower, or the group has no leader.
     Follower {
-        /// Who leads, where known.
+        /// The leader, if known.
         leader: Option<NodeId>,
     },
-    /// It leads, and its term is open.
+    /// This node is the leader and has opened its term.
     Leader(Leadership),
 }
 
 impl Role {
-    /// Whether this node leads.
+    /// Returns true if this node is the leader.
     #[must_use]
     pub fn is_leader(&self) -> bool {
         matches!(self, Self::Leader(_))
     }
 }
 
-/// A term that this node leads, and how its clock maps to the shard's time.
+/// A term that this node leads, and the mapping from its boot clock to shard time.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Leadership {
     /// The fencing token.
     pub term: Term,
-    /// When the term began, in shard time.
+    /// The start of the term, in shard time.
     pub began: ShardTime,
     /// The boot clock at that moment.
     pub(crate) base: u64,
 }
 
 impl Leadership {
-    /// The shard's time when this node's boot clock shows `boot_millis`.
+    /// Converts a reading of this node's boot clock to shard time.
     #[must_use]
     pub fn shard_time(&self, boot_millis: u64) -> ShardTime {
         self.began.plus(Millis(boot_millis.saturating_sub(self.base)))
     }
 }
 
-/// See the module.
+/// One Raft group on this node.
 pub(crate) struct Group {
     pub(crate) shard: ShardId,
     pub(crate) replica: Arc<Replica>,
@@ -100,9 +100,9 @@ pub(crate) struct Group {
     pub(crate) turns: Turns,
     pub(crate) workers: Workers,
     pub(crate) silence: Silence,
-    /// The snapshot that another replica is sending.
+    /// The snapshot being received from the leader.
     pub(crate) arriving: Arriving,
-    /// Who has called, and wants to lead.
+    /// Tracks leader contact and votes, to time elections.
     pub(crate) calls: Calls,
     pub(crate) heard: parking_lot::Mutex<Heard>,
     was_alone: bool,
@@ -112,12 +112,12 @@ pub(crate) struct Group {
     batcher: parking_lot::Mutex<Option<JoinHandle<()>>>,
 }
 
-/// When a group's log is shortened.
+/// The policy for purging a group's log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Shortening {
-    /// A snapshot is built after so many entries.
+    /// Number of entries between snapshots.
     pub(crate) after: u64,
-    /// The log keeps so many that the snapshot holds, for replicas that lag a little.
+    /// Number of entries retained behind a snapshot, for slightly lagging replicas.
     pub(crate) kept: u64,
 }
 
@@ -125,7 +125,7 @@ impl Shortening {
     pub(crate) const USUAL: Self = Self { after: 20_000, kept: 2_000 };
 }
 
-/// What every group of a node shares.
+/// Components shared by all groups of a node.
 #[derive(Clone)]
 pub(crate) struct Shared {
     pub(crate) node: NodeId,
@@ -140,14 +140,14 @@ pub(crate) struct Shared {
     pub(crate) pieces: Pieces,
     pub(crate) memory: Memory,
     pub(crate) turns: Turns,
-    /// A group without members becomes one of this node alone, rather than wait to be asked in.
+    /// If true, a group without members is initialised with this node as its sole voter instead of waiting to be added.
     pub(crate) founds: bool,
     pub(crate) shortening: Shortening,
     pub(crate) keeps_journal: bool,
 }
 
 impl Shared {
-    /// A group's way to its other replicas.
+    /// Builds a group's network factory.
     fn peers(&self, group: u64, silence: &Silence, replica: &Replica) -> Peers {
         let transport = Arc::clone(&self.transport);
         let (beats, pieces) = (self.beats.clone(), self.pieces.clone());
@@ -158,7 +158,7 @@ impl Shared {
 }
 
 impl Group {
-    /// Starts a group and its batcher. Where this node is its only voter, it is elected at once.
+    /// Starts a group and its batcher. A sole voter is elected immediately.
     pub(crate) async fn open(
         group: u64,
         log: LogStore,
@@ -211,7 +211,7 @@ impl Group {
         })
     }
 
-    /// Whether this node was the group's only voter when it was opened.
+    /// Returns true if this node was the group's sole voter when it was opened.
     pub(crate) fn was_alone(&self) -> bool {
         self.was_alone
     }
@@ -225,7 +225,7 @@ impl Group {
         self.role.clone()
     }
 
-    /// Which part this node plays now.
+    /// Returns this node's current role.
     pub(crate) fn role_now(&self) -> Role {
         *self.role.borrow()
     }
@@ -246,19 +246,19 @@ impl Group {
         answered.await.unwrap_or(Err(ProposeError::Unknown(self.shard)))
     }
 
-    /// Lets what is in flight land, then stops consensus.
+    /// Waits for in-flight proposals, then stops consensus.
     pub(crate) async fn close(&self) {
         self.inbox.lock().take();
         let batcher = self.batcher.lock().take();
         if let Some(batcher) = batcher {
-            // A panic of the task was reported where it happened.
+            // A panic in the task has already been reported.
             let _ = batcher.await;
         }
         let _ = self.raft.shutdown().await;
     }
 }
 
-/// Loads what a group has applied, verifying every record.
+/// Loads a group's applied state, verifying every record.
 pub(crate) async fn load(group: u64, shared: &Shared) -> Result<Arc<Replica>, OpenError> {
     let (disk, fatal) = (Arc::clone(&shared.disk), Arc::clone(&shared.fatal));
     let loaded = shared.workers.applier.beside(move || Replica::load(group, disk, fatal)).await;
@@ -320,8 +320,8 @@ fn config(group: u64, shortening: Shortening) -> Config {
         max_in_snapshot_log_to_keep: shortening.kept,
         enable_leader_restore: Some(bug!("bug-leader-restore")),
         enable_pre_vote: Some(true),
-        // A replica that lost the end of its log is sent it again; openraft would rather end the
-        // leader's group.
+        // Resend entries to a replica that lost the end of its log. By default openraft would shut down the leader's
+        // group.
         allow_log_reversion: Some(true),
         ..Config::default()
     }

@@ -1,11 +1,11 @@
-//! Sharded replicated state: openraft for consensus, RocksDB for the record.
+//! Sharded replicated state, with openraft for consensus and RocksDB for storage.
 //!
-//! Group 0, `meta`, holds the cluster's own documents; groups 1..=N hold the shards of the
-//! resources. A proposal becomes a log entry, one fsync for all groups makes it durable, and
-//! [`apply`](mod@crate) turns it into rows, events and index entries in one atomic batch.
+//! Group 0, `meta`, holds cluster-wide data; groups 1..=N hold the shards of the resources. A proposal becomes a log
+//! entry, one fsync shared by all groups makes it durable, and [`apply`](mod@crate) turns it into rows, events and
+//! index entries in one atomic batch.
 //!
-//! Each folder is a layer, and uses those before it alone: `base`, `command`, `store`, `state`, `apply`, `group`,
-//! `node`, `fleet`, `shards`. The crate `tests/imports` holds them to it.
+//! Each directory is a layer and uses only the layers before it: base, command, store, state, apply, group, groups,
+//! cluster, shards. The crate `tests/imports` enforces this.
 //!
 //! Invariants:
 //! - nothing is acknowledged before it is durable on a majority;

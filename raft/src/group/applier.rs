@@ -1,8 +1,7 @@
-//! The thread that applies entries, of all groups in turn.
+//! The thread that applies the entries of all groups.
 //!
-//! Invariant: jobs run one after another, in the order in which they came. Writers of one store
-//! wait for each other anyway; a thread of its own spares each entry two switches between threads,
-//! and keeps a device that hangs from blocking those that answer reads.
+//! Invariant: jobs run sequentially, in submission order. Writers to one store serialise anyway. A dedicated thread
+//! saves two thread switches per entry, and a stalled disk does not block the threads that serve reads.
 
 use std::{
     any::Any,
@@ -16,13 +15,13 @@ use tokio::sync::oneshot;
 
 type Job = Box<dyn FnOnce() + Send>;
 
-/// Hands jobs to the thread.
+/// Handle for submitting jobs to the thread.
 #[derive(Debug, Clone)]
 pub(crate) struct Applier {
-    /// Bounded by the number of groups: each waits for its job before it has another.
+    /// Bounded by the number of groups: each has at most one job at a time.
     jobs: Arc<Mutex<Option<mpsc::Sender<Job>>>>,
     thread: Arc<Mutex<Option<JoinHandle<()>>>>,
-    /// A simulation has no threads: jobs run where they are handed over, after so long.
+    /// In a simulation there are no threads: jobs run inline after this delay.
     #[cfg(test)]
     simulated: Option<fn() -> std::time::Duration>,
 }
@@ -31,7 +30,7 @@ impl Applier {
     /// Starts the thread.
     ///
     /// # Errors
-    /// The system has no thread for it.
+    /// The thread cannot be spawned.
     pub(crate) fn start() -> io::Result<Self> {
         let (jobs, waiting) = mpsc::channel::<Job>();
         let thread = thread::Builder::new().name("apply".to_owned());
@@ -45,16 +44,16 @@ impl Applier {
         })
     }
 
-    /// One without a thread, whose jobs take so long.
+    /// Creates an applier without a thread, whose jobs take the given time.
     #[cfg(test)]
     pub(crate) fn simulated(takes: fn() -> std::time::Duration) -> Self {
         Self { jobs: Arc::default(), thread: Arc::default(), simulated: Some(takes) }
     }
 
-    /// Runs what takes long, but is not applying, on any thread that may block.
+    /// Runs slow work other than applying on the blocking thread pool.
     ///
     /// # Errors
-    /// It has panicked.
+    /// The job panicked.
     pub(crate) async fn beside<T: Send + 'static>(
         &self,
         job: impl FnOnce() -> T + Send + 'static,
@@ -66,10 +65,10 @@ impl Applier {
         tokio::task::spawn_blocking(job).await.map_err(io::Error::other)
     }
 
-    /// Runs a job and waits for what it returns.
+    /// Runs a job and waits for its result.
     ///
     /// # Errors
-    /// The job has panicked, and the thread goes on; or the thread has ended.
+    /// The job panicked (the thread survives), or the thread has stopped.
     pub(crate) async fn run<T: Send + 'static>(
         &self,
         job: impl FnOnce() -> T + Send + 'static,
@@ -81,10 +80,10 @@ impl Applier {
         }
         let (done, result) = oneshot::channel();
         let job = move || {
-            // The caller may have gone away, which undoes nothing.
+            // The caller may be gone; the job's effects remain.
             let _ = done.send(panic::catch_unwind(panic::AssertUnwindSafe(job)));
         };
-        let ended = || io::Error::other("the thread that applies entries has ended");
+        let ended = || io::Error::other("the apply thread has stopped");
         let sent = self.jobs.lock().as_ref().is_some_and(|jobs| jobs.send(Box::new(job)).is_ok());
         if !sent {
             return Err(ended());
@@ -92,13 +91,13 @@ impl Applier {
         result.await.map_err(|_| ended())?.map_err(|panic| io::Error::other(text_of(&*panic)))
     }
 
-    /// Does what is queued and ends the thread: a process that ends beside one that still works
-    /// on the store would crash.
+    /// Finishes the queued jobs and joins the thread. Exiting while a thread still uses the store would crash the
+    /// process.
     pub(crate) fn close(&self) {
         self.jobs.lock().take();
         let thread = self.thread.lock().take();
         if let Some(thread) = thread {
-            // Jobs that panic do not end it.
+            // Job panics are caught, so the join cannot fail.
             let _ = thread.join();
         }
     }
@@ -107,7 +106,7 @@ impl Applier {
 fn text_of(panic: &(dyn Any + Send)) -> String {
     let text = panic.downcast_ref::<&str>().map(|text| (*text).to_owned());
     let text = text.or_else(|| panic.downcast_ref::<String>().cloned());
-    format!("applying has panicked: {}", text.unwrap_or_default())
+    format!("applying an entry panicked: {}", text.unwrap_or_default())
 }
 
 #[cfg(test)]
@@ -119,10 +118,10 @@ mod tests {
         let applier = Applier::start().unwrap();
         assert_eq!(applier.run(|| 1).await.unwrap(), 1);
         let error = applier.run(|| -> u8 { panic!("out of order") }).await.unwrap_err();
-        assert_eq!(error.to_string(), "applying has panicked: out of order");
+        assert_eq!(error.to_string(), "applying an entry panicked: out of order");
         let (first, second) = tokio::join!(applier.run(|| 2), applier.run(|| 3));
         assert_eq!((first.unwrap(), second.unwrap()), (2, 3));
         applier.close();
-        assert!(applier.run(|| 4).await.is_err(), "nothing is done after the end");
+        assert!(applier.run(|| 4).await.is_err(), "no job runs after close");
     }
 }

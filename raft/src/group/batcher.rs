@@ -1,10 +1,10 @@
-//! One task per group that packs what many callers propose into few log entries.
+//! One task per group that batches the proposals of many callers into few log entries.
 //!
-//! There is no timer: while an entry of writes is in flight, what arrives waits for the next one, so
-//! an idle group answers at once and a busy one shares its entries and fsyncs.
+//! There is no batching timer. While an entry of writes is in flight, new proposals wait for the next entry. An idle
+//! group therefore responds immediately, and a busy one shares entries and fsyncs.
 //!
-//! Invariant: a term's first entry is `TermStarted`, alone and committed, before anything else
-//! of that term (SEMANTICS 1).
+//! Invariant: a term's first entry contains only `TermStarted`, and is committed before any other entry of that term
+//! (SEMANTICS 1).
 
 mod in_flight;
 mod packing;
@@ -46,21 +46,21 @@ use crate::{
 use in_flight::{Callers, Cargo, EntryInFlight, InFlight};
 use packing::fitting;
 
-/// The most commands of one entry.
+/// Maximum number of commands per entry.
 const MOST: usize = 1_024;
-/// An entry that is not committed by then has an unknown outcome.
+/// An entry that is not committed within this time has an unknown outcome.
 const DEADLINE: Duration = Duration::from_secs(10);
-/// How long a new leader may take to hear that it has everything.
+/// Timeout for a new leader to confirm that it has applied all committed entries.
 const BARRIER: Duration = Duration::from_secs(2);
-/// Between two looks at a lead that others have a say in.
+/// Interval at which the leader of a multi-voter group checks that it still has a quorum.
 const LOOK: Duration = Duration::from_millis(100);
-/// An idle group lets time pass this often.
+/// Interval at which an idle group proposes a tick.
 const IDLE: Duration = Duration::from_secs(10);
 
-/// The answer to one command.
+/// The result of an applied proposal.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Answer {
-    /// What the command answers.
+    /// The command's reply.
     pub reply: Reply,
     /// The log index of its entry.
     pub revision: Revision,
@@ -70,17 +70,17 @@ pub struct Answer {
     pub term: Term,
 }
 
-/// A command and who waits for its answer.
+/// A queued command and the channel for its result.
 pub(crate) struct Pending {
     pub(crate) envelope: Envelope,
-    /// Its bytes in the log.
+    /// Its encoded size in bytes.
     pub(crate) size: usize,
     pub(crate) answer: oneshot::Sender<Result<Answer, ProposeError>>,
 }
 
 type Landing = Result<(Vec<Reply>, Revision, Term), ProposeError>;
 
-/// See the module.
+/// The batching task of one group.
 pub(crate) struct Batcher {
     pub(crate) shard: ShardId,
     pub(crate) node: NodeId,
@@ -90,30 +90,31 @@ pub(crate) struct Batcher {
     pub(crate) clock: Arc<dyn Clock>,
     pub(crate) inbox: mpsc::Receiver<Pending>,
     pub(crate) room: Option<Arc<Room>>,
-    /// Consensus that ends by itself leaves a group that nobody leads, or one that says so of another.
+    /// Called if consensus stops unexpectedly, which would leave the group without a leader or with a stale view of it.
     pub(crate) fatal: Fatal,
-    /// Who leads, as consensus says.
+    /// The leadership state according to openraft.
     pub(crate) consensus: ServerMetrics,
-    /// What the rest of the node is told, once the term is open.
+    /// The role published to the rest of the node. It becomes `Leader` only once the term is open.
     pub(crate) role: watch::Sender<Role>,
     pub(crate) silence: Silence,
     pub(crate) slowdown: Slowdown,
-    /// Whether writes wait, because the lead is being handed over.
+    /// True while writes are paused for a leadership transfer.
     pub(crate) paused: watch::Receiver<bool>,
 }
 
 impl Batcher {
-    /// Runs until the inbox is closed and everything in flight has landed.
+    /// Runs until the inbox is closed and all in-flight entries have completed.
     pub(crate) async fn run(mut self) {
         let mut in_flight = InFlight::default();
         let (mut waiting, mut ended) = (Vec::with_capacity(MOST), false);
         self.follow_leadership().await;
         let mut look = interval(LOOK);
         look.set_missed_tick_behavior(MissedTickBehavior::Delay);
-        // Whatever else wakes this loop, time passes in a quiet shard, too.
+        // Tracked outside the `select!`, so that other wake-ups do not postpone an idle shard's tick.
         let (mut quiet_since, mut led) = (Instant::now(), false);
         loop {
-            // Where another leads already, who waits is to ask it, whatever is still in flight.
+            // A follower drains the queue regardless of in-flight entries, so that callers are redirected to the
+            // leader.
             let leads = self.leadership().is_some();
             if std::mem::replace(&mut led, leads) != leads {
                 quiet_since = Instant::now();
@@ -129,13 +130,13 @@ impl Batcher {
                     Err(_) => {
                         ended = true;
                         let group = GroupName(self.replica.keys.group());
-                        (self.fatal)(&format!("consensus of {group} has ended"));
+                        (self.fatal)(&format!("consensus of {group} stopped unexpectedly"));
                     }
                 },
-                // An interval of its own: a busy inbox must not put it off.
+                // A persistent interval, so that a busy inbox cannot postpone it.
                 _ = look.tick(), if !self.is_settled() => {
                     self.follow_leadership().await;
-                    // A term that takes long to open must not keep the inbox waiting.
+                    // A term that is slow to open must not starve the inbox.
                     look.reset_after(self.slowdown.scale(LOOK));
                 }
                 Ok(()) = self.paused.changed() => {}
@@ -173,9 +174,9 @@ impl Batcher {
         }
     }
 
-    /// The term that this node leads, as consensus says, else the leader that it knows.
+    /// Returns the term that this node leads according to openraft, or else the known leader.
     ///
-    /// A leader that was voted out knows itself as the last leader, so that its own state counts.
+    /// A deposed leader still lists itself as the last leader, so its server state is what counts.
     fn leading(&self) -> Result<u64, Option<NodeId>> {
         let consensus = self.consensus.borrow_watched();
         match consensus.state {
@@ -186,8 +187,8 @@ impl Batcher {
         }
     }
 
-    /// Whether a majority has answered lately. openraft leaves a leader that nobody answers what
-    /// it is; the others may have another by then (SEMANTICS 22).
+    /// Returns true if a quorum has responded within the lease. openraft never demotes an isolated leader, although the
+    /// others may have elected a new one (SEMANTICS 22).
     fn has_quorum(&self, consensus: &RaftServerMetrics<TypeConfig>) -> bool {
         if consensus.membership_config.membership().voter_ids().count() < 2 {
             return true;
@@ -197,16 +198,16 @@ impl Batcher {
         heard.is_some_and(|at| at.elapsed() < self.slowdown.scale(LEASE)) && !self.silence.holds()
     }
 
-    /// Whether this node was elected a moment ago: nobody has answered it yet, and its term, which
-    /// asks a majority, is still to be opened.
+    /// Returns true if this node was just elected: it has no quorum response yet and has not opened its term, which
+    /// will contact a quorum.
     fn is_new(&self, consensus: &RaftServerMetrics<TypeConfig>) -> bool {
         let heard = self.raft.data_metrics().borrow_watched().last_quorum_acked;
         let term = consensus.vote.leader_id.term;
         heard.is_none() && self.leadership().is_none_or(|led| led.term.0 != term)
     }
 
-    /// Whether nothing changes unless consensus says so: this node follows and knows whom, or is
-    /// the only voter and has opened its term.
+    /// Returns true if the role needs no polling: this node is not the leader, or is the sole voter and has opened its
+    /// term.
     fn is_settled(&self) -> bool {
         let consensus = self.consensus.borrow_watched();
         let alone = consensus.membership_config.membership().voter_ids().count() < 2;
@@ -226,7 +227,7 @@ impl Batcher {
         self.role.send_if_modified(|former| std::mem::replace(former, role) != role);
     }
 
-    /// Catches up with everything that former leaders committed, then opens the term.
+    /// Applies everything that previous leaders committed, then opens the term.
     async fn open_term(&mut self, term: u64) -> Role {
         if bug!("bug-no-barrier") {
             let began = self.replica.state.read().head.time;
@@ -241,7 +242,7 @@ impl Batcher {
         match self.slowdown.timeout(BARRIER, barrier).await {
             Ok(Ok(_)) => {}
             Ok(Err(error)) => {
-                debug!(shard = %self.shard, term, %error, "no majority confirms the lead");
+                debug!(shard = %self.shard, term, %error, "no quorum confirmed the leadership");
                 return follower;
             }
             Err(_) => {
@@ -258,7 +259,7 @@ impl Batcher {
         match write(self.raft.clone(), self.slowdown.clone(), self.shard, term, proposal).await {
             Ok(_) => {
                 let began = self.replica.state.read().head.term_began;
-                debug!(shard = %self.shard, term, "leads");
+                debug!(shard = %self.shard, term, "became leader");
                 Role::Leader(Leadership { term: Term(term), began, base })
             }
             Err(error) => {
@@ -268,8 +269,8 @@ impl Batcher {
         }
     }
 
-    /// Waits until nothing is left that was written before: entries that had no majority for a while, and
-    /// an attempt to open this term, count for the time that has passed.
+    /// Waits until the whole log is applied. Entries written during a quorum loss, and earlier attempts to open this
+    /// term, affect the elapsed time.
     async fn has_applied_its_log(&self) -> bool {
         let last = self.log.last().map_or(0, |id| id.index);
         let mut applied = self.replica.applied();
@@ -278,8 +279,8 @@ impl Batcher {
         level.is_ok_and(|waited| waited.is_ok())
     }
 
-    /// SEMANTICS 1: by the boot clock where the last entry names this boot or came here since
-    /// the start, else by the difference of wall clocks, but never negative.
+    /// Returns the time since the previous command (SEMANTICS 1). Uses the boot clock if that entry was stamped in this
+    /// boot or received since the start, otherwise the wall clock difference, at least zero.
     fn since_previous_command(&self, boot_millis: u64) -> u64 {
         let (last, applied) = {
             let state = self.replica.state.read();
@@ -311,7 +312,7 @@ impl Batcher {
         self.propose(envelopes, callers)
     }
 
-    /// Sends one entry on its way; answers at once where this node does not lead.
+    /// Proposes one entry. Fails the callers immediately if this node is not the leader.
     fn propose(&self, envelopes: Vec<Envelope>, callers: Callers) -> Option<EntryInFlight> {
         let Some(leadership) = self.leadership() else {
             deliver(self.shard, callers, Err(self.not_leader()));
@@ -332,8 +333,7 @@ impl Batcher {
         Some(EntryInFlight { cargo, landing })
     }
 
-    /// Lets time pass: timers fire, and what is older than its retention is forgotten, which is
-    /// how a full disk gets room again.
+    /// Proposes a tick, which fires timers and runs retention. Retention is how a full disk regains space.
     fn tick(&self) -> Option<EntryInFlight> {
         if self.room.as_ref().is_some_and(|room| room.is_critical()) {
             return None;
@@ -392,7 +392,7 @@ fn deliver(shard: ShardId, callers: Callers, landing: Landing) {
     match landing {
         Ok((replies, revision, term)) => {
             for (caller, reply) in callers.into_iter().zip(replies) {
-                // A caller that went away keeps its write and loses only the answer.
+                // If the caller is gone, the write still stands and only the reply is lost.
                 let _ = caller.send(Ok(Answer { reply, revision, shard, term }));
             }
         }

@@ -1,6 +1,5 @@
-//! Says at one moment, for every group that this node leads, that its leader lives, so that what is
-//! said to another node goes together. openraft (0.10.0-alpha.37) spreads its groups over the
-//! interval: each would cost packets and wake-ups of its own.
+//! Sends the heartbeats of all groups that this node leads on one tick, so that they share packets. openraft
+//! (0.10.0-alpha.37) spreads its groups over the interval, so each would cost its own packets and wake-ups.
 
 use std::{sync::Arc, time::Duration};
 
@@ -25,21 +24,21 @@ use crate::{
     store::types::StoredVote,
 };
 
-/// So long after a beat began, its messages are on their way.
+/// Time after a tick within which its heartbeats have been sent.
 const BEGINS: Duration = Duration::from_millis(5);
 
-/// When the last beat began. Clones share it.
+/// The time of the last heartbeat tick. Clones share it.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Beats(Arc<Mutex<Option<Instant>>>);
 
 impl Beats {
-    /// Whether what is said now is said by all groups.
+    /// Returns true if all groups are sending their heartbeats right now.
     pub(crate) fn just_began(&self) -> bool {
         self.0.lock().is_some_and(|at| at.elapsed() < BEGINS)
     }
 }
 
-/// Beats until it is dropped.
+/// The heartbeat task. Dropping it stops the task.
 pub(crate) struct Beat(JoinHandle<()>);
 
 impl Drop for Beat {
@@ -83,12 +82,12 @@ impl Beat {
     }
 }
 
-/// What [`super::silence`] makes of it, for people.
+/// Logs the start or the end of a disk stall.
 fn tell(hung: bool) {
     if hung {
-        warn!("the disk does not answer: writes wait, and leadership goes to other nodes");
+        warn!("the disk is stalled: writes are blocked, and leadership moves to other nodes");
     } else {
-        info!("the disk answers again");
+        info!("the disk has recovered from its stall");
     }
 }
 
@@ -113,14 +112,14 @@ fn leads(group: &Raft) -> bool {
     group.server_metrics().borrow_watched().state == ServerState::Leader
 }
 
-/// A group whose queue is full has not got to the beats before this one yet, and one that has
-/// stopped has said why: neither holds up the others.
+/// Triggers a heartbeat without waiting. A group with a full queue still has earlier heartbeats pending, and a stopped
+/// group has logged its error; neither may block the others.
 fn say(group: &Raft) {
     let _ = at_once(group.trigger().heartbeat());
 }
 
-/// What a future gives if it need not wait. tokio makes a task wait that has done much without a
-/// pause, which one that tells hundreds of groups has.
+/// Polls a future once, ignoring tokio's cooperative budget, which a task that triggers hundreds of groups would
+/// exhaust.
 pub(crate) fn at_once<F: Future>(future: F) -> Option<F::Output> {
     unconstrained(future).now_or_never()
 }

@@ -1,10 +1,10 @@
-//! Begins an election as soon as a lease has ended, on one replica of a group after the other.
+//! Starts an election as soon as a lease expires, staggered across a group's replicas.
 //!
-//! Replicas that begin at the same time take the votes from each other, so they take turns. The lease
-//! and the turns grow with the slowdown. openraft's own timers fire much later (`group::config`).
+//! Replicas that start simultaneously split the vote, so each has its own turn. The lease and the turns grow with the
+//! slowdown. openraft's own timers fire much later (`group::config`).
 //!
-//! Invariant: nothing here decides who leads. It asks for a pre-vote, which those refuse who hear of
-//! a leader, and which changes nothing.
+//! Invariant: nothing here decides who leads. It only requests a pre-vote, which changes no state and is rejected by
+//! replicas in contact with a leader.
 
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
@@ -28,16 +28,16 @@ use super::{
 };
 use crate::{base::timing::LEASE, store::types::StoredVote};
 
-/// After the lease, so that others find theirs ended, too.
+/// Extra wait after the lease, so that the other replicas' leases have expired too.
 const MARGIN: Duration = Duration::from_millis(20);
-/// How long a replica has for its election before the next one begins: longer than votes may take.
+/// Time that a replica has for its election before the next replica starts. Longer than a vote takes.
 const TURN: Duration = Duration::from_millis(300);
-/// The longest between two looks: shorter than any lease that begins meanwhile.
+/// Maximum poll interval. Shorter than any lease that starts in between.
 const LOOK: Duration = Duration::from_millis(250);
 /// An id that no node has.
 const NOBODY: u64 = u64::MAX;
 
-/// What a replica has heard of those who lead or want to. Clones share it.
+/// A replica's election timer, driven by leader contact and votes. Clones share it.
 #[derive(Clone)]
 pub(crate) struct Calls {
     times: Arc<Mutex<Times>>,
@@ -47,15 +47,15 @@ pub(crate) struct Calls {
 
 #[derive(Debug, Clone, Copy)]
 struct Times {
-    /// The last call of a leader.
+    /// The last message from a leader.
     leader: Option<(NodeId, Instant)>,
-    /// The slowdown that it announced.
+    /// The slowdown that the leader announced.
     announced: Factor,
     /// The start of this replica, or the last time at which it led.
     reset: Instant,
     /// The last vote, also for itself.
     voted: Option<Instant>,
-    /// The last election that was begun here.
+    /// The last election that this replica started.
     begun: Option<Instant>,
 }
 
@@ -66,7 +66,7 @@ impl Calls {
         Self { times: Arc::new(Mutex::new(times)), slowdown, transport }
     }
 
-    /// A leader has called, and announced its slowdown.
+    /// Records a message from a leader and its announced slowdown.
     pub(crate) fn leader(&self, node: NodeId, announced: Factor) {
         let mut times = self.times.lock();
         (times.leader, times.announced) = (Some((node, Instant::now())), announced);
@@ -84,18 +84,18 @@ impl Calls {
         if is_gone { LEASE } else { self.factor().scale(LEASE) }
     }
 
-    /// Whether one has called within so long, whatever it found here.
+    /// Returns true if a leader has sent a message within this time, whether or not it was accepted.
     pub(crate) fn were_made(&self, within: Duration) -> bool {
         self.times.lock().leader.is_some_and(|(_, at)| at.elapsed() < within)
     }
 
-    /// This replica has voted for another, who is to have the time to say that it leads.
+    /// Records a vote for another replica, which then gets time to announce its leadership.
     pub(crate) fn voted(&self) {
         self.times.lock().voted = Some(Instant::now());
     }
 
-    /// Another asks for votes in vain, since its log is shorter than the one here: says whether it
-    /// is for this replica to begin, and takes it that it does.
+    /// Handles a candidate that cannot win because its log is shorter than this replica's. Returns true if this replica
+    /// must start an election, and records that start.
     pub(crate) fn challenged(&self) -> bool {
         self.take_turn(0, 1)
     }
@@ -106,13 +106,13 @@ impl Calls {
         if is_due {
             let mut times = self.times.lock();
             times.begun = Some(Instant::now());
-            // Once: later attempts go by what this node measures.
+            // Used once: later attempts rely on this node's own measurements.
             self.slowdown.inherit(std::mem::replace(&mut times.announced, Factor::ONE));
         }
         is_due
     }
 
-    /// When it is for the replica to begin whose turn is the `turn`th of `turns`.
+    /// Returns the election deadline of the replica whose turn is number `turn` of `turns`.
     fn due(&self, turn: u32, turns: u32) -> Instant {
         let (factor, times) = (self.factor(), *self.times.lock());
         let heard = times.leader.map_or(times.reset, |(_, at)| at.max(times.reset));
@@ -125,8 +125,8 @@ impl Calls {
 }
 
 impl Group {
-    /// Whether this replica rejects candidates, because it has heard from its leader within the
-    /// lease, or leads and has heard from a quorum.
+    /// Returns true if this replica rejects candidates: it has heard from its leader within the lease, or it leads and
+    /// has heard from a quorum.
     pub(crate) fn has_lease(&self) -> bool {
         let (state, vote) = {
             let seen = self.raft.server_metrics();
@@ -142,7 +142,7 @@ impl Group {
     }
 }
 
-/// Looks after all groups until it is dropped.
+/// The task that starts elections for all groups. Dropping it stops the task.
 pub(crate) struct Elections(JoinHandle<()>);
 
 impl Drop for Elections {
@@ -151,12 +151,12 @@ impl Drop for Elections {
     }
 }
 
-/// What is needed of a group.
+/// The election task's view of one group.
 struct Watched {
     number: u64,
     raft: Raft,
     calls: Calls,
-    /// Its vote at the last look.
+    /// The vote at the last poll.
     vote: Option<StoredVote>,
 }
 
@@ -177,7 +177,7 @@ impl Elections {
 }
 
 impl Watched {
-    /// Begins where it is time for it, and says when it will be.
+    /// Starts an election if one is due, and returns the next deadline.
     fn look(&mut self) -> Option<Instant> {
         let (turn, turns) = self.turn()?;
         if self.calls.take_turn(turn, turns) {
@@ -186,7 +186,7 @@ impl Watched {
         Some(self.calls.due(turn, turns))
     }
 
-    /// Which turn this replica has, and how many there are; none while it leads or has no vote.
+    /// Returns this replica's turn and the number of turns, or `None` if it is the leader or not a voter.
     fn turn(&mut self) -> Option<(u32, u32)> {
         let seen = self.raft.server_metrics();
         let seen = seen.borrow_watched();
@@ -206,7 +206,7 @@ impl Watched {
     }
 }
 
-/// Asks for a pre-vote. A group whose queue is full lives, and is looked at again.
+/// Requests a pre-vote. If the group's queue is full, a later poll retries.
 pub(crate) fn begin(raft: &Raft) {
     // openraft does not start a pre-vote during its own, longer lease. A transfer ends that lease.
     let vote = raft.server_metrics().borrow_watched().vote;
@@ -214,8 +214,8 @@ pub(crate) fn begin(raft: &Raft) {
     let _ = at_once(raft.trigger().elect(true));
 }
 
-/// The turn of a voter, by the order of those who do not lead, which begins elsewhere for each
-/// group so that no node has to lead all that another has led.
+/// Returns a voter's turn among the non-leaders. The order is rotated per group, so that a failed node's groups are
+/// spread over the others.
 fn turn(voters: &BTreeSet<u64>, leader: u64, voter: u64, group: u64) -> Option<(u32, u32)> {
     let others: Vec<u64> = voters.iter().copied().filter(|node| *node != leader).collect();
     let (at, count) = (others.iter().position(|node| *node == voter)?, others.len() as u64);
@@ -251,12 +251,12 @@ mod tests {
                 [1, 2, 5, 8].map(|voter| turn(&voters, 3, voter, group).unwrap().0).into();
             assert_eq!(turns, BTreeSet::from([0, 1, 2, 3]), "group {group}");
         }
-        assert_eq!(turn(&voters, 3, 3, 0), None, "it has led");
-        assert_eq!(turn(&voters, 3, 4, 0), None, "it has no vote");
+        assert_eq!(turn(&voters, 3, 3, 0), None, "the leader has no turn");
+        assert_eq!(turn(&voters, 3, 4, 0), None, "a non-voter has no turn");
         let firsts: BTreeSet<u64> = (0..4)
             .flat_map(|group| [1, 2, 5, 8].into_iter().filter(move |v| first(*v, group)))
             .collect();
-        assert_eq!(firsts.len(), 4, "the first turn goes round");
+        assert_eq!(firsts.len(), 4, "the first turn rotates");
     }
 
     fn first(voter: u64, group: u64) -> bool {
@@ -280,7 +280,7 @@ mod tests {
         calls.voted();
         assert_eq!(due(0), TURN);
         sleep(TURN).await;
-        assert!(calls.challenged() && !calls.challenged(), "once in a turn");
-        assert_eq!(due(0), TURN * 2, "the others have theirs first");
+        assert!(calls.challenged() && !calls.challenged(), "once per turn");
+        assert_eq!(due(0), TURN * 2, "the other replicas go first");
     }
 }

@@ -1,4 +1,4 @@
-//! How old what a replica has may be, and when its group decides nothing any more.
+//! The staleness of a replica, and detection of groups that make no progress.
 
 use std::time::Duration;
 
@@ -7,18 +7,18 @@ use openraft::{Instant as _, type_config::async_runtime::watch::WatchReceiver};
 
 use super::{Group, Role};
 
-/// A leader may be away for as long as it takes to elect another before anybody is told.
+/// Time without a quorum after which a group counts as stalled. Long enough for an election.
 const QUORUM_SILENCE: Duration = Duration::from_secs(2);
 
-/// A shard that decides nothing.
+/// A shard that cannot commit.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Stall {
-    /// When it decided last.
+    /// The time of its last applied entry.
     pub(crate) since: WallTime,
 }
 
 impl Group {
-    /// Whether this node holds the group's state.
+    /// Returns true if this node has a replica of the group.
     pub(crate) fn has_replica(&self) -> bool {
         let id = *self.raft.node_id();
         self.raft.voter_ids().chain(self.raft.learner_ids()).any(|member| member == id)
@@ -28,27 +28,27 @@ impl Group {
         !self.replica.state.read().resources.is_empty()
     }
 
-    /// How long ago a majority was heard of, by this replica or by the leader that it follows.
+    /// Returns the time since this replica, or the leader that it follows, last heard from a quorum.
     pub(crate) fn silence(&self) -> Option<Duration> {
         if self.role_now().is_leader() {
             let data = self.raft.data_metrics();
             let acked = data.borrow_watched().last_quorum_acked.map(|at| at.elapsed());
-            // Whoever votes alone needs no answer, and is given none.
+            // A sole voter needs no responses and gets none.
             let alone = self.raft.voter_ids().count() < 2;
             let silence = acked.filter(|_| !alone).unwrap_or_default();
-            // Remembered for when it leads no more.
+            // Recorded for the time after this node loses leadership.
             self.heard.lock().majority(silence);
             return Some(silence);
         }
         self.heard.lock().silence()
     }
 
-    /// How long ago this replica was last known to have what a majority has.
+    /// Returns the time since this replica was last known to be caught up.
     pub(crate) fn age(&self) -> Option<Duration> {
         if self.role_now().is_leader() { self.silence() } else { self.heard.lock().age() }
     }
 
-    /// Whether a majority of its voters was heard of lately.
+    /// Returns true if there was recent contact with a quorum.
     pub(crate) fn has_quorum(&self) -> bool {
         match self.role_now() {
             Role::Leader(_) => true,
@@ -59,11 +59,11 @@ impl Group {
         }
     }
 
-    /// Since when it decides nothing; `None` where it does.
+    /// Returns the group's stall, or `None` if it is making progress.
     pub(crate) fn stall(&self) -> Option<Stall> {
         let leads = matches!(self.role_now(), Role::Leader(_));
         let full = leads && self.room.as_ref().is_some_and(|room| room.is_full());
-        // A leader may be away for as long as it takes to elect another.
+        // Tolerate a missing leader for the duration of an election.
         let alone =
             !leads && self.silence().is_none_or(|silence| silence >= self.scale(QUORUM_SILENCE));
         (full || alone).then(|| Stall { since: self.replica.state.read().head.wall })

@@ -1,6 +1,6 @@
-//! A lead is handed over in order (SEMANTICS 23): what the leader runs ends first, so that probes in
-//! flight report, and sinks have their receipts and cursors; then writes wait until what is in flight
-//! has landed; then another leads, and answers them.
+//! Graceful leadership transfer (SEMANTICS 23). First the leader's tasks stop, so that in-flight probes report and
+//! sinks store their receipts and cursors. Then writes pause until in-flight entries complete. Finally the new leader
+//! takes over and handles the paused writes.
 
 use std::{sync::Arc, time::Duration};
 
@@ -13,31 +13,31 @@ use tracing::{debug, warn};
 
 use super::{Group, members::MembersError};
 
-/// How long what a leader runs may take to end; beyond it the takeover counts as dirty.
+/// Timeout for the leader's tasks to stop. After it, the transfer counts as unclean.
 const ENDING: Duration = Duration::from_secs(3);
-/// How long another voter may take to be level, while writes wait.
+/// Timeout for the target voter to catch up while writes are paused.
 const LEVEL: Duration = Duration::from_millis(200);
 const LOOK: Duration = Duration::from_millis(2);
-/// How long the old leader may take to see that it is none, and the new one to open its term.
+/// Timeouts for the old leader to step down and for the new leader to open its term.
 const FOLLOWED: Duration = Duration::from_secs(1);
 const OPENED: Duration = Duration::from_millis(300);
-/// Leads that a node hands over at a time: more of them would take longer, each of them.
+/// Maximum number of concurrent transfers per node. More would slow down each of them.
 const AT_ONCE: usize = 3;
 
-/// What a group and those who work for its leader tell each other. Clones share it.
+/// Coordination between a group and its leader's tasks. Clones share it.
 #[derive(Debug, Clone)]
 pub(crate) struct HandOver {
-    /// Whether what the leader runs is to end, although it leads.
+    /// True if the leader's tasks must stop although this node still leads.
     yielding: Arc<watch::Sender<bool>>,
-    /// How many work for the leader.
+    /// The number of running leader tasks.
     holds: Arc<watch::Sender<usize>>,
-    /// Whether writes wait.
+    /// True while writes are paused.
     paused: Arc<watch::Sender<bool>>,
-    /// Held by whoever hands the lead over: a second one would take back what the first has said.
+    /// Serialises transfers: a concurrent one would reset the flags of the first.
     one_at_a_time: Arc<Mutex<()>>,
 }
 
-/// What the groups of a node take in turn.
+/// Limits the concurrent transfers of a node's groups.
 #[derive(Debug, Clone)]
 pub(crate) struct Turns(Arc<Semaphore>);
 
@@ -47,7 +47,7 @@ impl Default for Turns {
     }
 }
 
-/// Held by what works for a shard's leader, until it has ended.
+/// A guard that a leader task holds until it has stopped. It delays a leadership transfer.
 #[derive(Debug)]
 pub struct Hold(Arc<watch::Sender<usize>>);
 
@@ -57,7 +57,7 @@ impl Drop for Hold {
     }
 }
 
-/// Takes the word back when the transfer is over, done or not.
+/// Clears the `yielding` flag when the transfer ends, successfully or not.
 struct Yielding<'a>(&'a HandOver);
 
 impl Drop for Yielding<'_> {
@@ -66,7 +66,7 @@ impl Drop for Yielding<'_> {
     }
 }
 
-/// Lets writes go on.
+/// Resumes writes when dropped.
 struct Paused<'a>(&'a HandOver);
 
 impl Drop for Paused<'_> {
@@ -83,29 +83,29 @@ impl Default for HandOver {
 }
 
 impl HandOver {
-    /// Whether writes are to wait.
+    /// Subscribes to the flag that pauses writes.
     pub(crate) fn paused(&self) -> watch::Receiver<bool> {
         self.paused.subscribe()
     }
 }
 
 impl Group {
-    /// Whether what works for the leader is to end although this node leads, and each change of that.
+    /// Subscribes to the flag that requests the leader's tasks to stop before a transfer.
     pub(crate) fn yielding(&self) -> watch::Receiver<bool> {
         self.handover.yielding.subscribe()
     }
 
-    /// The lead is not handed over for as long as this is held, within reason.
+    /// Returns a guard that delays leadership transfers, up to a timeout.
     pub(crate) fn hold(&self) -> Hold {
         let holds = &self.handover.holds;
         holds.send_modify(|holds| *holds += 1);
         Hold(Arc::clone(holds))
     }
 
-    /// Ends what works for the leader, then hands the lead to another voter.
+    /// Stops the leader's tasks, then transfers leadership to another voter.
     pub(crate) async fn hand_to(&self, to: NodeId) -> Result<(), MembersError> {
         let _alone = self.handover.one_at_a_time.lock().await;
-        // In vain it would cost slots.
+        // Check first: stopping the tasks for a transfer that fails would cause missed slots.
         self.fit(to)?;
         self.handover.yielding.send_replace(true);
         let _yielding = Yielding(&self.handover);
@@ -113,11 +113,11 @@ impl Group {
         if timeout(self.scale(ENDING), holds.wait_for(|holds| *holds == 0)).await.is_err() {
             warn!(group = self.number(), to = %to, "leadership is transferred before all work has ended; events may repeat");
         }
-        // Never closed, so that this only waits.
+        // The semaphore is never closed, so this cannot fail.
         let _turn = self.turns.0.acquire().await;
         let former = self.replica.state.read().head.term;
         self.transfer_level(to).await?;
-        // Else what works for a leader would begin again for a moment.
+        // Wait, or the leader's tasks would briefly restart.
         let mut role = self.role();
         let followed = role.wait_for(|role| !role.is_leader());
         let _ = timeout(self.scale(FOLLOWED), followed).await;
@@ -125,10 +125,10 @@ impl Group {
         Ok(())
     }
 
-    /// Transfers the lead once the other has all that was proposed; nothing is proposed meanwhile.
+    /// Pauses writes, and transfers leadership once the target has the whole log.
     async fn transfer_level(&self, to: NodeId) -> Result<(), MembersError> {
         self.handover.paused.send_replace(true);
-        debug!(group = self.number(), %to, "hands its lead over");
+        debug!(group = self.number(), %to, "transferring leadership");
         let _paused = Paused(&self.handover);
         let until = Instant::now() + self.scale(LEVEL);
         loop {
@@ -141,7 +141,7 @@ impl Group {
         }
     }
 
-    /// Returns once a later term than this has begun.
+    /// Returns once a later term has been opened.
     async fn opened_after(&self, former: Term) {
         let mut applied = self.replica.applied();
         loop {

@@ -1,7 +1,7 @@
-//! A group's state machine, as openraft wants it: applies entries, builds and installs snapshots.
+//! A group's openraft state machine: applies entries, and builds and installs snapshots.
 //!
-//! Invariant: rows, events, indexes and the applied id of an entry are one batch. Readers never
-//! see memory that the store does not have: both change under one lock.
+//! Invariant: an entry's rows, events, indexes and applied id are written in one batch. Memory and store change under
+//! one lock, so readers never see in-memory state that is not in the store.
 
 use std::{
     io,
@@ -38,15 +38,15 @@ use crate::{
     },
 };
 
-/// Entries that are applied under one lock and written in one batch.
+/// Maximum number of entries applied under one lock and written in one batch.
 const CHUNK: usize = 64;
 
-/// What readers of a group share with its state machine.
+/// A group's state, shared between readers and the state machine.
 pub(crate) struct Replica {
     pub(crate) keys: Keys,
     pub(crate) disk: Arc<dyn Disk>,
     pub(crate) state: RwLock<State>,
-    /// As stored; locked after `state`.
+    /// The applied id and membership as stored. Lock it after `state`.
     stored: Mutex<Applied>,
     applied: watch::Sender<Revision>,
     pub(crate) sending: Sending,
@@ -67,7 +67,7 @@ impl Replica {
         Ok(Arc::new(Self { keys, disk, state, stored, applied, sending, fatal }))
     }
 
-    /// The last applied log index, and a wake-up for each that follows.
+    /// Subscribes to the last applied log index.
     pub(crate) fn applied(&self) -> watch::Receiver<Revision> {
         self.applied.subscribe()
     }
@@ -76,22 +76,21 @@ impl Replica {
         *self.applied.borrow()
     }
 
-    /// The last entry that is applied.
+    /// Returns the id of the last applied entry.
     pub(crate) fn last(&self) -> Option<StoredLogId> {
         self.stored.lock().last
     }
 
-    /// The members, as far as the log is applied.
+    /// Returns the membership as of the last applied entry.
     pub(crate) fn members(&self) -> Members {
         self.stored.lock().members.clone()
     }
 
-    /// Does what must not fail: once it has, the replica can no longer be trusted, and the process
-    /// ends.
+    /// Runs work that must not fail. After an error the replica cannot be trusted, so the process exits.
     fn trusted<T>(&self, work: impl FnOnce(&Self) -> io::Result<T>) -> io::Result<T> {
         work(self).inspect_err(|error| {
             let group = GroupName(self.keys.group());
-            (self.fatal)(&format!("{group} cannot be applied: {error}"));
+            (self.fatal)(&format!("cannot apply the log of {group}: {error}"));
         })
     }
 
@@ -112,12 +111,12 @@ impl Replica {
         Ok(replies)
     }
 
-    /// Writes what the entries so far changed, together with how far they go.
+    /// Writes the changes so far, together with the applied id.
     fn commit(&self, batch: &mut Batch, applied: &Applied) -> io::Result<()> {
         let key = self.keys.single(Kind::Applied);
         let value = encode(&key, applied);
         batch.put(Space::State, key, value);
-        // The entries are in the log, and stay there until this is durable.
+        // No sync is needed: the entries stay in the log until this write is durable.
         self.disk.write_applied(&std::mem::take(batch))
     }
 
@@ -143,7 +142,7 @@ impl Replica {
         }
     }
 
-    /// Replaces everything that the group holds.
+    /// Replaces the group's entire state with a snapshot.
     fn install(&self, meta: &SnapshotMeta, bytes: &SnapshotBytes) -> io::Result<()> {
         let mut batch = snapshot::replacing(self.keys, bytes)?;
         let applied = Applied::of(meta);
@@ -153,7 +152,7 @@ impl Replica {
         let mut state = self.state.write();
         let keeps_journal = state.keeps_journal;
         if keeps_journal {
-            // The journal so far would not be written again after a crash.
+            // Flush the journal first, because log replay could not recreate it after a crash.
             self.disk.flush_applied()?;
             self.note_gap(
                 &mut batch,
@@ -162,7 +161,7 @@ impl Replica {
             )?;
         }
         self.disk.write(&batch)?;
-        // A snapshot stands in for purged entries, so it must be as durable as they were.
+        // A snapshot replaces purged entries, so it must be as durable as they were.
         self.disk.sync()?;
         *state = load(self.disk.view().as_ref(), self.keys)?;
         state.keeps_journal = keeps_journal;
@@ -171,7 +170,7 @@ impl Replica {
         Ok(())
     }
 
-    /// A snapshot has no samples: the history must get those of its entries from a peer.
+    /// Records a gap in the journal. A snapshot contains no samples, so the TSDB must fetch them from a peer.
     fn note_gap(&self, batch: &mut Batch, wall: WallTime, hole: (u64, u64)) -> io::Result<()> {
         let key = Keys::gap(self.keys.group());
         let former: Option<Gap> =
@@ -201,34 +200,33 @@ pub(crate) struct Machine {
     starting: Starting,
 }
 
-/// Whether a group is only being started. Until then openraft asks for the current snapshot
-/// (alpha.37: twice, `StorageHelper::get_initial_state`) to read its description alone: packing
-/// every group's content for that would take most of a restart.
+/// True while a group is starting. openraft then requests the current snapshot only to read its metadata (alpha.37:
+/// twice, in `StorageHelper::get_initial_state`). Serialising every group for that would dominate the restart time.
 #[derive(Clone, Default)]
 pub(crate) struct Starting(Arc<AtomicBool>);
 
 impl Starting {
-    /// From now on snapshots are whole.
+    /// Ends the startup phase. Later snapshots include their data.
     pub(crate) fn over(&self) {
         self.0.store(false, Ordering::SeqCst);
     }
 }
 
 impl Machine {
-    /// One that hands out whole snapshots.
+    /// Creates a state machine that returns complete snapshots.
     #[cfg(test)]
     pub(crate) fn new(replica: Arc<Replica>) -> Self {
-        let applier = Applier::start().expect("a test has a thread");
+        let applier = Applier::start().expect("the apply thread can be spawned");
         Self { replica, applier, starting: Starting::default() }
     }
 
-    /// One that hands out descriptions of snapshots until its start is over.
+    /// Creates a state machine that returns only snapshot metadata until its startup phase ends.
     pub(crate) fn starting(replica: Arc<Replica>, applier: Applier) -> (Self, Starting) {
         let starting = Starting(Arc::new(AtomicBool::new(true)));
         (Self { replica, applier, starting: starting.clone() }, starting)
     }
 
-    /// Runs what takes long on a thread that may block.
+    /// Runs slow work on the blocking thread pool.
     async fn blocking<T: Send + 'static>(
         &self,
         work: impl FnOnce(&Replica) -> io::Result<T> + Send + 'static,
@@ -237,7 +235,7 @@ impl Machine {
         self.applier.beside(move || replica.trusted(work)).await?
     }
 
-    /// Applies entries on the thread for it.
+    /// Applies entries on the apply thread.
     async fn applied(&self, entries: Vec<Entry>) -> io::Result<Vec<Replies>> {
         let replica = Arc::clone(&self.replica);
         self.applier.run(move || replica.trusted(|replica| replica.apply_chunk(entries))).await?
@@ -281,7 +279,7 @@ impl RaftStateMachine<TypeConfig> for Machine {
         self.clone()
     }
 
-    /// openraft removes the entries that a snapshot holds, also those that follow one which is on its way.
+    /// Postpones snapshots while one is being sent: openraft would purge the entries that its receiver needs next.
     async fn try_create_snapshot_builder(&mut self, force: bool) -> Option<Self> {
         let may = force || self.replica.sending.spares(self.replica.revision().0);
         may.then(|| self.clone())
@@ -297,7 +295,7 @@ impl RaftStateMachine<TypeConfig> for Machine {
     }
 
     async fn get_current_snapshot(&mut self) -> io::Result<Option<snapshot::Snapshot>> {
-        // Nothing is kept between uses: the store itself is the latest snapshot.
+        // Snapshots are not cached: the store itself is the latest snapshot.
         let applied = read_applied(self.replica.disk.as_ref(), self.replica.keys)?;
         if applied.last.is_none() {
             return Ok(None);
@@ -312,8 +310,8 @@ impl RaftStateMachine<TypeConfig> for Machine {
 impl RaftSnapshotBuilder<TypeConfig> for Machine {
     type SnapshotData = SnapshotBytes;
 
-    /// openraft (0.10.0-alpha.37) asks for it to know which entries may go, and looks at the description
-    /// alone: the content is packed when somebody needs it.
+    /// Returns metadata only. openraft (0.10.0-alpha.37) uses it just to decide which entries to purge; the data is
+    /// serialised on demand.
     async fn build_snapshot(&mut self) -> io::Result<snapshot::Snapshot> {
         let applied = read_applied(self.replica.disk.as_ref(), self.replica.keys)?;
         Ok(snapshot::described(&applied))
@@ -324,7 +322,7 @@ impl Machine {
     async fn pack(&self) -> io::Result<snapshot::Snapshot> {
         self.blocking(|replica| {
             let view = {
-                // One that is being installed is not durable before this is free.
+                // The lock waits until a snapshot that is being installed is durable.
                 let _state = replica.state.read();
                 replica.disk.view()
             };

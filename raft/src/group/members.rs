@@ -1,7 +1,7 @@
-//! Who a group's replicas are, and which of them leads.
+//! Membership changes and leadership transfers of a group.
 //!
-//! Invariant: a change goes through a learner that has caught up, so that no voter counts
-//! towards a quorum before it has what the others acknowledged.
+//! Invariant: a new voter is first a learner until it has caught up, so it never counts towards a quorum without the
+//! acknowledged entries.
 
 use std::{collections::BTreeSet, time::Duration};
 
@@ -14,74 +14,74 @@ use tokio::time::{Instant, sleep, timeout};
 use super::Group;
 use crate::{base::name::GroupName, bug};
 
-/// How long a new replica may take to catch up, and a change of voters to be committed.
+/// Timeout for a new replica to catch up, and for a membership change to commit.
 const PATIENCE: Duration = Duration::from_secs(60);
-/// How long a transfer may take; by then the old leader or another was elected.
+/// Timeout of a leadership transfer. By then an election has produced a leader.
 const TRANSFER: Duration = Duration::from_secs(5);
 const LOOK: Duration = Duration::from_millis(10);
-/// Between two rounds of asking others to take a lead: writes go on meanwhile.
+/// Delay between rounds of transfer attempts. Writes continue meanwhile.
 const BETWEEN: Duration = Duration::from_millis(100);
-/// One that lacks more entries than this while writes go on is not level a moment later.
+/// Maximum lag of a transfer target. A voter that is further behind would not catch up in time.
 const CLOSE: u64 = 64;
-/// A node that answered no heartbeat for so long may be gone.
+/// A node without a heartbeat response for this long may be down.
 const HEARD_OF: Duration = Duration::from_millis(400);
 
-/// Why replicas stay as they are.
+/// Failure of a membership change or leadership transfer.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum MembersError {
-    /// Ask the leader.
+    /// This node is not the group's leader.
     #[error("{} is not led by this node", GroupName::from(.0))]
     NotLeader(u64),
-    /// Consensus has refused.
+    /// Consensus rejected the change.
     #[error("{}: {detail}", GroupName::from(.group))]
     Refused {
-        /// Which group.
+        /// The group.
         group: u64,
-        /// What it said.
+        /// The error from openraft.
         detail: String,
     },
-    /// It may still come about.
-    #[error("{}: {what} is not done within {deadline:?}", GroupName::from(.group))]
+    /// The operation timed out, and may still complete.
+    #[error("{}: {what} did not complete within {deadline:?}", GroupName::from(.group))]
     TimedOut {
-        /// Which group.
+        /// The group.
         group: u64,
-        /// What was wanted.
+        /// The operation.
         what: &'static str,
-        /// How long was waited.
+        /// The timeout.
         deadline: Duration,
     },
-    /// Its lead goes to another before it leaves.
+    /// The leader must transfer its leadership before it leaves.
     #[error(
         "node {node} leads {}: transfer the leadership before it stops being a voter",
         GroupName::from(.group)
     )]
     Leads {
-        /// Which group.
+        /// The group.
         group: u64,
-        /// Which node.
+        /// The leader.
         node: NodeId,
     },
-    /// Only a live voter that has everything can take over.
+    /// The target is not a live, caught-up voter.
     #[error("node {node} cannot lead {} now: {detail}", GroupName::from(.group))]
     NotLevel {
-        /// Which group.
+        /// The group.
         group: u64,
-        /// Which node.
+        /// The target node.
         node: NodeId,
-        /// What it lacks.
+        /// The reason.
         detail: String,
     },
 }
 
 impl Group {
-    /// The group's number among all: see [`GroupName`].
+    /// Returns the group's number; see [`GroupName`].
     pub(crate) fn number(&self) -> u64 {
         self.replica.keys.group()
     }
 
-    /// Hands the lead, if this node has it, to another voter that is level. Tries for as long as there is one.
+    /// Transfers leadership, if this node has it, to a caught-up voter. Retries as long as there is another voter.
     pub(crate) async fn yield_lead(&self) {
-        // Without a majority there is nobody to hand it to.
+        // The role ends when the quorum is lost, which also ends this loop.
         while self.role_now().is_leader()
             && let Some(heirs) = self.heirs()
         {
@@ -94,15 +94,15 @@ impl Group {
         }
     }
 
-    /// Gives a node a replica without a vote.
+    /// Adds a learner.
     pub(crate) async fn add_learner(&self, node: NodeId) -> Result<(), MembersError> {
         self.leads()?;
         let learner = self.raft.add_learner(node.0, BasicNode::default(), false);
-        within(self.number(), "a new learner", learner).await
+        within(self.number(), "adding a learner", learner).await
     }
 
-    /// Ends a change of voters whose second step was lost with the leader that had begun it:
-    /// openraft (0.10.0-alpha.37) leaves that to whoever asked for it.
+    /// Completes a membership change whose leader failed before the second phase. openraft (0.10.0-alpha.37) leaves
+    /// that to the application.
     pub(crate) async fn finish_change(&self) -> Result<(), MembersError> {
         let (node, _) = self.leads()?;
         let joint = self.joint();
@@ -117,19 +117,18 @@ impl Group {
         }
         let nobody = ChangeMembers::AddVoterIds(BTreeSet::new());
         let changed = self.raft.change_membership(nobody, false);
-        within(self.number(), "the end of a change of voters", changed).await
+        within(self.number(), "finishing the membership change", changed).await
     }
 
-    /// Takes a replica without a vote away.
+    /// Removes a learner.
     pub(crate) async fn drop_learner(&self, node: NodeId) -> Result<(), MembersError> {
         self.leads()?;
         let gone = ChangeMembers::RemoveNodes(BTreeSet::from([node.0]));
         let changed = self.raft.change_membership(gone, false);
-        within(self.number(), "the end of a learner", changed).await
+        within(self.number(), "removing a learner", changed).await
     }
 
-    /// Who may take this lead, the first of them another for each group, so that no node gets all;
-    /// none where nobody can.
+    /// Returns the other voters, rotated per group so that no node gets all leaderships. `None` if there are none.
     fn heirs(&self) -> Option<Vec<u64>> {
         let (node, _) = self.leads().ok()?;
         let mut heirs: Vec<u64> = self.raft.voter_ids().filter(|voter| *voter != node.0).collect();
@@ -138,20 +137,19 @@ impl Group {
         Some(heirs)
     }
 
-    /// Makes these nodes the voters, others that have caught up first. Nodes that were voters and are not named leave
-    /// the group.
+    /// Sets the voters, after waiting for new ones to catch up. Previous voters that are not listed leave the group.
     pub(crate) async fn set_voters(&self, voters: &BTreeSet<NodeId>) -> Result<(), MembersError> {
         let group = self.number();
         let (node, last) = self.leads()?;
         if !voters.contains(&node) {
-            // openraft (0.10.0-alpha.37) would go on to name this node the leader for a while,
-            // and debug builds panic at the next change that it is asked for.
+            // openraft (0.10.0-alpha.37) would report this node as the leader for a while, and debug builds panic on
+            // the next change.
             return Err(MembersError::Leads { group, node });
         }
         let present: BTreeSet<u64> = self.raft.voter_ids().chain(self.raft.learner_ids()).collect();
         for node in voters.iter().filter(|node| !present.contains(&node.0)) {
             let learner = self.raft.add_learner(node.0, BasicNode::default(), false);
-            within(group, "a new learner", learner).await?;
+            within(group, "adding a learner", learner).await?;
         }
         let former: BTreeSet<u64> = self.raft.voter_ids().collect();
         for node in voters.iter().filter(|node| !former.contains(&node.0)) {
@@ -159,11 +157,11 @@ impl Group {
         }
         let wanted: BTreeSet<u64> = voters.iter().map(|node| node.0).collect();
         let changed = self.raft.change_membership(wanted, false);
-        within(group, "the change of voters", changed).await
+        within(group, "the membership change", changed).await
     }
 
-    /// Waits until a replica has all entries up to one. openraft takes a learner for level that
-    /// lacks thousands: as a voter, and away, it would stop the group.
+    /// Waits until a replica has all entries up to `upto`. openraft considers a learner caught up that is thousands of
+    /// entries behind; as a voter it could then block the group.
     async fn caught_up(&self, node: NodeId, upto: u64) -> Result<(), MembersError> {
         let until = Instant::now() + PATIENCE;
         loop {
@@ -172,20 +170,20 @@ impl Group {
                 return Ok(());
             }
             if Instant::now() >= until {
-                let detail = format!("it has entries up to {has} of {upto}");
+                let detail = format!("it has replicated {has} of {upto} entries");
                 return Err(MembersError::NotLevel { group: self.number(), node, detail });
             }
             sleep(self.scale(LOOK)).await;
         }
     }
 
-    /// The voters of one or, while they change, two configurations.
+    /// Returns the voter sets: one, or two during joint consensus.
     fn joint(&self) -> Vec<BTreeSet<u64>> {
         let metrics = self.raft.metrics().borrow_watched().clone();
         metrics.membership_config.membership().get_joint_config().clone()
     }
 
-    /// This node and its last entry, where it leads.
+    /// Returns this node's id and last log index, if it is the leader.
     fn leads(&self) -> Result<(NodeId, u64), MembersError> {
         let metrics = self.raft.metrics().borrow_watched().clone();
         if metrics.replication.is_none() {
@@ -194,14 +192,14 @@ impl Group {
         Ok((NodeId(metrics.id), metrics.last_log_index.unwrap_or(0)))
     }
 
-    /// How far another replica's log is known to be this one's.
+    /// Returns another replica's match index.
     fn matched(&self, node: NodeId) -> Result<u64, MembersError> {
         let metrics = self.raft.metrics().borrow_watched().clone();
         let replication = metrics.replication.ok_or(MembersError::NotLeader(self.number()))?;
         Ok(replication.get(&node.0).copied().flatten().map_or(0, |id| id.index))
     }
 
-    /// Whether a node that leads may hand the lead to this one, which may be a moment behind.
+    /// Checks that leadership can be transferred to a node, allowing for a small lag.
     pub(crate) fn fit(&self, to: NodeId) -> Result<(), MembersError> {
         let (node, last) = self.leads()?;
         match self.unfit(to, (node, last.saturating_sub(CLOSE)))? {
@@ -215,8 +213,8 @@ impl Group {
     pub(crate) async fn transfer(&self, to: NodeId) -> Result<(), MembersError> {
         let group = self.number();
         let (node, last) = self.leads()?;
-        // openraft (0.10.0-alpha.37) never takes a failed transfer back: to a node that is gone
-        // or behind the group would stand still until another election.
+        // openraft (0.10.0-alpha.37) never cancels a failed transfer. With a dead or lagging target, the group would be
+        // unavailable until the next election.
         if let Some(detail) = self.unfit(to, (node, last))?
             && !bug!("bug-transfer-behind")
         {
@@ -231,31 +229,31 @@ impl Group {
             }
         };
         let deadline = self.scale(TRANSFER);
-        let late = MembersError::TimedOut { group, what: "the transfer", deadline };
+        let late = MembersError::TimedOut { group, what: "the leadership transfer", deadline };
         timeout(deadline, gone).await.map_err(|_| late)
     }
 
-    /// Why a node cannot take over now.
+    /// Returns the reason why a node cannot take over now.
     fn unfit(
         &self,
         to: NodeId,
         (leader, last): (NodeId, u64),
     ) -> Result<Option<String>, MembersError> {
         if to == leader {
-            return Ok(Some("it leads already".to_owned()));
+            return Ok(Some("it is already the leader".to_owned()));
         }
         if !self.raft.voter_ids().any(|voter| voter == to.0) {
-            return Ok(Some("it is no voter".to_owned()));
+            return Ok(Some("it is not a voter".to_owned()));
         }
         let has = self.matched(to)?;
         if has < last {
-            return Ok(Some(format!("it has entries up to {has} of {last}")));
+            return Ok(Some(format!("it has replicated {has} of {last} entries")));
         }
         let metrics = self.raft.metrics().borrow_watched().clone();
         let heard = metrics.heartbeat.and_then(|all| all.get(&to.0).copied().flatten());
         let limit = self.scale(HEARD_OF);
         let lives = heard.is_some_and(|at| at.elapsed() < limit);
-        Ok((!lives).then(|| format!("it was not heard of for {limit:?}")))
+        Ok((!lives).then(|| format!("it has not responded to a heartbeat for {limit:?}")))
     }
 }
 

@@ -1,14 +1,13 @@
-//! How the replicas of a group reach each other.
+//! RPCs between the replicas of a group.
 //!
-//! A [`PeerTransport`] carries a call to a node and brings its answer back; it knows nothing of
-//! what is in it. [`message`] says that, [`network`] stands between openraft and the transport on
-//! the calling side, [`forward`] takes to the leader what only it can do, and [`serve`] answers what
-//! [`bounds`] and [`admits`] let through.
+//! A [`PeerTransport`] carries opaque requests and responses. [`message`] defines their content, [`network`] adapts
+//! openraft to the transport on the calling side, and [`forward`] sends leader-only operations to the leader. [`serve`]
+//! handles the requests that pass validation.
 //!
 //! Invariants:
-//! - a call is bounded in size and in time, whatever is asked for;
-//! - bytes that are not understood change nothing and are answered by why;
-//! - who votes, leads or hands over speaks for itself alone.
+//! - every call is bounded in size and time;
+//! - an undecodable request changes nothing and gets an error response;
+//! - a node can vote, lead or transfer leadership only under its own id.
 
 mod admits;
 mod alone;
@@ -38,63 +37,63 @@ pub(crate) use network::Peers;
 pub use snapshot::LONGEST_CALL;
 pub(crate) use snapshot::{Pieces, Sending};
 
-/// The most bytes of a call or an answer: what a transport must carry, and may refuse beyond. The
-/// largest thing that is said is an entry with a whole configuration of 64 MiB.
+/// Maximum size of a request or response. A transport must support it and may reject larger ones. The largest message
+/// is an entry with a complete 64 MiB configuration.
 pub const MOST_BYTES: usize = 72 << 20;
 
-/// What is sent to a node.
+/// A request to a node.
 #[derive(Debug, Clone)]
 pub struct Call {
-    /// The group that it is about.
+    /// The addressed group.
     pub group: u64,
-    /// What is said, in this crate's own encoding.
+    /// The request, in this crate's encoding.
     pub body: Vec<u8>,
-    /// How long the caller waits for an answer.
+    /// The timeout.
     pub deadline: Duration,
-    /// For what it may wait.
+    /// The priority.
     pub haste: Haste,
 }
 
-/// For what a call may wait on its way, and its answer likewise.
+/// The priority of a request and its response.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Haste {
-    /// For nothing: somebody waits.
+    /// Send immediately: a caller is waiting.
     Now,
-    /// A few milliseconds, for what other groups say to the same node at the same time.
+    /// May wait a few milliseconds to share a packet with other groups' messages to the same node.
     Company,
-    /// For anything else that is sent to the same node: a part of a snapshot.
+    /// Yields to all other traffic to the same node. Used for snapshot chunks.
     Bulk,
 }
 
-/// Why a call has no answer.
+/// Failure of a call.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum PeerError {
-    /// There is no way to the node now.
+    /// There is no connection to the node.
     #[error("node {node} cannot be reached: {detail}")]
     Unreachable {
-        /// Which node.
+        /// The node.
         node: NodeId,
-        /// What the transport says.
+        /// The transport's error.
         detail: String,
     },
-    /// It did not answer in time; it may have done what was asked.
-    #[error("node {node} has not answered within {deadline:?}")]
+    /// The call timed out. The node may have executed it.
+    #[error("node {node} did not respond within {deadline:?}")]
     TimedOut {
-        /// Which node.
+        /// The node.
         node: NodeId,
-        /// How long was waited.
+        /// The timeout.
         deadline: Duration,
     },
-    /// The connection broke before it answered; it may have done what was asked.
-    #[error("the connection with node {node} broke before it answered")]
+    /// The connection was lost before the response. The node may have executed the call.
+    #[error("the connection to node {node} was lost before it responded")]
     Lost {
-        /// Which node.
+        /// The node.
         node: NodeId,
     },
-    /// It answered that it will not.
-    #[error("node {node} refuses: {detail}")]
+    /// The node rejected the call.
+    #[error("node {node} rejected the request: {detail}")]
     Refused {
-        /// Which node.
+        /// The node.
         node: NodeId,
         /// Its reason.
         detail: String,
@@ -103,7 +102,7 @@ pub enum PeerError {
 
 /// Carries calls between nodes.
 pub trait PeerTransport: Send + Sync + 'static {
-    /// Sends a call and waits for its answer, no longer than its deadline.
+    /// Sends a call and waits for the response until its deadline.
     fn call(&self, to: NodeId, call: Call) -> BoxFuture<'static, Result<Vec<u8>, PeerError>>;
 
     /// False if the connection to a node is known to be closed.

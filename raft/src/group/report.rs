@@ -1,4 +1,4 @@
-//! What a replica knows of its group.
+//! A replica's status report.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -8,28 +8,28 @@ use serde::{Deserialize, Serialize};
 
 use super::{Group, Role};
 
-/// What a replica knows of its group.
+/// A replica's view of its group.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct GroupReport {
-    /// The term that it has seen.
+    /// Its current term.
     pub term: u64,
-    /// Whether it leads, and its term is open.
+    /// True if it is the leader and has opened its term.
     pub leads: bool,
-    /// Who leads, as it knows.
+    /// The leader, if known.
     pub leader: Option<NodeId>,
-    /// Who votes.
+    /// The voters.
     pub voters: BTreeSet<NodeId>,
-    /// Who has a vote as well, until a change of voters is done.
+    /// The old voters, which also vote until a membership change completes.
     pub former: BTreeSet<NodeId>,
-    /// Who has a replica without a vote.
+    /// The learners.
     pub learners: BTreeSet<NodeId>,
-    /// Whether a change of voters is under way.
+    /// True during a membership change.
     pub changing: bool,
     /// Its last log index.
     pub last: u64,
     /// The last log index that it has applied.
     pub applied: u64,
-    /// Where it leads: how far the logs of the others are known to go.
+    /// The match index of each replica, if this one is the leader.
     pub matched: BTreeMap<NodeId, u64>,
 }
 
@@ -38,7 +38,7 @@ impl Group {
         self.silence();
         let metrics = self.raft.metrics().borrow_watched().clone();
         let membership = metrics.membership_config.membership();
-        // While they change, those that there will be.
+        // During joint consensus, `voters` is the new set.
         let (voters, former) = match &membership.get_joint_config()[..] {
             [] => Default::default(),
             [voters] => (voters.clone(), BTreeSet::new()),

@@ -1,8 +1,7 @@
-//! A leader whose own disk hangs says nothing any more, so that the others elect one whose disk does not.
+//! Stops a leader's heartbeats while its own disk is stalled, so that the others elect a healthy leader.
 //!
-//! It could go on by their disks, but what it has to make durable itself stands still: its votes, and
-//! the events that it has to store. Where the others are no majority it goes on, because a lead that
-//! nobody can take over is better than none.
+//! The leader could commit using the followers' disks, but could not persist its own votes and events. If the others
+//! have no quorum without it, it continues, because an impaired leader is better than none.
 
 use std::{
     collections::BTreeSet,
@@ -19,15 +18,14 @@ use tokio::time::Instant;
 
 use super::machine::Raft;
 
-/// Long enough that others elect: a shorter one would have everything here end and begin for nothing.
+/// Minimum pause, long enough for an election. A shorter one would restart the leader's tasks for nothing.
 const SHORTEST: Duration = Duration::from_secs(1);
 
-/// Since when this node is silent as the leader of a group, if it is, and how long a majority has been so.
-/// Clones share it.
+/// The start of the current heartbeat pause, if any, and the age of the last quorum response. Clones share it.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Silence {
     since: Arc<Mutex<Option<Instant>>>,
-    /// For how many milliseconds no majority has answered this leader.
+    /// Milliseconds since this leader's last quorum response.
     unheard: Arc<AtomicU32>,
 }
 
@@ -36,21 +34,21 @@ impl Silence {
         self.since.lock().is_some()
     }
 
-    /// For how many milliseconds no majority has answered, as of the last beat. Its followers are told: what they
-    /// have of a leader that is cut off may be as old.
+    /// Returns the milliseconds since the last quorum response, as of the last tick. It is sent to the followers, whose
+    /// state may be equally stale if the leader is isolated.
     pub(crate) fn unheard(&self) -> u32 {
         self.unheard.load(Relaxed)
     }
 
-    /// Looks when a majority has answered last; to be asked with each beat.
+    /// Updates the age of the last quorum response. Call it on every heartbeat tick.
     pub(crate) fn listen(&self, raft: &Raft) {
         let acked = raft.data_metrics().borrow_watched().last_quorum_acked.map(|at| at.elapsed());
-        // Whoever votes alone needs no answer, and is given none.
+        // A sole voter needs no responses and gets none.
         let silence = acked.filter(|_| raft.voter_ids().count() > 1).unwrap_or_default();
         self.unheard.store(u32::try_from(silence.as_millis()).unwrap_or(u32::MAX), Relaxed);
     }
 
-    /// Decides anew; to be asked with each beat. It lasts until the disk answers.
+    /// Starts or ends the pause, which lasts until the disk recovers. Call it on every heartbeat tick.
     pub(crate) fn judge(&self, disk_hangs: bool, raft: &Raft, lease: Duration) {
         let mut since = self.since.lock();
         let begun = since.is_some_and(|at| at.elapsed() < SHORTEST);
@@ -59,7 +57,8 @@ impl Silence {
     }
 }
 
-/// Whether a majority without this node has answered lately, of both sets of voters where they change.
+/// Returns true if a quorum that excludes this node has responded within the lease, in both voter sets during joint
+/// consensus.
 fn others_can_lead(raft: &Raft, lease: Duration) -> bool {
     let metrics = raft.metrics().borrow_watched().clone();
     let answers = |node: &u64| {

@@ -1,4 +1,4 @@
-//! The threads that work on the store, for all groups of a node.
+//! The threads that access the store, shared by all groups of a node.
 
 use std::{io, sync::Arc};
 
@@ -14,7 +14,7 @@ use crate::{
     },
 };
 
-/// See the module. Clones share them.
+/// Handles of the apply, sync and log purge threads. Clones share them.
 #[derive(Clone)]
 pub(crate) struct Workers {
     pub(crate) applier: Applier,
@@ -22,12 +22,12 @@ pub(crate) struct Workers {
     pub(crate) shortener: Shortener,
 }
 
-/// What is otherwise in a simulation, which has no threads.
+/// Parameters of a simulation, which has no threads.
 #[cfg(test)]
 pub(crate) struct Simulated {
     /// How long an fsync takes.
     pub(crate) fsync: Arc<dyn Fn() -> std::time::Duration + Send + Sync>,
-    /// How long entries take to be applied.
+    /// How long applying entries takes.
     pub(crate) apply: fn() -> std::time::Duration,
     pub(crate) shortening: Shortening,
 }
@@ -35,7 +35,7 @@ pub(crate) struct Simulated {
 impl Workers {
     pub(crate) fn start(disk: &Arc<dyn Disk>, fatal: Fatal) -> Result<Self, OpenError> {
         let no_thread = |e: io::Error| {
-            let detail = format!("no thread to sync or apply: {e}");
+            let detail = format!("cannot start a storage thread: {e}");
             OpenError::Consensus { group: 0, detail }
         };
         let applier = Applier::start().map_err(no_thread)?;
@@ -48,7 +48,7 @@ impl Workers {
         Ok(Self { applier, sync, shortener: shortener.map_err(no_thread)? })
     }
 
-    /// Those of a simulation, which has no threads.
+    /// Creates workers without threads, for a simulation.
     #[cfg(test)]
     pub(crate) fn simulated(disk: &Arc<dyn Disk>, fatal: Fatal, simulated: &Simulated) -> Self {
         let fsync = Arc::clone(&simulated.fsync);
@@ -58,8 +58,8 @@ impl Workers {
         Self { applier: Applier::simulated(simulated.apply), sync, shortener }
     }
 
-    /// Does what is queued, and ends them: a process that ends beside one that still works on the
-    /// store would crash. Blocks until they have.
+    /// Finishes the queued work and joins the threads. Exiting while a thread still uses the store would crash the
+    /// process.
     pub(crate) fn close(&self) {
         self.applier.close();
         self.shortener.close();

@@ -1,7 +1,6 @@
-//! The entries of a group that are on their way.
+//! A group's in-flight entries.
 //!
-//! Invariant: there are two at most, and beside one that holds writes of clients there is none but
-//! those that began before it.
+//! Invariant: at most two are in flight, and no entry starts while one with client writes is in flight.
 
 use futures_util::{
     StreamExt,
@@ -16,32 +15,32 @@ use crate::{
     command::{Command, Envelope},
 };
 
-/// A second one would halve what an entry of writes holds, and an entry costs more than a command.
+/// Maximum number of in-flight entries with writes. A second would halve the batch size, and an entry costs more than a
+/// command.
 const WRITES: usize = 1;
-/// A finding that may change a health must not wait until those before it, which cannot, have
-/// landed.
+/// Maximum number of in-flight entries. With two, a probe result that changes health need not wait for earlier results.
 const MOST: usize = 2;
 
-/// Who waits for the replies of an entry.
+/// The callers waiting for an entry's replies.
 pub(super) type Callers = Vec<oneshot::Sender<Result<Answer, ProposeError>>>;
 
-/// See the module.
+/// The set of in-flight entries.
 #[derive(Default)]
 pub(super) struct InFlight {
     all: FuturesUnordered<BoxFuture<'static, (Cargo, Callers, Landing)>>,
     writes: usize,
 }
 
-/// What an entry holds.
+/// The kind of commands in an entry.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Cargo {
-    /// What probes have found, and nothing else.
+    /// Probe results only.
     Reports,
-    /// Anything else: it shows how many more there are to come.
+    /// Any other command, which suggests that more writes will follow.
     Writes,
 }
 
-/// An entry on its way, and what it holds.
+/// An in-flight entry and its kind.
 pub(super) struct EntryInFlight {
     pub(super) cargo: Cargo,
     pub(super) landing: BoxFuture<'static, (Callers, Landing)>,
@@ -59,7 +58,7 @@ impl InFlight {
         self.all.is_empty()
     }
 
-    /// Whether another may begin.
+    /// Returns true if another entry may start.
     pub(super) fn has_room(&self) -> bool {
         self.writes < WRITES && self.all.len() < MOST
     }
@@ -69,7 +68,7 @@ impl InFlight {
         self.all.push(landing.map(move |(callers, landing)| (cargo, callers, landing)).boxed());
     }
 
-    /// The next that has landed; none where none is on its way.
+    /// Waits for the next completed entry. Returns `None` if none is in flight.
     pub(super) async fn landed(&mut self) -> Option<(Callers, Landing)> {
         let (cargo, callers, landing) = self.all.next().await?;
         self.writes -= usize::from(cargo == Cargo::Writes);

@@ -1,16 +1,17 @@
-//! How much goes into one entry.
+//! Selects the commands for the next entry.
 
 use std::collections::BTreeSet;
 
 use super::Pending;
 use crate::command::Command;
 
-/// The most bytes of one, unless a single command has more: an entry crosses to another node as a
-/// whole, and what the wire does not carry would stop the group.
+/// Maximum entry size, unless a single command is larger. An entry is replicated in one message, and one that exceeds
+/// the transport's limit would block the group.
 const MOST_BYTES: usize = 1 << 20;
 
-/// As many of the first as an entry takes, and one at least. What is declared in one is not changed again in
-/// it: the log index names both a declaration and the row that its writer is answered with (SEMANTICS 14).
+/// Takes the longest prefix that fits into an entry, at least one command. A resource is not modified again in the
+/// entry that declares it, because the log index identifies both the generation and the row returned to the writer
+/// (SEMANTICS 14).
 pub(super) fn fitting(waiting: &mut Vec<Pending>) -> Vec<Pending> {
     let (mut size, mut declared) = (0, BTreeSet::new());
     let fits = waiting.iter().take_while(|pending| {

@@ -1,7 +1,7 @@
-//! What another node may propose here.
+//! Validates proposals forwarded by other nodes.
 //!
-//! What it sends came from its API or its configuration and was looked at there. A faulty node may send anything,
-//! and what is in the log every replica applies, again after each start: it is refused before.
+//! A correct node has already validated what came from its API or configuration. A faulty node may send anything, and
+//! every replica applies the log again on each start, so invalid commands are rejected before they reach it.
 
 use model::{Millis, ResourceSpec};
 
@@ -12,20 +12,21 @@ use crate::{
     state::State,
 };
 
-/// An entry crosses to other nodes as a whole, and with more beside it than the call that brought the command.
+/// Maximum command size. The entry must still fit into one call, with more overhead than the call that brought the
+/// command.
 const MOST: usize = MOST_BYTES - (1 << 20);
-/// The longest name under which an outcome is kept.
+/// Maximum length of a request id.
 const LONGEST_REQUEST: usize = 4_096;
-/// The most parts of a configuration.
+/// Maximum number of parts of a configuration.
 const MOST_PARTS: u32 = 1 << 16;
-/// No declaration has a longer span.
+/// Upper bound of every duration in a resource spec.
 const LONGEST: Millis = model::spec::MAX_TTL;
 
 impl Group {
-    /// Looks at a command that came with a call of `size` bytes.
+    /// Validates a command that arrived in a call of `size` bytes.
     ///
     /// # Errors
-    /// Says what no sound node proposes.
+    /// No correct node would propose the command.
     pub(super) async fn admits(
         &self,
         envelope: &Envelope,
@@ -33,17 +34,17 @@ impl Group {
         meta: &Self,
     ) -> Result<(), String> {
         if size > MOST {
-            return Err(format!("a command has at most {MOST} bytes, this one has {size}"));
+            return Err(format!("the command has {size} bytes; the limit is {MOST}"));
         }
         if envelope.request.as_ref().is_some_and(|id| id.len() > LONGEST_REQUEST) {
-            return Err(format!("the name of a request has at most {LONGEST_REQUEST} bytes"));
+            return Err(format!("the request id is longer than {LONGEST_REQUEST} bytes"));
         }
         match &envelope.command {
             Command::Found(_)
             | Command::TermStarted
             | Command::Tick
             | Command::RaiseRules(_)
-            | Command::SinkCursor(_) => Err("only the leader itself proposes this".to_owned()),
+            | Command::SinkCursor(_) => Err("only the leader may propose this command".to_owned()),
             Command::Register(registration) => timed(&registration.spec),
             Command::StageConfig { version, part, specs } => {
                 specs.iter().try_for_each(timed)?;
@@ -61,7 +62,7 @@ impl Group {
             Command::AdoptMaintenance { version, .. } | Command::AdoptWithin { version, .. } => {
                 let has = |state: &State| state.applied >= *version;
                 let given = knows(meta, has).await;
-                given.then_some(()).ok_or_else(|| format!("no window has version {version} yet"))
+                given.then_some(()).ok_or_else(|| format!("no maintenance window has version {version} yet"))
             }
             _ => Ok(()),
         }
@@ -71,7 +72,7 @@ impl Group {
 fn timed(spec: &ResourceSpec) -> Result<(), String> {
     let spans = [spec.slot_interval(), spec.timeout, spec.policy.stale_after];
     let sound = spans[0] > Millis(0) && spans.iter().all(|span| *span <= LONGEST);
-    sound.then_some(()).ok_or_else(|| format!("the times of {} cannot be", spec.id))
+    sound.then_some(()).ok_or_else(|| format!("the interval, timeout or stale_after of {} is out of range", spec.id))
 }
 
 async fn has_config(meta: &Group, version: u64, parts: u32) -> Result<(), String> {
@@ -83,19 +84,20 @@ async fn has_config(meta: &Group, version: u64, parts: u32) -> Result<(), String
     given.then_some(()).ok_or_else(|| format!("no configuration has version {version} yet"))
 }
 
-/// The same of one that was applied: nobody puts resources in the place of those that a file declares.
+/// Like `has_config`, for `config apply`. Also prevents replacing the resources of a version that came from a file.
 async fn has_applied(meta: &Group, version: u64, parts: u32) -> Result<(), String> {
     has_config(meta, version, parts).await?;
     let state = meta.replica.state.read();
     let held = state.config.as_ref();
     if held.is_some_and(|held| held.version == version && held.applied_by.is_none()) {
-        Err(format!("version {version} is that of a file"))
+        Err(format!("configuration version {version} was loaded from a file"))
     } else {
         Ok(())
     }
 }
 
-/// Whether `meta` has something: it was there before anybody could propose what follows from it.
+/// Checks a condition on `meta`, after a read barrier if necessary: a valid command refers only to state that `meta`
+/// has already committed.
 async fn knows(meta: &Group, has: impl Fn(&State) -> bool) -> bool {
     let known = has(&meta.replica.state.read());
     if known || meta.barrier().await.is_err() {

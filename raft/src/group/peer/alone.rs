@@ -1,11 +1,11 @@
-//! The transport of a cluster of one: there is nobody to call.
+//! The transport of a single-node cluster.
 
 use futures_util::future::{self, BoxFuture, FutureExt};
 use model::NodeId;
 
 use super::{Call, PeerError, PeerTransport};
 
-/// See the module.
+/// A transport without peers: every call fails.
 #[derive(Debug, Clone, Copy)]
 pub struct Alone;
 

@@ -1,7 +1,7 @@
-//! The snapshots that others send, as they arrive.
+//! Reassembles snapshots received from leaders.
 //!
-//! Invariant: a group has one at a time, from the leader that it has now, and those of all groups together take no
-//! more than half of the memory that the node may use.
+//! Invariant: a group receives one snapshot at a time, from its current leader. All groups together use at most half of
+//! the node's memory limit.
 
 use std::{sync::Arc, time::Duration};
 
@@ -11,19 +11,19 @@ use tokio::{sync::OwnedMutexGuard, time::Instant};
 use super::message::Piece;
 use crate::store::types::{Applied, StoredVote};
 
-/// A snapshot of which no piece came for so long is not waited for.
+/// A partial snapshot is dropped if no chunk arrives for this long.
 const GIVEN_UP: Duration = Duration::from_secs(60);
-/// A snapshot that says it is larger is refused.
+/// Maximum announced size of a snapshot.
 pub(super) const MOST: u64 = 8 << 30;
 
-/// What the node may use, and what snapshots that arrive take of it. Clones share it.
+/// The node's memory limit and the share reserved for incoming snapshots. Clones share it.
 #[derive(Debug, Clone)]
 pub(crate) struct Memory {
     limit: u64,
     taken: Arc<Mutex<u64>>,
 }
 
-/// The memory that is kept for one snapshot, given up when it is dropped.
+/// The memory reserved for one snapshot, released on drop.
 #[derive(Debug)]
 pub(super) struct Reserved {
     bytes: u64,
@@ -37,7 +37,7 @@ impl Drop for Reserved {
 }
 
 impl Memory {
-    /// Of so many bytes; of all that the machine has where nobody says how many.
+    /// Creates a budget of `limit` bytes, by default the machine's total memory.
     pub(crate) fn of(limit: Option<u64>) -> Self {
         let machine = || {
             let found = rustix::system::sysinfo();
@@ -46,7 +46,7 @@ impl Memory {
         Self { limit: limit.unwrap_or_else(machine), taken: Arc::default() }
     }
 
-    /// The most bytes that a snapshot may have once it is unpacked.
+    /// Returns the maximum uncompressed size of a snapshot.
     pub(super) fn limit(&self) -> u64 {
         self.limit.min(MOST)
     }
@@ -56,8 +56,8 @@ impl Memory {
         let all = taken.saturating_add(bytes);
         if bytes > MOST || all > self.limit / 2 {
             return Err(format!(
-                "a snapshot of {} MiB beside others of {} MiB does not fit into half of the {} MiB that this node \
-                 may use: raise node.memory_limit, or give the machine more memory",
+                "a snapshot of {} MiB plus {} MiB of other incoming snapshots exceeds half of this node's memory \
+                 limit of {} MiB: raise node.memory_limit, or give the machine more memory",
                 bytes >> 20,
                 *taken >> 20,
                 self.limit >> 20
@@ -68,13 +68,13 @@ impl Memory {
     }
 }
 
-/// What has arrived of one snapshot.
+/// A partly received snapshot.
 struct Partial {
     vote: StoredVote,
     applied: Applied,
     total: u64,
     bytes: Vec<u8>,
-    /// When the last piece came.
+    /// The arrival time of the last chunk.
     heard: Instant,
     reserved: Reserved,
 }
@@ -92,24 +92,24 @@ impl Partial {
     }
 }
 
-/// The pieces of one group's snapshot. Another one of the same leader replaces it. Clones share it.
+/// Collects the chunks of one group's snapshot. A different snapshot replaces the partial one. Clones share it.
 #[derive(Clone)]
 pub(crate) struct Arriving {
     memory: Memory,
     partial: Arc<Mutex<Option<Partial>>>,
-    /// Held while a piece is taken in, with the last one until all of them are installed.
+    /// Held while a chunk is processed; for the last chunk, until the snapshot is installed.
     turn: Turn,
-    /// Held by a piece that is ahead of its leader's heartbeat.
+    /// Held by a chunk that arrived before its leader's first heartbeat.
     early: Turn,
 }
 
 type Turn = Arc<tokio::sync::Mutex<()>>;
 
-/// What a piece has led to.
+/// The result of adding a chunk.
 pub(super) enum Step {
-    /// So many bytes are here.
+    /// The number of bytes received so far.
     Have(u64),
-    /// All of them.
+    /// The complete snapshot.
     Whole(Vec<u8>, Reserved),
 }
 
@@ -118,28 +118,29 @@ impl Arriving {
         Self { memory, partial: Arc::default(), turn: Turn::default(), early: Turn::default() }
     }
 
-    /// The most bytes that a snapshot may have once it is unpacked.
+    /// Returns the maximum uncompressed size of a snapshot.
     pub(super) fn limit(&self) -> u64 {
         self.memory.limit()
     }
 
-    /// Lets one piece in at a time.
+    /// Admits one chunk at a time.
     ///
     /// # Errors
-    /// There is one.
+    /// Another chunk is being processed.
     pub(super) fn turn(&self) -> Result<OwnedMutexGuard<()>, String> {
         take(&self.turn)
     }
 
-    /// The same of those that wait for their leader.
+    /// Admits one chunk at a time to wait for its leader's heartbeat.
     ///
     /// # Errors
-    /// There is one.
+    /// Another chunk is waiting.
     pub(super) fn early(&self) -> Result<OwnedMutexGuard<()>, String> {
         take(&self.early)
     }
 
-    /// Lets go of a snapshot whose sender leads no more, or has gone: to be asked with each beat.
+    /// Drops a partial snapshot whose sender is no longer the leader or has stopped sending. Call it on every heartbeat
+    /// tick.
     pub(crate) fn expire(&self, vote: StoredVote) {
         let mut slot = self.partial.lock();
         let lasts = |partial: &Partial| partial.vote == vote && partial.heard.elapsed() <= GIVEN_UP;
@@ -148,14 +149,14 @@ impl Arriving {
         }
     }
 
-    /// Takes a piece in.
+    /// Adds a chunk.
     ///
     /// # Errors
-    /// The piece does not belong to a snapshot of a size that can be had.
+    /// The chunk is out of range, or the snapshot exceeds the memory budget.
     pub(super) fn take(&self, piece: &Piece) -> Result<Step, String> {
         let end = piece.offset.saturating_add(piece.bytes.len() as u64);
         if end > piece.total {
-            return Err(format!("a piece of {}..{end} of {} bytes", piece.offset, piece.total));
+            return Err(format!("snapshot chunk {}..{end} is outside the snapshot's {} bytes", piece.offset, piece.total));
         }
         let mut slot = self.partial.lock();
         let mut partial = match slot.take().filter(|partial| partial.is_of(piece)) {
@@ -177,7 +178,7 @@ impl Arriving {
 
 fn take(turn: &Turn) -> Result<OwnedMutexGuard<()>, String> {
     let taken = Arc::clone(turn).try_lock_owned();
-    taken.map_err(|_| "a snapshot of this group is taken in already".to_owned())
+    taken.map_err(|_| "a snapshot of this group is already being received".to_owned())
 }
 
 #[cfg(test)]
@@ -200,8 +201,8 @@ mod tests {
         assert!(matches!(one.take(&piece(1, 70, 0)), Ok(Step::Have(10))));
         let why = other.take(&piece(1, 40, 0)).err().unwrap();
         assert!(why.contains("node.memory_limit"), "{why}");
-        assert!(one.take(&piece(1, u64::MAX, 0)).is_err(), "whatever it says");
-        assert!(matches!(other.take(&piece(1, 40, 0)), Ok(Step::Have(10))), "the first has gone");
+        assert!(one.take(&piece(1, u64::MAX, 0)).is_err(), "an oversized snapshot is rejected");
+        assert!(matches!(other.take(&piece(1, 40, 0)), Ok(Step::Have(10))), "the first reservation was released");
         assert_eq!(taken(&one), 40);
         let whole = other.take(&piece(2, 10, 0)).unwrap();
         assert_eq!(taken(&one), 10, "until it is installed");
@@ -216,10 +217,10 @@ mod tests {
         arriving.expire(piece(1, 0, 0).vote);
         assert_eq!(taken(&arriving), 70);
         arriving.expire(piece(2, 0, 0).vote);
-        assert_eq!(taken(&arriving), 0, "another leads");
+        assert_eq!(taken(&arriving), 0, "the leader has changed");
         arriving.take(&piece(2, 70, 0)).unwrap();
         tokio::time::advance(GIVEN_UP + Duration::from_millis(1)).await;
         arriving.expire(piece(2, 0, 0).vote);
-        assert_eq!(taken(&arriving), 0, "nothing comes any more");
+        assert_eq!(taken(&arriving), 0, "the transfer has timed out");
     }
 }

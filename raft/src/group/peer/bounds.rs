@@ -1,8 +1,8 @@
-//! What a message of another replica may claim.
+//! Bounds checks for terms and log ids in messages from other replicas.
 //!
-//! openraft counts terms and log indexes up by one, and takes it for granted that there is room: after a vote for the
-//! highest term consensus would end, and again with each start. A term that elections cannot have led to is refused
-//! before it is voted for, and not believed where it is an answer.
+//! openraft increments terms and indexes and assumes that they never overflow. After a vote for the highest term,
+//! consensus would crash, and again on every restart. A term that elections cannot have reached is therefore rejected,
+//! in requests and in responses.
 
 use std::{sync::Arc, time::Duration};
 
@@ -14,14 +14,14 @@ use tracing::warn;
 use super::message::{Append, Ballot, Piece, Transfer};
 use crate::store::types::{LEAP, StoredLogId, StoredVote};
 
-/// No group has so many terms or entries.
+/// No group ever reaches this term or index.
 const NEVER: u64 = 1 << 62;
 
-/// Tells people why other nodes of a group are refused, once in a while: they may go on and on. Clones share it.
+/// A rate-limited log of rejected peer messages, which may repeat indefinitely. Clones share it.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Doubts(Arc<Mutex<Option<Instant>>>);
 
-/// Between two that are told.
+/// Minimum interval between two warnings.
 const QUIET: Duration = Duration::from_secs(60);
 
 impl Doubts {
@@ -29,24 +29,24 @@ impl Doubts {
         let mut told = self.0.lock();
         if told.is_none_or(|at| at.elapsed() > QUIET) {
             *told = Some(Instant::now());
-            warn!(group, %node, "a message of another node is refused: {why}");
+            warn!(group, %node, "rejected a message from another node: {why}");
         }
     }
 }
 
-/// Refuses a vote that is too far from the term of this replica; one that has no log yet takes any that can be.
+/// Rejects a vote whose term is impossible or more than `most` ahead of this replica's.
 pub(super) fn near(vote: StoredVote, ours: u64, most: u64) -> Result<(), String> {
     if vote.term < NEVER && vote.term <= ours.saturating_add(most) {
         return Ok(());
     }
     Err(format!(
-        "no elections lead from term {ours} to term {}: restart the node that names it, and if that does not help, \
-         remove it and let it join anew",
+        "implausible term jump from {ours} to {}: restart the node that sent it, and if that does not help, \
+         remove it and let it join again",
         vote.term
     ))
 }
 
-/// How far ahead a leader may be of a replica whose log ends so.
+/// Returns how many terms a leader may be ahead. A replica with an empty log accepts any possible term.
 pub(super) fn ahead(last: Option<StoredLogId>) -> u64 {
     if last.is_some() { 2 * LEAP } else { NEVER }
 }
@@ -57,7 +57,7 @@ fn can_be(id: Option<StoredLogId>, vote: StoredVote) -> bool {
 
 fn all_can_be(ids: &[Option<StoredLogId>], vote: StoredVote) -> Result<(), String> {
     let sound = ids.iter().all(|id| can_be(*id, vote));
-    sound.then_some(()).ok_or_else(|| "a place in the log that no replica can have".to_owned())
+    sound.then_some(()).ok_or_else(|| "the message contains an impossible log id".to_owned())
 }
 
 impl Append {
@@ -103,7 +103,7 @@ mod tests {
         let entry = StoredLogId { term: 7, index: 1 };
         assert!(
             near(vote(8 + LEAP), 7, ahead(Some(entry))).is_ok(),
-            "its leader goes on from the edge"
+            "a leader may be beyond the limit for candidates"
         );
         assert!(near(vote(u64::MAX / 8), 0, ahead(None)).is_ok(), "a new replica joins any group");
         assert!(near(vote(u64::MAX), 0, ahead(None)).is_err());

@@ -1,4 +1,4 @@
-//! A shard may be asked at any node: what only its leader can do goes to the leader.
+//! Forwards writes and read barriers to the leader, so that any node can serve any shard.
 
 use std::time::Duration;
 
@@ -21,39 +21,39 @@ use crate::{
     group::{Group, Role, batcher::Answer, read_index},
 };
 
-/// How long a read waits for a leader, and for what it must see.
+/// Total time that a read waits for a leader and for the replica to catch up.
 const READ_PATIENCE: Duration = Duration::from_secs(2);
-/// How long one that is taken for the leader may take to answer: a frozen one never does.
+/// Timeout of one read-index request. A frozen leader never responds.
 const READ_ATTEMPT: Duration = Duration::from_millis(500);
-/// How long a write waits for a leader to be known.
+/// Time that a write waits for a leader to be known.
 const WRITE_PATIENCE: Duration = Duration::from_secs(2);
-/// How long the leader may take: longer than its own deadline for an entry.
+/// Timeout of a forwarded write. Longer than the leader's own commit timeout.
 const WRITE_DEADLINE: Duration = Duration::from_secs(12);
-/// How long a leader that was replaced may take to answer.
+/// Grace period for the response of a replaced leader.
 const LAST_WORDS: Duration = Duration::from_millis(250);
-/// How long one that was elected may take to open its term while others wait for it.
+/// Time that a forwarded write waits for a newly elected leader to open its term.
 const OPENING: Duration = Duration::from_millis(250);
 const AGAIN: Duration = Duration::from_millis(20);
 
-/// Waits for another leader to be known, or for one that is known to open its term.
+/// Waits for a role change, at most for `pause`.
 async fn moved(role: &mut watch::Receiver<Role>, pause: Duration) {
     if let Ok(Err(_)) = timeout(pause, role.changed()).await {
-        // Nobody will say any more.
+        // The sender is gone, so just sleep.
         sleep(pause).await;
     }
 }
 
-/// Whether this replica has all that was acknowledged before.
+/// The result of one attempt at a read barrier.
 enum Level {
     Now,
-    /// It may after a while.
+    /// A retry may succeed.
     NotYet,
-    /// Consensus has stopped here.
+    /// Consensus has stopped on this node.
     Never,
 }
 
 impl Group {
-    /// Proposes here where this node leads, else at the leader.
+    /// Proposes locally if this node is the leader, otherwise forwards to the leader.
     pub(crate) async fn propose_anywhere(
         &self,
         envelope: Envelope,
@@ -62,32 +62,32 @@ impl Group {
         let mut role = self.role();
         let mut may_be_done = false;
         loop {
-            // It may come to lead meanwhile, or lead no more.
+            // The role can change between attempts.
             let now = *role.borrow_and_update();
             let attempt = match now {
                 Role::Leader(_) => self.propose(envelope.clone()).await,
                 Role::Follower { leader } => self.propose_at(leader, envelope.clone()).await,
             };
             match attempt {
-                // Nothing was done.
+                // Not applied, so a retry is safe.
                 Err(ProposeError::NotLeader { .. }) if Instant::now() < until => {
                     moved(&mut role, self.scale(AGAIN)).await;
                 }
-                // A request that names itself is done once, however often it is asked for.
+                // A request with an idempotency key is applied at most once, so a retry is safe.
                 Err(ProposeError::Unknown(_))
                     if envelope.request.is_some() && Instant::now() < until =>
                 {
                     may_be_done = true;
                     moved(&mut role, self.scale(AGAIN)).await;
                 }
-                // Whoever refuses it now knows nothing of the first time.
+                // This error says nothing about the earlier attempt.
                 Err(_) if may_be_done => return Err(ProposeError::Unknown(self.shard)),
                 answered => return answered,
             }
         }
     }
 
-    /// Proposes for another node. Where this one was elected a moment ago, it opens its term first.
+    /// Proposes on behalf of another node. A newly elected leader first waits for its term to open.
     pub(super) async fn propose_for(&self, envelope: Envelope) -> Result<Answer, ProposeError> {
         if self.takes_itself_for_the_leader() {
             let mut role = self.role();
@@ -113,8 +113,8 @@ impl Group {
         }
     }
 
-    /// Returns once another node leads, and this one had time to say what became of what it was
-    /// asked: one that is frozen says nothing for as long as it is.
+    /// Returns once another node leads and the old leader has had a grace period to respond. A frozen leader would
+    /// never respond.
     async fn replaced(&self, leader: NodeId) {
         loop {
             sleep(self.scale(LAST_WORDS)).await;
@@ -127,7 +127,7 @@ impl Group {
         sleep(self.scale(LAST_WORDS)).await;
     }
 
-    /// Returns once this replica has everything that was acknowledged before the call.
+    /// Waits until this replica has applied everything that was acknowledged before the call.
     pub(crate) async fn barrier(&self) -> Result<(), ReadError> {
         let unavailable = || ReadError::Unavailable(vec![self.shard]);
         let confirmed = async {
@@ -161,7 +161,8 @@ impl Group {
         }
     }
 
-    /// Which it may do long after others have elected another.
+    /// Returns true if openraft considers this node the leader, which can persist long after the others have elected a
+    /// new one.
     fn takes_itself_for_the_leader(&self) -> bool {
         self.raft.server_metrics().borrow_watched().state == ServerState::Leader
     }

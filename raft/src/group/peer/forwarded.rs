@@ -1,31 +1,30 @@
-//! What a node may ask the leader of a group for, on behalf of its clients and of itself.
+//! Authorises the commands that a node forwards to a leader, for its clients or for itself.
 //!
-//! A member answers for what it sends, but not for more than it needs: what the API refuses to clients comes
-//! from no other node either. A declaration comes as a client's, and whoever runs its check refuses what clients may
-//! not name.
+//! Members are trusted only as far as necessary: what the API denies to clients is denied to other nodes too. A
+//! forwarded declaration counts as a client's, so the node that runs its check applies the restrictions for clients.
 
 use model::{NodeId, Owner};
 
 use crate::command::{Command, FOUNDER, NodeFacts};
 
-/// The most bytes of what a node says of itself, each.
+/// Maximum length of each field of a node's description, in bytes.
 const LONGEST: usize = 300;
 
-/// Says why a node may not have this done.
+/// Checks that the node `from` may propose this command.
 pub(super) fn check(from: NodeId, command: &Command) -> Result<(), String> {
     match command {
         Command::Register(registration) => is_of_a_client(&registration.owner),
         Command::Remove(removal) => is_of_a_client(&removal.owner),
-        // The file of a configuration may name files of the nodes. Only the founder's counts: see `store` of the node's reload.
+        // A configuration file may refer to local files on the nodes, so only the bootstrap node's file counts.
         Command::SetConfig(_) | Command::StageConfig { .. } | Command::AdoptConfig { .. }
             if from != FOUNDER =>
         {
-            Err(format!("the configuration is that of node {FOUNDER}, not of node {from}"))
+            Err(format!("only node {FOUNDER} may load a configuration file, not node {from}"))
         }
         Command::DescribeNode { node, .. } | Command::ShowKey { node, .. } if *node != from => {
-            Err(format!("node {from} speaks for itself, not for node {node}"))
+            Err(format!("node {from} may not change the record of node {node}"))
         }
-        Command::AdmitNode { .. } => Err("nodes are let in by their certificates".to_owned()),
+        Command::AdmitNode { .. } => Err("a join request must include the node's certificate identity".to_owned()),
         Command::DescribeNode { facts, .. } | Command::LetIn { facts, .. } => are_short(facts),
         _ => Ok(()),
     }
@@ -34,18 +33,19 @@ pub(super) fn check(from: NodeId, command: &Command) -> Result<(), String> {
 fn is_of_a_client(owner: &Owner) -> Result<(), String> {
     match owner {
         Owner::Config | Owner::Applied => {
-            Err("what the configuration declares comes with it".to_owned())
+            Err("resources owned by the configuration can only be changed through the configuration".to_owned())
         }
         Owner::Api | Owner::Source(_) => Ok(()),
     }
 }
 
-/// People see them: no configuration of a node has longer ones, or control characters in them.
+/// Rejects overlong fields and control characters. The fields are shown to users, and no valid configuration produces
+/// such values.
 fn are_short(facts: &NodeFacts) -> Result<(), String> {
     let NodeFacts { name, region, zone, address, api, version } = facts;
     let all = [name, region, zone, address, api, version];
     let sound = all.iter().all(|text| text.len() <= LONGEST && !text.contains(char::is_control));
-    sound.then_some(()).ok_or_else(|| "what it says of itself can be no node's".to_owned())
+    sound.then_some(()).ok_or_else(|| "the node's description has an overlong field or a control character".to_owned())
 }
 
 #[cfg(test)]
@@ -65,7 +65,7 @@ mod tests {
         assert_eq!(check(OTHER, &declares(Owner::Api)), Ok(()));
         assert!(check(OTHER, &declares(Owner::Config)).is_err());
         let staged = Command::StageConfig { version: 9, part: 0, specs: Vec::new() };
-        assert!(check(OTHER, &staged).is_err(), "no node but the founder has a say in it");
+        assert!(check(OTHER, &staged).is_err(), "only the bootstrap node may stage a file");
         assert_eq!(check(FOUNDER, &staged), Ok(()));
     }
 

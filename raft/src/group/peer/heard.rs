@@ -1,24 +1,24 @@
-//! How long ago a follower heard of its leader, and how old what it has may be.
+//! Tracks a follower's last contact with its leader, and the staleness of its state.
 //!
-//! Invariant: a replica counts as level with a moment only once it has applied what was committed then. A leader
-//! goes on to call one that takes no entries.
+//! Invariant: a replica counts as caught up to a point in time only once it has applied everything committed by then.
+//! Contact alone is not enough, since a leader also sends heartbeats to a replica that accepts no entries.
 
 use std::time::Duration;
 
 use tokio::time::Instant;
 
-/// When something was last known.
+/// The times of the last leader contact and of last being caught up.
 #[derive(Debug, Default)]
 pub(crate) struct Heard {
     of_leader: Option<Instant>,
     level: Option<Instant>,
-    /// What is not applied yet, and when the leader said that it was committed.
+    /// A commit index that is not applied yet, and the time at which the leader announced it.
     awaited: Option<(u64, Instant)>,
 }
 
 impl Heard {
-    /// The leader has said how far it has committed, if it knows, to a replica that has applied so much. Where no
-    /// majority has answered it for a while, it knows what was so before that: others may have another leader.
+    /// Records a leader's message with its commit index, if known. `unheard` is the leader's time without a quorum
+    /// response. The message is backdated by it, because the others may have a new leader.
     pub(crate) fn leader(&mut self, committed: Option<u64>, applied: u64, unheard: Duration) {
         let now = Instant::now().checked_sub(unheard).unwrap_or_else(Instant::now);
         self.of_leader = Some(now);
@@ -35,18 +35,18 @@ impl Heard {
         }
     }
 
-    /// This replica leads, and heard of a majority so long ago.
+    /// Records that this replica leads and heard from a quorum `ago`.
     pub(crate) fn majority(&mut self, ago: Duration) {
         let then = Instant::now().checked_sub(ago);
         *self = Self { of_leader: then, level: then, awaited: None };
     }
 
-    /// For how long nobody was heard of.
+    /// Returns the time since the last contact.
     pub(crate) fn silence(&self) -> Option<Duration> {
         self.of_leader.map(|at| at.elapsed())
     }
 
-    /// How long ago this replica had what a majority has.
+    /// Returns the time since this replica was last caught up.
     pub(crate) fn age(&self) -> Option<Duration> {
         self.level.map(|at| at.elapsed())
     }

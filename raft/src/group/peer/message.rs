@@ -1,8 +1,8 @@
-//! What replicas say to each other, as bytes: a version, the length, then the message in postcard's encoding.
+//! The wire format between replicas: a version, the length, and the postcard-encoded message.
 //!
-//! openraft's own forms are not stable between its versions, so that these stand on our stored
-//! ones. A message gains fields at its end, and there may be new ones, without a new version ([`model::grow`]).
-//! A version that is not known is refused with both named.
+//! openraft's types are not stable across its versions, so the messages use our stored types. Trailing fields and new
+//! messages can be added without a new version ([`model::grow`]). An unknown version is rejected with an error that
+//! names both versions.
 
 use model::grow;
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
@@ -14,12 +14,12 @@ use crate::{
     store::types::{Applied, LogEntry, StoredLogId, StoredVote},
 };
 
-/// The protocol that this version speaks. The first, of version 0.1.0, could not grow.
+/// The protocol version. Version 1, used by Bellwether 0.1.0, was not extensible.
 const VERSION: u8 = 2;
-/// Bytes of the version and the length.
+/// Size of the header: version and length.
 const HEAD: usize = 5;
 
-/// What one replica asks another.
+/// A request from one replica to another.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub(crate) enum Request {
     Append(Append),
@@ -27,27 +27,27 @@ pub(crate) enum Request {
     PreVote(Ballot),
     Piece(Piece),
     Transfer(Transfer),
-    /// Up to where must be applied for a read that begins now? Only the leader can say.
+    /// Requests the index that must be applied before a linearizable read. Only the leader can serve it.
     ReadIndex,
-    /// A command from a caller of another node.
+    /// A command forwarded from another node.
     Propose(Envelope),
 }
 
-/// Entries that follow `previous`, and how far all is committed.
+/// Raft's `AppendEntries`: the entries after `previous`, and the commit index.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Append {
     pub(crate) vote: StoredVote,
     pub(crate) previous: Option<StoredLogId>,
     pub(crate) entries: Vec<LogEntry>,
     pub(crate) committed: Option<StoredLogId>,
-    /// For how many milliseconds no majority has answered the leader.
+    /// Milliseconds since the leader's last quorum response.
     pub(crate) unheard: u32,
     /// The factor by which the leader stretches its heartbeat interval, in percent; 0 from version 0.2.0.
     pub(crate) slowdown: u32,
 }
 
 impl Append {
-    /// Whether the entries follow `previous`, and are of no later term than their leader's.
+    /// Returns true if the entries are contiguous after `previous` and their terms do not exceed the leader's.
     pub(crate) fn is_whole(&self) -> bool {
         let (mut index, mut term) = match self.previous {
             None => (0, 0),
@@ -62,29 +62,29 @@ impl Append {
     }
 }
 
-/// Who wants to lead, and how far its log goes.
+/// Raft's `RequestVote`: the candidate and its last log id.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Ballot {
     pub(crate) vote: StoredVote,
     pub(crate) last: Option<StoredLogId>,
-    /// The leader has asked for it: its lease holds nobody back.
+    /// True for a leadership transfer, which overrides the leader's lease.
     pub(crate) transfer: bool,
 }
 
-/// A part of a snapshot.
+/// A chunk of a snapshot.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Piece {
     pub(crate) vote: StoredVote,
-    /// What the snapshot holds: how far it goes, and the membership.
+    /// The snapshot's metadata: last log id and membership.
     pub(crate) applied: Applied,
-    /// Bytes of the whole.
+    /// The snapshot's total size in bytes.
     pub(crate) total: u64,
-    /// Where in it these begin.
+    /// The offset of this chunk.
     pub(crate) offset: u64,
     pub(crate) bytes: Vec<u8>,
 }
 
-/// The leader asks another to lead.
+/// The leader's request to another voter to take over.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Transfer {
     pub(crate) vote: StoredVote,
@@ -92,7 +92,7 @@ pub(crate) struct Transfer {
     pub(crate) last: Option<StoredLogId>,
 }
 
-/// What is answered.
+/// The response to a request.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub(crate) enum Response {
     Appended(Appended),
@@ -101,16 +101,16 @@ pub(crate) enum Response {
         granted: bool,
         last: Option<StoredLogId>,
     },
-    /// So many bytes of the snapshot are here; more are wanted from there.
+    /// The number of snapshot bytes received. The next chunk must start there.
     Received(u64),
-    /// The snapshot is in force, unless the vote is a higher one.
+    /// The snapshot was installed, unless the vote is higher than the sender's.
     Installed(StoredVote),
     Transferred(Result<(), NotTransferred>),
     ReadAt(u64),
     Proposed(Result<Answer, ProposeError>),
 }
 
-/// What became of entries.
+/// The result of an append.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub(crate) enum Appended {
     All,
@@ -119,14 +119,14 @@ pub(crate) enum Appended {
     HigherVote(StoredVote),
 }
 
-/// Why a leader stays one.
+/// The reason why a leadership transfer failed.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub(crate) enum NotTransferred {
     VoteChanged { expected: StoredVote, actual: StoredVote },
     NotFlushed { expected: Option<StoredLogId>, actual: Option<StoredLogId> },
 }
 
-/// Bytes that are no message of ours.
+/// Failure to decode a message. Other code matches on the texts.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum Unreadable {
     #[error(

@@ -1,4 +1,4 @@
-//! openraft's way to the other replicas of a group, over a transport.
+//! openraft's network interface, implemented on top of a transport.
 
 use std::{future::Future, sync::Arc, time::Duration};
 
@@ -39,10 +39,10 @@ use crate::{
 
 /// Timeout of requests that wait for the other side's disk, which may be slow without being gone.
 const DISK_TIMEOUT: Duration = Duration::from_secs(1);
-/// Entries of one call. What is beyond follows in the next.
+/// Maximum size of the entries in one call. The rest follows in the next.
 const MOST_ENTRY_BYTES: usize = 512 << 10;
-/// A link that carries less than this a second is of no use for entries. One that is dead ends long
-/// before the patience that follows from it.
+/// Minimum assumed throughput in bytes per second, which extends the timeout of large appends. A dead connection is
+/// detected long before that timeout.
 const SLOWEST: usize = 32 << 10;
 
 /// Opens connections for one group.
@@ -58,7 +58,7 @@ pub(crate) struct Peers {
     pub(crate) slowdown: Slowdown,
 }
 
-/// One group's way to one node.
+/// One group's client for one node.
 #[derive(Clone)]
 pub(crate) struct Peer {
     group: u64,
@@ -69,14 +69,14 @@ pub(crate) struct Peer {
     silence: Silence,
     doubts: Doubts,
     slowdown: Slowdown,
-    /// Where nothing but heartbeats goes this way: when they begin.
+    /// The heartbeat tick, if this client sends only heartbeats.
     beats: Option<Beats>,
-    /// Whether snapshots go this way.
+    /// True if this client sends snapshots.
     snapshots: bool,
 }
 
 impl Peers {
-    /// The way to one node.
+    /// Returns a client for one node.
     pub(super) fn to(&self, node: NodeId) -> Peer {
         let (transport, silence) = (Arc::clone(&self.transport), self.silence.clone());
         let doubts = self.doubts.clone();
@@ -113,10 +113,10 @@ impl RaftNetworkFactory<TypeConfig> for Peers {
 }
 
 impl Peer {
-    /// Asks, and waits for the answer.
+    /// Sends a request and waits for the response.
     ///
     /// # Errors
-    /// See [`PeerError`]; an answer that is not understood counts as a refusal.
+    /// See [`PeerError`]. An undecodable response counts as a rejection.
     pub(super) async fn call(
         &self,
         request: &Request,
@@ -160,9 +160,9 @@ impl Peer {
         response.and_then(|bytes| self.decode(&bytes)).map_err(|error| unreachable(&error))
     }
 
-    /// The heartbeats of all groups begin at one moment. Those that confirm a read look alike, and
-    /// lose a moment where they meet one; what says that entries are committed looks alike, too, but
-    /// goes the way of entries, because somebody waits for it.
+    /// Batches the heartbeats of one tick. Heartbeats that confirm a read look the same and are slightly delayed if
+    /// they coincide with a tick. Commit notifications use the client for entries and are never delayed, because a
+    /// caller waits for them.
     fn haste(&self, request: &Request) -> Haste {
         match request {
             Request::Piece(_) => Haste::Bulk,
@@ -181,8 +181,7 @@ impl Peer {
         self.call(request, deadline).await.map_err(|error| unreachable(&error))
     }
 
-    /// The vote of an answer, unless no elections lead to it from the term that was asked in: consensus would take it
-    /// over, and count on from there.
+    /// Validates the vote in a response. openraft would adopt even an implausible term and continue from there.
     fn believed<V: From<StoredVote>>(
         &self,
         vote: StoredVote,
@@ -196,9 +195,9 @@ impl Peer {
         Ok(vote.into())
     }
 
-    /// An answer to something else.
+    /// Builds the error for a response of the wrong type.
     pub(super) fn confused(&self, response: &Response) -> Unreachable<TypeConfig> {
-        let detail = format!("it answered something else: {response:?}");
+        let detail = format!("unexpected response: {response:?}");
         unreachable(&PeerError::Refused { node: self.node, detail })
     }
 
@@ -231,8 +230,8 @@ const SNAPSHOT_BACKOFF: model::Backoff =
 impl RaftNetworkV2<TypeConfig> for Peer {
     type SnapshotData = SnapshotBytes;
 
-    /// openraft (0.10.0-alpha.37) has the whole group packed before each try to send it, and the group
-    /// applies nothing meanwhile: a node that is away is not tried all the time.
+    /// Backs off between snapshot attempts. openraft (0.10.0-alpha.37) serialises the whole group before each attempt,
+    /// and the group applies nothing meanwhile.
     fn backoff(&self) -> Option<Backoff> {
         let mut backoff = SNAPSHOT_BACKOFF;
         self.snapshots.then(|| Backoff::new(std::iter::repeat_with(move || backoff.next_delay())))
@@ -244,7 +243,7 @@ impl RaftNetworkV2<TypeConfig> for Peer {
         _option: RPCOption,
     ) -> Result<AppendEntriesResponse<TypeConfig>, RPCError<TypeConfig>> {
         if self.silence.holds() {
-            return Err(Unreachable::new(&AnyError::error("this node's own disk hangs")).into());
+            return Err(Unreachable::new(&AnyError::error("this node's own disk is stalled")).into());
         }
         let all = request.entries.len();
         let (entries, size) = fitting(request.entries.iter().map(LogEntry::from));
@@ -329,7 +328,7 @@ impl RaftNetworkV2<TypeConfig> for Peer {
     }
 }
 
-/// As many of the first entries as a call carries, and one at least; and their bytes.
+/// Returns the longest prefix that fits into a call, at least one entry, and its size.
 fn fitting(entries: impl Iterator<Item = LogEntry>) -> (Vec<LogEntry>, usize) {
     let mut all = 0;
     let mut fitting = Vec::new();
@@ -344,13 +343,13 @@ fn fitting(entries: impl Iterator<Item = LogEntry>) -> (Vec<LogEntry>, usize) {
     (fitting, all)
 }
 
-/// Whether another replica can have taken in so much of what was sent.
+/// Returns true if the acknowledged log id is within what was sent.
 fn is_part(last: Option<StoredLogId>, sent: Option<StoredLogId>) -> bool {
     last.map(|id| (id.term, id.index)) <= sent.map(|id| (id.term, id.index))
         && last.map(|id| id.index) <= sent.map(|id| id.index)
 }
 
-/// A peer that does not answer is asked again after a while and not at once, whatever the reason.
+/// Maps every error to `Unreachable`, so that openraft backs off before it retries.
 pub(super) fn unreachable(error: &PeerError) -> Unreachable<TypeConfig> {
     Unreachable::new(&AnyError::new(error))
 }

@@ -1,4 +1,4 @@
-//! Answers what other replicas of a group ask.
+//! Handles requests from the other replicas of a group.
 
 use std::time::Duration;
 
@@ -31,16 +31,16 @@ use crate::{
     },
 };
 
-/// How long the first piece of a snapshot may be ahead of its leader's heartbeat.
+/// Time that a snapshot's first chunk waits for its leader's heartbeat.
 const HEARD: Duration = Duration::from_secs(1);
-/// The most bytes of a piece.
+/// Maximum size of a snapshot chunk.
 const MOST_OF_A_PIECE: usize = 1 << 20;
 
 impl Group {
-    /// Answers a call of another node. What its commands claim of `meta` is looked up there.
+    /// Handles a call from another node. Forwarded commands are validated against `meta`.
     ///
     /// # Errors
-    /// Says why it cannot be: the bytes are no message, or consensus has stopped.
+    /// The request is undecodable or invalid, or consensus has stopped.
     pub(crate) async fn answer(
         &self,
         from: NodeId,
@@ -48,7 +48,7 @@ impl Group {
         meta: &Self,
     ) -> Result<Vec<u8>, String> {
         if body.len() > MOST_BYTES {
-            return Err(format!("{} bytes are more than the {MOST_BYTES} of a call", body.len()));
+            return Err(format!("the request has {} bytes; the limit is {MOST_BYTES}", body.len()));
         }
         let request = decode(body).map_err(|unreadable| unreadable.to_string())?;
         let doubt = |why: &String| self.peers.doubts.tell(self.peers.group, from, why);
@@ -60,8 +60,7 @@ impl Group {
             Request::Piece(piece) => self.piece(piece).await,
             Request::Transfer(transfer) => self.hand_over(transfer).await,
             Request::ReadIndex => self.read_index().await,
-            // What arrives here goes no further: two nodes that take each other for the leader
-            // would hand it to and fro.
+            // Never forwarded again: two nodes that consider each other the leader would loop.
             Request::Propose(envelope) => {
                 forwarded::check(from, &envelope.command).inspect_err(doubt)?;
                 self.admits(&envelope, body.len(), meta).await.inspect_err(doubt)?;
@@ -71,7 +70,7 @@ impl Group {
         response.map(|response| encode(&response, 0))
     }
 
-    /// Whether a sound replica on the node `from` can say this. openraft takes that for granted.
+    /// Checks that a correct replica on the node `from` could send this request. openraft assumes it.
     fn can_be(&self, from: NodeId, request: &Request) -> Result<(), String> {
         let (vote, leads) = match request {
             Request::Append(Append { vote, .. })
@@ -80,9 +79,9 @@ impl Group {
             Request::Vote(ballot) | Request::PreVote(ballot) => (ballot.vote, false),
             Request::ReadIndex | Request::Propose(_) => return Ok(()),
         };
-        // Only who was elected sends entries and snapshots, and not to itself.
+        // Only an elected leader sends entries and snapshots, and never to itself.
         if vote.committed != leads || vote.node != from.0 || vote.node == *self.raft.node_id() {
-            return Err(format!("a vote that node {from} cannot have"));
+            return Err(format!("the request has a vote that node {from} cannot have"));
         }
         let ours = self.raft.server_metrics().borrow_watched().vote.leader_id.term;
         let most = if leads { ahead(self.log.last().map(StoredLogId::from)) } else { LEAP };
@@ -132,16 +131,16 @@ impl Group {
 
     async fn append(&self, append: Append) -> Result<Response, String> {
         if !append.entries.iter().all(LogEntry::is_sound) {
-            return Err("an entry names voters that no group can have".to_owned());
+            return Err("an entry has an invalid membership".to_owned());
         }
         if !append.is_whole() {
-            return Err("entries that do not follow one another".to_owned());
+            return Err("the entries are not contiguous".to_owned());
         }
         if !append.entries.is_empty() {
             self.has_room()?;
             if self.workers.sync.hangs() {
-                // Each try would wait in memory for the disk.
-                return Err("the disk of this node hangs".to_owned());
+                // Each retry would otherwise pile up in memory, waiting for the disk.
+                return Err("the disk of this node is stalled".to_owned());
             }
         }
         let (term, committed) = (append.vote.term, append.committed.map(|id| id.index));
@@ -154,7 +153,7 @@ impl Group {
         };
         let ours = self.raft.server_metrics().borrow_watched().vote.leader_id.term;
         if term >= ours {
-            // Before it is answered, which a slow disk puts off.
+            // Recorded before the append, which a slow disk delays.
             self.calls.leader(NodeId(append.vote.node), Factor::from_percent(append.slowdown));
         }
         let answer = self.raft.append_entries(request).await.map_err(|e| e.to_string())?;
@@ -174,7 +173,7 @@ impl Group {
 
     async fn piece(&self, piece: Piece) -> Result<Response, String> {
         if piece.bytes.len() > MOST_OF_A_PIECE {
-            return Err(format!("a piece has at most {MOST_OF_A_PIECE} bytes"));
+            return Err(format!("a snapshot chunk has at most {MOST_OF_A_PIECE} bytes"));
         }
         self.is_led_by(piece.vote).await?;
         let turn = self.arriving.turn()?;
@@ -186,10 +185,9 @@ impl Group {
             Step::Have(bytes) => return Ok(Response::Received(bytes)),
             Step::Whole(bytes, reserved) => (bytes, reserved),
         };
-        // Looked through before it is handed over: what fails while it is installed ends the
-        // process, and bytes of others must not.
+        // Validate before installing: a failed installation is fatal, and a peer's data must not crash this node.
         let (keys, most) = (self.replica.keys, self.arriving.limit());
-        // It goes on where the caller does not wait any more, and nothing else is taken in until it is over.
+        // The check continues if the caller gives up, so it owns the lock that excludes other chunks.
         let checking = move || check(keys, &whole, most).map(|()| (whole, reserved, turn));
         let checked = self.workers.applier.beside(checking).await;
         let checked = checked.flatten().map_err(|damaged| damaged.to_string());
@@ -208,8 +206,8 @@ impl Group {
         }
     }
 
-    /// Whether a vote is the one of the leader here. Its first piece may be a moment ahead of its heartbeat; a snapshot
-    /// of anybody else is not kept.
+    /// Checks that the vote is the current leader's, briefly waiting for that leader's first heartbeat. Snapshots from
+    /// other nodes are not stored.
     async fn is_led_by(&self, leader: StoredVote) -> Result<(), String> {
         let mut seen = self.raft.server_metrics();
         let ours = |seen: &ServerMetrics| StoredVote::from(&seen.borrow_watched().vote);
@@ -221,22 +219,22 @@ impl Group {
         let now = ours(&self.raft.server_metrics());
         (now == leader).then_some(()).ok_or_else(|| {
             format!(
-                "a snapshot of node {}, which does not lead here in term {}",
+                "the snapshot is from node {}, which is not this replica's leader in term {}",
                 leader.node, now.term
             )
         })
     }
 
-    /// openraft takes for granted what holds of a snapshot.
+    /// Checks the properties of a snapshot that openraft assumes.
     fn acceptable(&self, piece: &Piece) -> Result<(), String> {
         let members = &piece.applied.members;
         let sound = members.are_none() || members.are_valid();
         if !sound || piece.applied.last.is_none_or(|last| last.term > piece.vote.term) {
-            return Err("a snapshot that no leader can have".to_owned());
+            return Err("the snapshot has an invalid membership or log id".to_owned());
         }
         let (theirs, ours) = (piece.applied.last, self.replica.last());
         if theirs.zip(ours).is_some_and(|(t, o)| t.term > o.term && t.index <= o.index) {
-            return Err("a snapshot that contradicts what is applied here".to_owned());
+            return Err("the snapshot conflicts with this replica's applied state".to_owned());
         }
         Ok(())
     }

@@ -1,6 +1,5 @@
-//! A snapshot in pieces, each acknowledged by how many bytes the other side has: a piece that was
-//! lost is sent again. A transfer that was given up goes on where it was as long as nothing was
-//! applied meanwhile; else openraft has another snapshot built.
+//! Sends a snapshot in chunks. Each response reports the bytes received so far, so a lost chunk is resent. An aborted
+//! transfer resumes if nothing was applied meanwhile; otherwise openraft builds a new snapshot.
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
@@ -23,23 +22,23 @@ use crate::store::{
     types::{Applied, StoredVote, TypeConfig},
 };
 
-/// Bytes of a piece, so many that it takes about as long as `PACE`: a heartbeat that is behind it
-/// still comes in time, on a slow link as on a fast one.
+/// Range of the chunk size. It adapts so that a chunk takes about `PACE`, and a heartbeat queued behind it arrives in
+/// time on slow and fast links alike.
 const PIECES: std::ops::RangeInclusive<usize> = 8 << 10..=512 << 10;
 const PACE: Duration = Duration::from_millis(100);
-/// How long a piece may take.
+/// Timeout of a chunk.
 const PATIENCE: Duration = Duration::from_secs(5);
-/// How long the last one may take, with the checking and installing of all of them: so long, and a second more for
-/// each MiB. One that is given up too soon would be sent again for ever.
+/// Timeout of the last chunk, which includes validation and installation, plus one second per MiB. With too short a
+/// timeout the snapshot would be resent forever.
 const LAST_PATIENCE: Duration = Duration::from_secs(60);
-/// Pieces in a row that lead to nothing before it is given up.
+/// Maximum number of consecutive chunks without progress.
 const ATTEMPTS: u32 = 5;
 const AGAIN: Duration = Duration::from_millis(200);
-/// A call takes no longer, whatever is asked.
+/// Upper bound of the timeout of any call.
 pub const LONGEST_CALL: Duration = patience(MOST, true);
 
-/// Whose piece is on its way to a node: one of all groups at a time. Whoever waits for its turn takes it for no slow
-/// link.
+/// One lock per node, so that all groups together send it one chunk at a time. Waiting for the lock does not count as
+/// link latency.
 #[derive(Clone, Default)]
 pub(crate) struct Pieces(Arc<Mutex<BTreeMap<NodeId, Arc<Turn>>>>);
 
@@ -52,15 +51,15 @@ impl Pieces {
     }
 }
 
-/// Log entries that are kept for a snapshot that is on its way, at most.
+/// Maximum number of log entries retained for a snapshot in transit.
 const KEPT: u64 = 1_000_000;
 
-/// Up to which entries the snapshots of a group go that are on their way: what follows them must still be there when
-/// they have arrived.
+/// The last indexes of a group's snapshots in transit. The entries after them must still exist when the snapshots
+/// arrive.
 #[derive(Clone, Default)]
 pub(crate) struct Sending(Arc<Mutex<Vec<u64>>>);
 
-/// A snapshot on its way.
+/// Guard of a snapshot in transit.
 pub(super) struct Sent<'a>(&'a Sending, u64);
 
 impl Sending {
@@ -69,7 +68,7 @@ impl Sending {
         Sent(self, index)
     }
 
-    /// Whether entries may go up to one that is applied.
+    /// Returns true if the log may be purged up to `applied`.
     pub(crate) fn spares(&self, applied: u64) -> bool {
         let oldest = self.0.lock().iter().min().copied();
         oldest.is_none_or(|index| applied.saturating_sub(index) > KEPT)
@@ -85,7 +84,7 @@ impl Drop for Sent<'_> {
     }
 }
 
-/// Sends all pieces. Returns the vote of the other side.
+/// Sends all chunks and returns the receiver's vote.
 pub(super) async fn send(
     peer: &Peer,
     vote: StoredVote,
@@ -95,14 +94,14 @@ pub(super) async fn send(
     let whole = snapshot.snapshot;
     let total = whole.len() as u64;
     let (mut offset, mut futile) = (0, 0);
-    // As long as the way there and back takes, however small a piece is.
+    // `quickest` estimates the round-trip time, which even the smallest chunk takes.
     let (mut size, mut quickest) = (*PIECES.start(), Duration::MAX);
     loop {
         let from = usize::try_from(offset).unwrap_or(usize::MAX).min(whole.len());
         let bytes = whole[from..(from + size).min(whole.len())].to_vec();
         let is_last = from + size >= whole.len();
         let piece = Piece { vote, applied: applied.clone(), total, offset, bytes };
-        // With the last one the other side checks and installs them all: nobody else has to wait for that.
+        // The last chunk includes validation and installation, which other groups need not wait for.
         let turn = if is_last { None } else { Some(peer.pieces.turn(peer.node).await) };
         let sent = Instant::now();
         let answer = peer.call(&Request::Piece(piece), patience(total, is_last)).await;
@@ -115,7 +114,7 @@ pub(super) async fn send(
         futile += 1;
         match answer {
             Ok(Response::Installed(vote)) => return Ok(vote),
-            // It may have fewer than before, where it was started again.
+            // The count can decrease if the receiver has restarted.
             Ok(Response::Received(have)) if have < total && futile <= ATTEMPTS => {
                 if have > offset {
                     futile = 0;
@@ -123,7 +122,7 @@ pub(super) async fn send(
                 offset = have;
             }
             Ok(other) => return Err(peer.confused(&other)),
-            // What is refused once is refused again.
+            // A rejection is permanent, so do not retry it.
             Err(error) if futile > ATTEMPTS || matches!(error, PeerError::Refused { .. }) => {
                 return Err(unreachable(&error));
             }
@@ -168,16 +167,16 @@ mod tests {
 
     const LEADER: StoredVote = StoredVote { term: 1, node: 1, committed: true };
 
-    /// A node that takes long to check and install what it was sent.
+    /// A node that is slow to validate and install a snapshot.
     struct Slow {
         takes: Duration,
-        /// Calls with the last piece.
+        /// The number of calls with the last chunk.
         last: Mutex<u32>,
     }
 
     impl PeerTransport for Slow {
         fn call(&self, node: NodeId, call: Call) -> BoxFuture<'static, Result<Vec<u8>, PeerError>> {
-            let Ok(Request::Piece(piece)) = decode(&call.body) else { panic!("a piece is sent") };
+            let Ok(Request::Piece(piece)) = decode(&call.body) else { panic!("expected a snapshot chunk") };
             let have = piece.offset + piece.bytes.len() as u64;
             let is_last = have == piece.total;
             *self.last.lock() += u32::from(is_last);
@@ -194,7 +193,7 @@ mod tests {
         }
     }
 
-    /// Sends a snapshot of so many MiB. Says whether it was installed, and how often its end was sent.
+    /// Sends a snapshot of `mib` MiB. Returns whether it was installed, and how often the last chunk was sent.
     async fn sent(mib: usize, takes: Duration) -> (bool, u32) {
         let slow = Arc::new(Slow { takes, last: Mutex::new(0) });
         let peers = Peers {
@@ -218,8 +217,8 @@ mod tests {
         let second = Duration::from_secs(1);
         assert_eq!(sent(0, LAST_PATIENCE - second).await, (true, 1));
         assert_eq!(sent(64, LAST_PATIENCE + 63 * second).await, (true, 1));
-        assert_eq!(sent(0, LAST_PATIENCE + second).await, (false, ATTEMPTS + 1), "not for ever");
-        assert!(patience(MOST, true) <= LONGEST_CALL, "nobody between them gives up before");
+        assert_eq!(sent(0, LAST_PATIENCE + second).await, (false, ATTEMPTS + 1), "retries are bounded");
+        assert!(patience(MOST, true) <= LONGEST_CALL, "the transport does not time out first");
     }
 
     #[test]
@@ -229,7 +228,7 @@ mod tests {
         let (first, second) = (sending.begin(10), sending.begin(30));
         drop(first);
         assert!(!sending.spares(50));
-        assert!(sending.spares(31 + KEPT), "not for ever");
+        assert!(sending.spares(31 + KEPT), "retention is bounded");
         drop(second);
         assert!(sending.spares(50));
     }

@@ -1,4 +1,4 @@
-//! What a faulty node says to the others, and what becomes of the group.
+//! A group rejects invalid messages from a faulty node and keeps working.
 
 use model::{NodeId, ShardId};
 use openraft::type_config::async_runtime::watch::WatchReceiver;
@@ -14,13 +14,13 @@ use crate::{
 };
 
 const NODES: [NodeId; 3] = [NodeId(1), NodeId(2), NodeId(3)];
-/// The first leads all groups.
+/// The first node leads all groups.
 const LEADER: NodeId = NODES[0];
 const FOLLOWER: NodeId = NODES[1];
 const FAULTY: NodeId = NODES[2];
 const SHARD: ShardId = ShardId(0);
 
-/// What the faulty node is answered.
+/// Sends a request as the faulty node.
 async fn say(cluster: &Cluster, to: NodeId, request: &Request) -> Result<Response, String> {
     tell(cluster, (FAULTY, to), request).await
 }
@@ -53,7 +53,7 @@ fn term(cluster: &Cluster, node: NodeId) -> u64 {
         .term
 }
 
-/// The group declares, elects another leader, and declares again; all replicas are the same.
+/// Checks that the group accepts writes before and after a failover, and that all replicas are equal.
 async fn goes_on(cluster: &Cluster) {
     let declare = async |node, id| {
         cluster.node(node).declare(registration(spec(id)), Some(id.to_owned())).await.unwrap();
@@ -72,7 +72,7 @@ fn piece(vote: StoredVote, total: u64, last: StoredLogId) -> Request {
     Request::Piece(Piece { vote, applied, total, offset: 0, bytes: vec![0; 9] })
 }
 
-/// Everything that names a term or a place in the log.
+/// Returns every kind of request that contains a term or a log id.
 fn all(term: u64, last: StoredLogId) -> Vec<Request> {
     let vote = |committed| StoredVote { term, node: FAULTY.0, committed };
     let ballot = Ballot { vote: vote(false), last: Some(last), transfer: true };
@@ -104,13 +104,13 @@ fn a_term_that_no_elections_lead_to_is_refused_and_the_group_goes_on() {
         for far in [u64::MAX, u64::MAX - 1, 1 << 62, 1 << 40] {
             for request in all(far, StoredLogId { term: 1, index: 1 }) {
                 for to in [LEADER, FOLLOWER] {
-                    refused(&cluster, to, &request, "no elections lead").await;
+                    refused(&cluster, to, &request, "implausible term jump").await;
                 }
             }
         }
         let next = term(&cluster, FOLLOWER) + 1;
         for request in all(next, StoredLogId { term: 1, index: u64::MAX }) {
-            refused(&cluster, FOLLOWER, &request, "place in the log").await;
+            refused(&cluster, FOLLOWER, &request, "impossible log id").await;
         }
         goes_on(&cluster).await;
         cluster.close().await;
@@ -161,12 +161,12 @@ fn what_meta_never_gave_and_what_only_leaders_propose_is_refused() {
             (Command::AdoptConfig { version: 1, parts: u32::MAX }, "parts"),
             (
                 Command::AdoptMaintenance { name, version: u64::MAX, window },
-                "no window has version",
+                "no maintenance window has version",
             ),
             (Command::RaiseRules(u32::MAX), "only the leader"),
             (Command::TermStarted, "only the leader"),
         ] {
-            // The founder's configuration is that of the cluster.
+            // Sent as the bootstrap node, the only one that may load a configuration file.
             let request = Request::Propose(command.into());
             let answer = tell(&cluster, (LEADER, FOLLOWER), &request).await;
             assert!(
@@ -178,7 +178,7 @@ fn what_meta_never_gave_and_what_only_leaders_propose_is_refused() {
         let loaded = founder.load_config("digest", "{}", "test", &[spec("declared")]).await;
         assert_eq!(loaded.unwrap().version, 1);
         let found = other.get(&"declared".parse().unwrap(), Consistency::Linearizable).await;
-        assert!(found.unwrap().value.is_some(), "it is in force at another node");
+        assert!(found.unwrap().value.is_some(), "the configuration is visible on another node");
         goes_on(&cluster).await;
         cluster.close().await;
     });
@@ -192,7 +192,7 @@ fn pieces_of_a_snapshot_are_kept_of_the_leader_alone() {
         let now = term(&cluster, FOLLOWER);
         for term in [now, now + 1] {
             let vote = StoredVote { term, node: FAULTY.0, committed: true };
-            refused(&cluster, FOLLOWER, &piece(vote, 8 << 30, last), "does not lead here").await;
+            refused(&cluster, FOLLOWER, &piece(vote, 8 << 30, last), "not this replica's leader").await;
         }
         goes_on(&cluster).await;
         cluster.close().await;
