@@ -1,5 +1,5 @@
-//! All groups of this node together: opening and closing them, what is asked of several, and the documents of `meta`
-//! that every shard takes over.
+//! All Raft groups of this node: startup and shutdown, cross-shard queries, and the distribution of `meta`'s documents
+//! to the shards.
 
 pub(crate) mod config;
 pub(crate) mod journal;
@@ -53,12 +53,12 @@ use crate::{
 use level::Start;
 pub use options::{Joins, Options};
 
-/// Interval of the warning about a group whose only voter does not lead yet.
+/// Interval of the warning about a group whose sole voter is not the leader yet.
 const SLOW_START: Duration = Duration::from_secs(30);
-/// Delay before a write of the start is retried.
+/// Delay before a failed write during startup is retried.
 const RETRY_DELAY: Duration = Duration::from_secs(1);
 
-/// See the module.
+/// All Raft groups of this node.
 pub(crate) struct Groups {
     identity: Identity,
     cluster: ClusterIdentity,
@@ -77,8 +77,8 @@ pub(crate) struct Groups {
 }
 
 impl Groups {
-    /// Opens the data directory. In a fresh one a cluster of one is founded, unless the node
-    /// joins another. Waits until every group leads of which this node is the only voter.
+    /// Opens the data directory. An empty one bootstraps a single-node cluster, unless the node is joining. Waits until
+    /// this node leads every group of which it is the sole voter.
     pub(crate) async fn open(options: Options) -> Result<Self, OpenError> {
         let lock = options.data_dir.as_deref().map(DirectoryLock::take).transpose()?;
         let gauged = open::find_room(&options)?;
@@ -109,8 +109,7 @@ impl Groups {
         let marks = side_file.map(Marks::new);
         let logs = open::open_logs(total, &synced, marks.as_ref(), &shared)
             .inspect_err(|_| workers.close())?;
-        // Everything is loaded before anything runs: a node that refuses to start leaves no
-        // group behind that still writes.
+        // Load all groups before starting any, so that a failed start leaves no group that still writes.
         let replicas = open::load_all(total, &shared, &*options.progress).await;
         let replicas = replicas.inspect_err(|_| workers.close())?;
         let identity = open::accept_loss(identity, &options, logs.iter().zip(&replicas));
@@ -149,17 +148,17 @@ impl Groups {
         Ok(opened)
     }
 
-    /// Which cluster this is.
+    /// Returns the cluster's identity.
     pub(crate) fn cluster(&self) -> &ClusterIdentity {
         &self.cluster
     }
 
-    /// Which node this is.
+    /// Returns this node's id.
     pub(crate) fn node_id(&self) -> NodeId {
         self.identity.node_id
     }
 
-    /// How many shards the cluster has.
+    /// Returns the number of shards.
     pub(crate) fn shard_count(&self) -> u32 {
         self.identity.shards
     }
@@ -184,12 +183,12 @@ impl Groups {
         &self.clock
     }
 
-    /// The room on the data directory's file system; none for a node in memory.
+    /// Returns the disk space of the data directory, or `None` for an in-memory node.
     pub(crate) fn disk_room(&self) -> Option<DiskRoom> {
         self.room.as_ref().map(|room| room.now())
     }
 
-    /// Lets what is in flight land, makes it durable, and stops.
+    /// Waits for in-flight proposals, makes them durable, and stops.
     pub(crate) async fn close(&self) {
         self.closing.store(true, Ordering::Relaxed);
         for group in &self.all {
@@ -203,16 +202,16 @@ impl Groups {
             room_watch.close();
             workers.close();
             marks.close();
-            // Else the next start would apply it again.
+            // Otherwise the next start would replay the log.
             if let Err(error) = disk.flush_applied() {
                 warn!(%error, "the state could not be flushed to disk: the next start takes longer");
             }
         });
-        // A panic of either thread was reported where it happened.
+        // A panic in these threads has already been reported.
         let _ = closed.await;
     }
 
-    /// Whether [`Self::close`] was called.
+    /// Returns true once [`Self::close`] has been called.
     pub(crate) fn is_closing(&self) -> bool {
         self.closing.load(Ordering::Relaxed)
     }
@@ -235,10 +234,10 @@ impl Groups {
 
     fn how_it_runs(&self) -> &'static str {
         let alone = self.all.iter().all(Group::was_alone);
-        if alone { "all groups lead" } else { "all groups run" }
+        if alone { "all groups lead" } else { "all groups have started" }
     }
 
-    /// Notes that the groups were founded, so that they never are again.
+    /// Records that the groups are bootstrapped, so that it never happens twice.
     fn note_founded(&self, data_dir: &Option<PathBuf>) -> Result<(), OpenError> {
         match data_dir {
             Some(directory) if !self.identity.founded => {
@@ -258,7 +257,7 @@ impl Groups {
             loop {
                 match timeout(SLOW_START, role.wait_for(Role::is_leader)).await {
                     Ok(Ok(_)) => break,
-                    Ok(Err(_)) => return Err(failed("its task has ended".to_owned())),
+                    Ok(Err(_)) => return Err(failed("its task has stopped".to_owned())),
                     Err(_) => warn!(
                         group = number,
                         "the start is slow: this group has no leader yet; check the node's CPU and disk"
@@ -272,9 +271,9 @@ impl Groups {
             let reply = propose_with_retry(group, Command::Found(founding)).await;
             match reply.map_err(|e| failed(e.to_string()))? {
                 Reply::Done => {}
-                other => return Err(failed(format!("founding was answered by {other:?}"))),
+                other => return Err(failed(format!("unexpected reply to the bootstrap command: {other:?}"))),
             }
-            // Nobody else is there who could not know them.
+            // A new cluster has no older nodes, so it starts with the current rules version.
             let rules = Command::RaiseRules(model::health::RULES);
             propose_with_retry(group, rules).await.map_err(|e| failed(e.to_string()))?;
         }

@@ -1,7 +1,7 @@
-//! What other crates see of this one: all shards of the cluster, asked at any node.
+//! The crate's public interface: access to all shards of the cluster from any node.
 //!
-//! Invariant: nothing is decided here. Each method hands its question to the layer that answers it. What it returns is
-//! boxed, so that consensus is compiled in this crate, and not again in each one that waits for it.
+//! Invariant: there is no logic here; each method delegates to a lower layer. The futures are boxed, so that consensus
+//! is compiled once in this crate instead of in every caller's.
 
 mod access;
 mod author;
@@ -39,33 +39,33 @@ pub struct Shards {
 }
 
 impl Shards {
-    /// Opens the data directory. In a fresh one a cluster of one is founded, unless the node
-    /// joins another. Waits until every group leads of which this node is the only voter.
+    /// Opens the data directory. An empty one bootstraps a single-node cluster, unless the node is joining. Waits until
+    /// this node leads every group of which it is the sole voter.
     ///
     /// # Errors
-    /// Says what is wrong with the directory and what to do about it.
+    /// The directory cannot be used. The message names the remedy.
     pub fn open(options: Options) -> BoxFuture<'static, Result<Self, OpenError>> {
         Box::pin(async move { Ok(Self { fleet: Arc::new(Fleet::open(options).await?) }) })
     }
 
-    /// Lets what is in flight land, makes it durable, and stops.
+    /// Waits for in-flight proposals, makes them durable, and stops.
     pub fn close(&self) -> BoxFuture<'_, ()> {
         Box::pin(self.groups().close())
     }
 
-    /// Which cluster this is.
+    /// Returns the cluster's identity.
     #[must_use]
     pub fn cluster(&self) -> &ClusterIdentity {
         self.groups().cluster()
     }
 
-    /// Which node this is.
+    /// Returns this node's id.
     #[must_use]
     pub fn node_id(&self) -> NodeId {
         self.groups().node_id()
     }
 
-    /// How many shards the cluster has.
+    /// Returns the number of shards.
     #[must_use]
     pub fn shard_count(&self) -> u32 {
         self.groups().shard_count()
@@ -94,31 +94,31 @@ impl Shards {
         self.groups().clock()
     }
 
-    /// Every shard, as this node sees it.
+    /// Returns the status of every shard on this node.
     #[must_use]
     pub fn status(&self) -> Vec<ShardStatus> {
         self.groups().status()
     }
 
-    /// Whether at least one shard has a leader that this node can reach (SEMANTICS 16).
+    /// Returns true if this node can reach the leader of at least one shard (SEMANTICS 16).
     #[must_use]
     pub fn is_led(&self) -> bool {
         self.groups().is_led()
     }
 
-    /// The groups of which this node lacks something that was committed when it started; none once it was level.
+    /// Returns the groups that are still catching up since this node started. Always empty once it has caught up.
     #[must_use]
     pub fn behind(&self) -> Vec<GroupName> {
         self.groups().behind()
     }
 
-    /// The room on the data directory's file system; none for a node in memory.
+    /// Returns the disk space of the data directory, or `None` for an in-memory node.
     #[must_use]
     pub fn disk_room(&self) -> Option<DiskRoom> {
         self.groups().disk_room()
     }
 
-    /// Whether the disk has made nothing durable for so long that other nodes are to lead.
+    /// Returns true if an fsync has been pending for so long that other nodes should take over leadership.
     #[must_use]
     pub fn disk_hangs(&self) -> bool {
         self.groups().workers.sync.hangs()
@@ -136,20 +136,20 @@ impl Shards {
         f64::from(self.groups().slowdown().cpu().percent()) / 100.0
     }
 
-    /// How many fsyncs there were, and how long they took together.
+    /// Returns the number of fsyncs and their total duration.
     #[must_use]
     pub fn sync_stats(&self) -> (u64, Duration) {
         self.groups().workers.sync.stats().read()
     }
 
-    /// Has what was shown of this node's host while its disk was full become an event, once there is room again.
-    /// Runs until the node closes.
+    /// Publishes an event for each period in which this node's disk was full, once there is space again. Runs until the
+    /// node closes.
     pub fn tell_trouble(&self) -> BoxFuture<'_, ()> {
         Box::pin(self.groups().tell_trouble())
     }
 
-    /// Raises the rules of the groups that this node leads, as soon as all nodes of the cluster know them. Ends when
-    /// nothing is left to raise, or the node closes.
+    /// Raises the rules version of the groups that this node leads once all nodes support it. Returns when all groups
+    /// are current or the node closes.
     pub fn raise_rules(&self) -> BoxFuture<'_, ()> {
         Box::pin(self.fleet.raise_rules())
     }

@@ -1,4 +1,4 @@
-//! Brings a configuration document into `meta` and every shard (SEMANTICS 19).
+//! Commits a configuration document to `meta` and distributes it to every shard (SEMANTICS 19).
 
 use std::collections::BTreeMap;
 
@@ -16,47 +16,46 @@ use crate::{
     state::StoredConfig,
 };
 
-/// Resources of one staged part: a few hundred kilobytes.
+/// Number of resources per staged part: a few hundred kilobytes.
 const PART: usize = 256;
 
-/// What loading a document changed.
+/// The result of loading a configuration.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ConfigOutcome {
-    /// The version in force.
+    /// The current version.
     pub version: u64,
-    /// Whether this is a new version; the same document as before is none.
+    /// True if this is a new version; false if the document was already current.
     pub changed: bool,
-    /// Ids that somebody else owns: they were skipped.
+    /// Ids that were skipped because they have another owner.
     pub skipped: Vec<ResourceId>,
 }
 
-/// Who applies a configuration to the cluster, and to what.
+/// The caller and the precondition of a `config apply`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Application<'a> {
-    /// Who, for people.
+    /// The caller's display name.
     pub by: &'a str,
-    /// The version that it replaces: if another one is in force by then, nothing is done.
+    /// The version to replace. Nothing changes if the current version differs.
     pub replaces: u64,
 }
 
-/// A document that is to be the configuration.
+/// A new configuration document.
 #[derive(Debug, Clone, Copy)]
 pub struct NewConfig<'a> {
     /// SHA-256 of the document, in hexadecimal.
     pub digest: &'a str,
     /// The document, as JSON text.
     pub document: &'a str,
-    /// Where it was read from, for people.
+    /// The file that it was read from, for display.
     pub file: &'a str,
-    /// What it declares.
+    /// The resources that it declares.
     pub resources: &'a [ResourceSpec],
 }
 
 impl Groups {
-    /// Makes a document the configuration: committed in `meta` by compare-and-set, then adopted
-    /// by every shard as a whole. Loading the document in force again changes nothing, and
-    /// finishes what a crash has interrupted. One that somebody applies gives way to another version that has come in
-    /// between, which is the inner error; a file replaces whatever is there.
+    /// Commits a configuration to `meta` by compare-and-set, then has every shard adopt it atomically. Loading the
+    /// current document again changes nothing, but completes an interrupted load. With `applied`, a concurrent version
+    /// wins and is returned as the inner error; a file always replaces the current version.
     pub(crate) async fn load_config(
         &self,
         new: NewConfig<'_>,
@@ -69,7 +68,7 @@ impl Groups {
             Ok(committed) => committed,
             Err(present) => return Ok(Err(present)),
         };
-        // Only what some shard still lacks is copied: at most starts that is nothing.
+        // Copy the specs only for shards that have not adopted this version. On most starts there are none.
         let lacking: Vec<&Group> =
             self.shard_groups().iter().filter(|group| !has_adopted(group, version)).collect();
         let mut by_shard: BTreeMap<ShardId, Vec<ResourceSpec>> =
@@ -90,7 +89,7 @@ impl Groups {
         Ok(Ok(ConfigOutcome { version, changed, skipped }))
     }
 
-    /// The configuration in force.
+    /// Returns the current configuration.
     pub(crate) async fn config(&self) -> Result<Read<ConfigStatus>, ReadError> {
         self.meta().barrier().await?;
         let stored = self.meta().replica.state.read().config.clone();
@@ -122,7 +121,7 @@ impl Groups {
         Ok(Read { value, revision, served, missing: Vec::new() })
     }
 
-    /// The version, and whether it is a new one; or the one that has come in between.
+    /// Returns the version and whether it is new, or the conflicting version as the inner error.
     async fn commit_config(
         &self,
         new: NewConfig<'_>,
@@ -144,13 +143,13 @@ impl Groups {
             match answer.reply {
                 Reply::Version(version) => return Ok(Ok((version, true))),
                 Reply::Refused(Refusal::Version(present)) if applied.is_some() => {
-                    // It may be this very document, whose first answer was lost.
+                    // The conflict may be this same document, if the reply to an earlier attempt was lost.
                     self.meta().barrier().await.map_err(|_| ProposeError::Unknown(answer.shard))?;
                     let state = self.meta().replica.state.read();
                     let own = state.config.as_ref().filter(|stored| is_same(stored, new, applied));
                     return Ok(own.map(|stored| (stored.version, false)).ok_or(present));
                 }
-                // Somebody else was faster: look again.
+                // Another writer was faster: retry.
                 Reply::Refused(Refusal::Version(_)) => {}
                 _ => return Err(ProposeError::Unknown(answer.shard)),
             }
@@ -190,7 +189,8 @@ fn has_adopted(group: &Group, version: u64) -> bool {
     group.replica.state.read().config_version() >= version
 }
 
-/// Whether it is in force already. The same text is another configuration where it may name files.
+/// Returns true if the document is already current. The same text from a file and from `config apply` differs, because
+/// only a file may refer to local files.
 fn is_same(stored: &StoredConfig, new: NewConfig<'_>, applied: Option<Application<'_>>) -> bool {
     stored.document.digest == new.digest && stored.applied_by.is_some() == applied.is_some()
 }

@@ -1,4 +1,4 @@
-//! The journal, as the history of this node reads and shortens it.
+//! Reading and trimming of the journal, for this node's TSDB.
 
 use std::{io, ops::ControlFlow, sync::Arc};
 
@@ -16,19 +16,19 @@ use crate::{
     },
 };
 
-/// The rules that came with the history.
+/// First rules version that supports samples.
 const FIFTH: u32 = 5;
 
-/// A stretch of the journal of one group.
+/// A page of one group's journal.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub struct JournalPage {
-    /// With their log indexes.
+    /// The entries, with their log indexes.
     pub entries: Vec<(u64, JournalEntry)>,
-    /// There is no other entry up to this index.
+    /// The page is complete up to this index.
     pub upto: u64,
-    /// What they take in the store.
+    /// The stored size of the entries.
     pub bytes: usize,
-    /// Whether one was left out because it is damaged.
+    /// True if a corrupt entry was skipped.
     pub is_damaged: bool,
 }
 
@@ -41,14 +41,14 @@ impl Groups {
         self.meta().replica.state.read().head.rules_version >= FIFTH
     }
 
-    /// Proposes a command of the history to `meta`, which decides no health and so delays none.
+    /// Proposes a TSDB command to `meta`, where it cannot delay health evaluation.
     pub(crate) async fn propose_history(&self, command: Command) -> Result<u64, ProposeError> {
         let meta = self.meta();
         if !self.takes_samples() {
             return Err(ProposeError::OlderNodes(meta.shard));
         }
         let answer = match command {
-            // A former leader must not move the cursor back.
+            // Not forwarded, so that a deposed leader cannot move the cursor back.
             Command::Forwarded { .. } => meta.propose(command.into()).await,
             _ => meta.propose_anywhere(command.into()).await,
         };
@@ -113,7 +113,7 @@ impl Groups {
     }
 
     pub(crate) fn close_gap(&self, group: usize, gap: Gap) -> io::Result<()> {
-        // No snapshot is installed meanwhile.
+        // The lock prevents a concurrent snapshot installation.
         let _state = self.all[group].replica.state.read();
         if self.gap(group)?.as_ref() != Some(&gap) {
             return Ok(());

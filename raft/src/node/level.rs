@@ -1,6 +1,6 @@
-//! Whether a node that was started has what the others had by then (SEMANTICS 16).
+//! Readiness after a start: checks that the node has applied everything committed before it started (SEMANTICS 16).
 //!
-//! Invariant: a node that was level once does not turn unready again because it lags.
+//! Invariant: once a node has caught up, later lag does not make it unready.
 
 use std::{
     sync::atomic::{AtomicBool, Ordering::Relaxed},
@@ -14,20 +14,20 @@ use tokio::time::Instant;
 use super::Groups;
 use crate::{base::name::GroupName, group::Group};
 
-/// So long after a node began to hear of its groups it knows who leads, or somebody else has to see to it.
+/// Time to wait for a group's leader. After it, the group no longer delays readiness.
 const ACQUAINTED: Duration = Duration::from_secs(5);
-/// A new node gets its replicas one after another. If the next does not come within this time, its group has lost its
-/// majority.
+/// A new node gets its replicas one at a time. If the next does not arrive within this time, its group has lost its
+/// quorum.
 const GIVEN: Duration = Duration::from_secs(30);
-/// A leader that has called so lately is there, and sends what is lacking.
+/// A leader that sent a message this recently is alive and will send the missing entries.
 const HEARD: Duration = Duration::from_secs(2);
 
-/// What a node remembers of its start.
+/// The node's catch-up progress since its start.
 #[derive(Debug)]
 pub(super) struct Start {
     at: WallTime,
     was_level: AtomicBool,
-    /// How many groups were level when that changed last, and when it did.
+    /// The number of caught-up groups, and the time at which it last changed.
     news: Mutex<(usize, Instant)>,
 }
 
@@ -36,7 +36,7 @@ impl Start {
         Self { at, was_level: AtomicBool::new(false), news: Mutex::new((0, Instant::now())) }
     }
 
-    /// How long ago one more group was level.
+    /// Returns the time since the number of caught-up groups last changed.
     fn silence(&self, level: usize) -> Duration {
         let mut news = self.news.lock();
         if news.0 != level {
@@ -47,18 +47,18 @@ impl Start {
 }
 
 impl Groups {
-    /// When the node was started, by its own clock: what tells one run of it from the next.
+    /// Returns the node's start time by its own clock, which identifies this run.
     pub(crate) fn started(&self) -> WallTime {
         self.start.at
     }
 
-    /// The groups of which this node lacks something that was committed when it started, and which it can get. One
-    /// without a leader is waited for only a little.
+    /// Returns the groups that are still catching up since the start. A group without a leader is listed only for a
+    /// short time.
     pub(crate) fn behind(&self) -> Vec<GroupName> {
         if self.start.was_level.load(Relaxed) {
             return Vec::new();
         }
-        // A replica has an age once it had all that was committed at some moment since the start.
+        // A replica has an age once it has been caught up at any time since the start.
         let groups = (0..).map(GroupName).zip(&self.all);
         let (level, late): (Vec<_>, Vec<_>) = groups.partition(|(_, group)| group.age().is_some());
         let silence = self.start.silence(level.len());
@@ -74,12 +74,12 @@ impl Groups {
         behind
     }
 
-    /// Whether this node may be asked: it is level, and at least one shard has a leader that it can reach.
+    /// Returns true if this node has caught up and can reach the leader of at least one shard.
     pub(crate) fn is_ready(&self) -> bool {
         self.is_led() && self.behind().is_empty()
     }
 
-    /// Whether at least one shard has a leader that this node can reach: one lost shard is not fatal.
+    /// Returns true if this node can reach the leader of at least one shard. One lost shard is not fatal.
     pub(crate) fn is_led(&self) -> bool {
         self.shard_groups().iter().any(Group::has_quorum)
     }

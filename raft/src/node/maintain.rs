@@ -1,7 +1,7 @@
-//! Maintenance spans `meta` and every shard (SEMANTICS 18).
+//! Distributes maintenance windows from `meta` to every shard (SEMANTICS 18).
 //!
-//! `meta` commits first and assigns the version; then every shard takes it over. What a shard
-//! lacks, because it did not answer, its leader proposes later from the replica of `meta`.
+//! `meta` commits first and assigns the version; then every shard adopts it. If a shard was unavailable, its leader
+//! later proposes the missing windows from its replica of `meta`.
 
 use std::time::Duration;
 
@@ -19,22 +19,22 @@ use crate::{
     state::MetaMaintenance,
 };
 
-/// How long this node may take to have what `meta` has answered.
+/// Timeout for the local replica of `meta` to apply the change.
 const LEVEL: Duration = Duration::from_millis(500);
 
-/// Who sets a window brings it to the shards itself within this time, and knows by its own clock whether
-/// it has begun.
+/// Head start for the node that set a window. It distributes the window itself and knows by its own clock whether the
+/// window has started.
 const BROUGHT: Duration = Duration::from_secs(2);
 
-/// How far a change of a window has come.
+/// The result of setting or deleting a window.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct MaintenanceOutcome {
     /// The version that `meta` assigned.
     pub version: u64,
-    /// The window of that version; absent where it deleted one. That of a repeated request is the first
-    /// one's, whatever came with the repeat.
+    /// The window of that version, or `None` for a deletion. A retry gets the window of the first request, even if its
+    /// own differs.
     pub window: Option<Maintenance>,
-    /// Shards that have not taken it over yet: the change is durable and safe to repeat.
+    /// Shards that have not adopted the change yet. The change is durable and safe to retry.
     pub missing: Vec<ShardId>,
 }
 
@@ -56,24 +56,25 @@ impl Groups {
             _ => return Err(ProposeError::Unknown(answer.shard)),
         };
         let Some(kept) = self.kept(name, answer.revision).await else {
-            // A shard keeps what it gets first under a version: its leader gives it what `meta` has.
+            // A shard retains the first window that it gets for a version, so leave it to the shards' leaders to copy
+            // it from `meta`.
             let missing = self.shard_ids().collect();
             return Ok(Ok(MaintenanceOutcome { version, window, missing }));
         };
-        // Where another has replaced it since, what was asked for was in force until then.
+        // If the window has been replaced since, report the requested one, which was in effect until then.
         let window = if kept.version == version { kept.window.clone() } else { window };
         let missing = self.adopt_everywhere(name, kept).await;
         Ok(Ok(MaintenanceOutcome { version, window, missing }))
     }
 
-    /// What `meta` keeps under a name once this node has its `revision`; nothing where that takes too long.
+    /// Returns the window stored in `meta` once the local replica has applied `revision`, or `None` on timeout.
     async fn kept(&self, name: &str, revision: Revision) -> Option<MetaMaintenance> {
         let mut applied = self.meta().replica.applied();
         timeout(LEVEL, applied.wait_for(|applied| *applied >= revision)).await.ok()?.ok()?;
         self.meta().replica.state.read().meta_maintenance.get(name).cloned()
     }
 
-    /// Has every shard take over what `meta` keeps under a name. Returns those that did not.
+    /// Proposes a window to every shard. Returns the shards that did not adopt it.
     async fn adopt_everywhere(&self, name: &str, kept: MetaMaintenance) -> Vec<ShardId> {
         let window = kept.window.map(|window| begun(window, self.now()));
         let kept = MetaMaintenance { window, ..kept };
@@ -109,8 +110,8 @@ impl Groups {
         Ok(Read { value, revision, served, missing: Vec::new() })
     }
 
-    /// Proposes to a shard what it lacks of `meta`'s windows: its leader calls this when its
-    /// term begins and whenever `meta` has moved.
+    /// Proposes the windows of `meta` that a shard is missing. Its leader calls this at the start of its term and
+    /// whenever `meta` changes.
     pub(crate) async fn catch_up_maintenance(&self, shard: ShardId) -> Result<(), ProposeError> {
         if self.lacked_by(shard).is_empty() {
             return Ok(());
@@ -123,7 +124,7 @@ impl Groups {
         Ok(())
     }
 
-    /// What `meta` keeps, as this node knows, and a shard does not have.
+    /// Returns the windows in the local replica of `meta` that a shard is missing.
     fn lacked_by(&self, shard: ShardId) -> Vec<(String, MetaMaintenance)> {
         let shard = self.group(shard).replica.state.read();
         let has =
@@ -142,14 +143,14 @@ impl Groups {
     }
 }
 
-/// A window that has begun by this node's clock holds at once in every shard, also where the clock of
-/// a shard's leader is behind.
+/// Makes a window that has started by this node's clock take effect immediately, even on shards whose leader's clock is
+/// behind.
 fn begun(window: Maintenance, now: WallTime) -> Maintenance {
     let starts_at = if window.starts_at <= now { WallTime(0) } else { window.starts_at };
     Maintenance { starts_at, ..window }
 }
 
-/// Nodes of former versions know no windows that are bounded, and nobody who could have any.
+/// Builds the adoption command. An unscoped window uses the command that older versions can decode.
 fn adoption(name: String, kept: MetaMaintenance) -> Command {
     let MetaMaintenance { version, window, within } = kept;
     match window {

@@ -1,4 +1,4 @@
-//! The steps before any group runs: whose directory it is, whether there is room, the logs.
+//! Startup steps before any group runs: checking the identity and the disk space, and opening the logs.
 
 use std::{io, path::Path, sync::Arc};
 
@@ -40,12 +40,12 @@ pub(super) fn identify(options: &Options) -> Result<Identity, OpenError> {
             identity.check_node(directory, &joins.cluster, joins.node)?;
         }
         let Some(upgraded) = identity.upgraded() else { return Ok(identity) };
-        info!("the data directory is upgraded to this version; older versions will refuse it");
-        // Before anything else is written, which an older version would take for damage.
+        info!("upgrading the format of the data directory; older versions will no longer open it");
+        // Write this first: an older version would mistake the new records for corruption.
         upgraded.write(directory)?;
         return Ok(upgraded);
     }
-    // Whose it is was written before it, or is to be once it is whole.
+    // The identity is written before the store, or after it by a restore. A store without one is incomplete.
     if directory.join(STORE).exists() {
         return Err(OpenError::Nobodys(directory.join(STORE)));
     }
@@ -54,8 +54,8 @@ pub(super) fn identify(options: &Options) -> Result<Identity, OpenError> {
     Ok(identity)
 }
 
-/// Where a loss is accepted, the cluster begins another life. Only who has all votes can do that: other nodes
-/// would take this one for a stranger from then on.
+/// Starts a new cluster incarnation for `--accept-data-loss`. Only a sole voter may do so, since other nodes would
+/// reject this one afterwards.
 pub(super) fn accept_loss<'a>(
     identity: Identity,
     options: &Options,
@@ -99,7 +99,7 @@ pub(super) fn start_workers(options: &Options, disk: &Arc<dyn Disk>) -> Result<W
     Workers::start(disk, fatal)
 }
 
-/// When logs are shortened.
+/// Returns the log purge policy.
 pub(super) fn shortening(_options: &Options) -> Shortening {
     #[cfg(test)]
     if let Some(simulated) = &_options.simulated {
@@ -130,8 +130,8 @@ pub(super) fn open_logs(
     (0..u64::from(total)).map(open).collect()
 }
 
-/// Loads all groups, as many at a time as there are processors. Where one is damaged, those that
-/// were begun are ended first: nobody reads on in the background.
+/// Loads all groups, one per CPU at a time. After an error it waits for the other loads, so that none continues in the
+/// background.
 pub(super) async fn load_all(
     total: u32,
     shared: &Shared,
@@ -146,7 +146,7 @@ pub(super) async fn load_all(
     loaded.collect::<Vec<_>>().await.into_iter().collect()
 }
 
-/// All groups, or the first that did not open; the others are closed then.
+/// Returns all groups, or closes them and returns the first error.
 pub(super) async fn all_or_none(
     opened: Vec<Result<Group, OpenError>>,
 ) -> Result<Vec<Group>, OpenError> {
@@ -159,7 +159,7 @@ pub(super) async fn all_or_none(
     opened.into_iter().collect()
 }
 
-/// The room of the data directory, and how it is measured. The directory is made for that.
+/// Measures the disk space of the data directory, and returns it with its gauge.
 pub(super) fn find_room(options: &Options) -> Result<Option<(Arc<Room>, Gauge)>, OpenError> {
     let Some(directory) = options.data_dir.as_deref() else {
         let Some(gauge) = options.disk_gauge.clone() else { return Ok(None) };

@@ -1,4 +1,4 @@
-//! How to open a node.
+//! Options for opening a node.
 
 use std::{path::PathBuf, sync::Arc};
 
@@ -15,61 +15,59 @@ use crate::{
     },
 };
 
-/// How to open a node.
+/// Options for opening a node.
 pub struct Options {
     /// The cluster's name.
     pub cluster_name: String,
-    /// How many shards the cluster has, fixed when it is founded.
+    /// The number of shards, fixed at bootstrap.
     pub shards: u32,
-    /// The data directory; absent for a node in memory.
+    /// The data directory, or `None` for an in-memory node.
     pub data_dir: Option<PathBuf>,
-    /// Go on although a group's log ends before what was synced (SEMANTICS 26).
+    /// Starts even if a group's log ends before the last synced entry (SEMANTICS 26).
     pub accept_data_loss: bool,
     /// The clocks.
     pub clock: Arc<dyn Clock>,
-    /// What happens when the store can no longer be trusted.
+    /// Called when the store can no longer be trusted.
     pub fatal: Fatal,
     /// A disk to use instead of the data directory's.
     pub disk: Option<Arc<dyn Disk>>,
-    /// What is kept free on the data directory's file system, in bytes; absent: a twentieth of
-    /// it, at most 256 MiB.
+    /// Bytes reserved on the data directory's file system. Default: 5% of it, at most 256 MiB.
     pub disk_reserve: Option<u64>,
-    /// What this process may use of the memory, in bytes; absent: all that the machine has.
+    /// The process's memory limit in bytes. Default: the machine's total memory.
     pub memory_limit: Option<u64>,
-    /// Measures that file system; absent: the system does.
+    /// Measures the file system. Default: `statvfs`.
     pub disk_gauge: Option<Gauge>,
-    /// Told how many groups are open, of how many.
+    /// Called with the number of loaded groups and the total.
     pub progress: Arc<dyn Fn(u32, u32) + Send + Sync>,
-    /// Whether this node is alone for good: then it may found its groups anew, should its store be
-    /// lost and that be accepted.
+    /// True for a standalone node. It may bootstrap its groups again if its store is lost and the loss is accepted.
     pub alone: bool,
-    /// Reaches the other nodes.
+    /// The transport to other nodes.
     pub transport: Arc<dyn PeerTransport>,
-    /// Where a fresh directory does not found a cluster but becomes a node of one that exists.
+    /// If set, an empty directory joins this cluster instead of bootstrapping a new one.
     pub joins: Option<Joins>,
-    /// Whether apply writes a journal. Somebody must then read and shorten it.
+    /// True if apply writes a journal. The caller must then read and trim it.
     pub keeps_journal: bool,
     #[cfg(test)]
     pub(crate) simulated: Option<Simulated>,
 }
 
-/// What a node that joins a cluster was told by it.
+/// The identity that a cluster has assigned to a joining node.
 #[derive(Debug, Clone)]
 pub struct Joins {
     /// The cluster.
     pub cluster: ClusterIdentity,
-    /// Its own id, never used before.
+    /// The node's new, never used id.
     pub node: NodeId,
 }
 
 impl Options {
-    /// A node with a data directory that founds a cluster of one.
+    /// Options for a node that bootstraps a single-node cluster in a data directory.
     #[must_use]
     pub fn on_disk(name: &str, shards: u32, data_dir: PathBuf, fatal: Fatal) -> Self {
         Self { data_dir: Some(data_dir), disk: None, fatal, ..Self::in_memory(name, shards) }
     }
 
-    /// A node whose disk is memory, and which panics where a real one would exit.
+    /// Options for an in-memory node, which panics on fatal errors instead of exiting.
     #[must_use]
     pub fn in_memory(name: &str, shards: u32) -> Self {
         Self {

@@ -1,4 +1,4 @@
-//! Proposals to the shards, wherever their leaders are.
+//! Proposals to shards, forwarded to their leaders if necessary.
 
 use model::ShardId;
 
@@ -10,8 +10,7 @@ use crate::{
 };
 
 impl Groups {
-    /// Proposes a command to a shard, at its leader wherever that is, and waits until it is
-    /// applied.
+    /// Proposes a command to a shard's leader and waits until it is applied.
     pub(crate) async fn propose(
         &self,
         shard: ShardId,
@@ -20,7 +19,7 @@ impl Groups {
         self.group(shard).propose_anywhere(envelope).await
     }
 
-    /// The command for what somebody asks a group for.
+    /// Builds the command for an action, audited if `by` is given.
     pub(crate) fn asked(
         &self,
         group: &Group,
@@ -41,7 +40,7 @@ impl Groups {
         by: Option<Deed>,
     ) -> Result<Answer, ProposeError> {
         let shard = self.shard_of(&registration.spec.id);
-        // A node that cannot read an entry of its log ends.
+        // A node crashes on a log entry that it cannot decode.
         let rules = self.group(shard).replica.state.read().head.rules_version;
         if registration.spec.readable_since() > rules {
             return Err(ProposeError::OlderNodes(shard));
@@ -63,7 +62,7 @@ impl Groups {
         self.propose(shard, Envelope { request, command }).await
     }
 
-    /// Reports for a push-fed resource.
+    /// Submits a report for a resource with a push check.
     pub(crate) async fn push(
         &self,
         push: Push,
@@ -74,12 +73,12 @@ impl Groups {
     }
 }
 
-/// The rules that came with what somebody asks for by name, with turns, and with what sources write.
+/// First rules version that supports audited commands, the restart lock and sources.
 const FOURTH: u32 = 4;
 
-/// Whether all nodes of a group know these commands: one that cannot read an entry of its log ends.
+/// Checks that all nodes of a group support these commands. A node crashes on a log entry that it cannot decode.
 pub(crate) fn knows_all(group: &Group) -> Result<(), ProposeError> {
     let rules = group.replica.state.read().head.rules_version;
-    // Not today's: a node that was upgraded alone may ask for its turn, and others may, too.
+    // Not the current version: the restart lock must work during a rolling upgrade.
     if rules < FOURTH { Err(ProposeError::OlderNodes(group.shard)) } else { Ok(()) }
 }

@@ -1,4 +1,4 @@
-//! Questions about the replicated state, and what their answers look like.
+//! Queries of the replicated state, and their result types.
 
 mod audit;
 mod backup;
@@ -29,37 +29,37 @@ pub use status::{ConfigStatus, MaintenanceView, ShardStatus};
 #[cfg(test)]
 pub(crate) use changes::page;
 
-/// How fresh an answer must be.
+/// The required consistency of a read.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub enum Consistency {
-    /// Sees every write that was acknowledged before the question.
+    /// Includes every write that was acknowledged before the read.
     #[default]
     Linearizable,
-    /// What this node has, with its age.
+    /// Reads the local replica and reports its age.
     Stale,
 }
 
-/// How fresh an answer is.
+/// The freshness of a result.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Served {
-    /// What was asked and kept.
+    /// The requested consistency, which the result satisfies.
     pub consistency: Consistency,
-    /// How long ago this node last heard from a quorum; zero for linearizable answers.
+    /// Time since this node last heard from a quorum; zero for linearizable reads.
     pub age: Millis,
-    /// When a shard decided last that was asked and decides nothing any more.
+    /// The earliest last commit among the queried shards that are stalled.
     pub stale_since: Option<WallTime>,
 }
 
-/// An answer and how it came about.
+/// A query result with its metadata.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Read<T> {
-    /// The answer.
+    /// The result.
     pub value: T,
     /// The highest revision of the shards that were read.
     pub revision: Revision,
-    /// How fresh it is.
+    /// Its freshness.
     pub served: Served,
-    /// Shards that did not answer; empty unless the question allowed it.
+    /// Shards that did not respond. Empty unless the query allows partial results.
     pub missing: Vec<ShardId>,
 }
 
@@ -72,30 +72,30 @@ pub struct Row {
     pub shard: ShardId,
     /// The term in which it last changed.
     pub term: Term,
-    /// When its shard decided last, where it decides nothing any more.
+    /// The time of its shard's last commit, if the shard is stalled.
     pub stale_since: Option<WallTime>,
 }
 
 impl Row {
-    /// A row as it is now. One of a former version does not say when it changed.
+    /// Builds a row. Rows stored by older versions have no term and get the current one.
     pub(crate) fn of(resource: Arc<Resource>, shard: ShardId, state: &State) -> Self {
         let changed = Some(resource.state.term).filter(|term| term.0 > 0);
         Self { term: changed.unwrap_or(state.head.term), resource, shard, stale_since: None }
     }
 }
 
-/// Which resources to list.
+/// A query for a page of resources.
 #[derive(Debug, Clone, Default)]
 pub struct ListQuery {
-    /// Which ones.
+    /// The filter.
     pub filter: Filter,
-    /// Only those with a greater id: the next page.
+    /// Returns only greater ids, for pagination.
     pub after: Option<ResourceId>,
-    /// At most so many.
+    /// The maximum number of rows.
     pub limit: usize,
-    /// How fresh.
+    /// The required consistency.
     pub consistency: Consistency,
-    /// Whether shards may be missing.
+    /// True if unavailable shards may be omitted.
     pub partial: bool,
 }
 
@@ -104,56 +104,56 @@ pub struct ListQuery {
 pub struct Page {
     /// The rows; fewer than the limit does not mean the end (SEMANTICS 15).
     pub rows: Vec<Row>,
-    /// Where the next page begins; absent at the end.
+    /// The `after` value for the next page, or `None` on the last page.
     pub next: Option<ResourceId>,
-    /// Where a watch that completes this list begins.
+    /// The cursor from which a watch continues this list.
     pub cursor: Cursor,
 }
 
 /// One change.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Change {
-    /// Where it is among the shard's changes.
+    /// Its position among the shard's changes.
     pub position: Position,
-    /// What kind.
+    /// Its kind.
     pub kind: ChangeKind,
-    /// The row: as it was then, or for [`ChangeKind::Updated`] as it is now.
+    /// The row at the time of the change, or the current row for [`ChangeKind::Updated`].
     pub row: Row,
-    /// What the filters saw before, where that differs.
+    /// The previous filter fields, if they differ.
     pub former: Option<FilterFields>,
     /// The health before, for transitions.
     pub previous: Option<HealthStatus>,
 }
 
-/// Some of a shard's changes, in order.
+/// A page of a shard's changes, in order.
 #[derive(Debug, Clone, PartialEq)]
 pub struct ChangePage {
     /// The changes.
     pub changes: Vec<Change>,
     /// Everything up to here is in this page or before it.
     pub upto: Position,
-    /// Whether there are more.
+    /// True if there are more changes.
     pub more: bool,
 }
 
-/// Some of a shard's outbox, in order.
+/// A page of a shard's outbox, in order.
 #[derive(Debug, Clone, PartialEq)]
 pub struct OutboxPage {
-    /// The events after the offset that was asked for.
+    /// The events after the requested offset.
     pub events: Vec<Event>,
-    /// The first offset that is still kept.
+    /// The oldest retained offset.
     pub floor: Offset,
     /// The last offset that was written.
     pub head: Offset,
 }
 
-/// How much of the schedule was kept.
+/// Counts of the scheduled checks that ran or were missed.
 #[derive(Debug, Clone, PartialEq)]
 pub struct CoverageReport {
-    /// From when, by the shards' display clocks.
+    /// The start of the period, by the shards' wall clocks.
     pub from: WallTime,
-    /// Until when: all slots before have ended.
+    /// The end of the period. All slots before it have ended.
     pub to: WallTime,
-    /// The sums.
+    /// The totals.
     pub coverage: Coverage,
 }

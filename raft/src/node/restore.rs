@@ -1,6 +1,8 @@
-//! Builds the data directory of a node from a backup. The node founds its cluster anew, as its only voter (SEMANTICS 12).
+//! Builds a node's data directory from a backup. The node starts a new cluster incarnation as its sole voter (SEMANTICS
+//! 12).
 //!
-//! Invariant: the file CLUSTER is written last, and no node starts on a store without it. What fails is taken away.
+//! Invariant: the file `CLUSTER` is written last, and no node starts on a store without it. A failed restore is cleaned
+//! up.
 
 mod nodes;
 
@@ -29,57 +31,57 @@ use crate::{
     },
 };
 
-/// Log entries that the cluster may have written after the backup: their positions are not given again. Others know
-/// declarations, sources and parents by them, and a shard may have been packed later than the next.
+/// Log indexes skipped after a restore, so that those written after the backup are never reused. Generations, source
+/// epochs and parent revisions refer to indexes, and the shards were exported at different times.
 const LOST: u64 = 1 << 32;
-/// Rows of a batch.
+/// Number of rows per write batch.
 const ROWS: usize = 4_096;
-/// What may be in an empty directory: a lock that nobody holds, what a node leaves that has waited to join, and what a
-/// file system has of its own.
+/// Entries that may exist in an empty data directory: a stale lock, the leftovers of a node that waited to join, and
+/// `lost+found`.
 const NOTHING: [&str; 4] = [LOCK, "JOIN", "api.sock", "lost+found"];
 
-/// Why a backup is not restored. Each message names the remedy.
+/// Failure of a restore. Each message names the remedy.
 #[derive(Debug, thiserror::Error)]
 pub enum RestoreError {
-    /// Somebody's data is there.
+    /// The directory already contains data.
     #[error(
-        "{} is not empty, it holds {found}; a backup is restored into an empty data_dir: move away what is there, or \
-         choose another", .path.display()
+        "{} is not empty, it contains {found}; a backup must be restored into an empty data_dir: move its \
+         contents away, or choose another directory", .path.display()
     )]
     NotEmpty {
         /// The data directory.
         path: PathBuf,
-        /// Something in it.
+        /// The name of one entry in it.
         found: String,
     },
-    /// It cannot be used.
+    /// The directory cannot be used.
     #[error(transparent)]
     Open(#[from] OpenError),
-    /// A part is damaged, or cannot be written.
+    /// A group's backup is damaged or cannot be written.
     #[error("{} cannot be restored: {source}", GroupName(*.group))]
     Group {
-        /// Which group.
+        /// The group.
         group: u64,
-        /// What is wrong.
+        /// The underlying error.
         source: io::Error,
     },
-    /// Not all groups were given.
-    #[error("the backup lacks {}", GroupName(*.0))]
+    /// A group is missing from the backup.
+    #[error("{} is missing from the backup", GroupName(*.0))]
     Lacks(u64),
 }
 
-/// A data directory that is being built. Unless it is finished, it is emptied again.
+/// A restore in progress. Dropping it before it is finished empties the directory again.
 pub struct Restoring {
     identity: Identity,
-    /// What this node is called.
+    /// This node's name.
     name: String,
     taken: BTreeSet<u64>,
-    // In the order in which they are let go of.
+    // In drop order.
     store: Option<RocksDisk>,
     place: Place,
 }
 
-/// What is to go unless the restore is finished.
+/// Cleans up the directory on drop, unless the restore has finished.
 struct Place {
     directory: PathBuf,
     was_there: bool,
@@ -88,11 +90,11 @@ struct Place {
 }
 
 impl Restoring {
-    /// Begins in an empty directory, which is made if it is missing. `name` is what the node is called, `now` numbers
-    /// the cluster's next life.
+    /// Starts a restore into an empty directory, creating it if necessary. `name` is the node's name, and `now`
+    /// determines the new cluster incarnation.
     ///
     /// # Errors
-    /// The directory is not empty, a node runs there, or it cannot be used.
+    /// The directory is not empty, is in use, or cannot be used.
     pub fn begin(
         directory: &Path,
         (cluster, shards): (&ClusterIdentity, u32),
@@ -103,7 +105,7 @@ impl Restoring {
             let path = directory.to_owned();
             RestoreError::NotEmpty { path, found }
         });
-        // A node that runs there is the better reason. Without its lock there is none, and nothing is to be made.
+        // Prefer the error that a node is running there. Without a lock file none is, and no file may be created.
         if let Some(occupied) = occupied {
             if directory.join(LOCK).exists() {
                 DirectoryLock::take(directory)?;
@@ -123,10 +125,10 @@ impl Restoring {
         Ok(Self { identity, name, taken, store: Some(store), place })
     }
 
-    /// Takes a group in. A record that this version does not understand is an error.
+    /// Restores one group.
     ///
     /// # Errors
-    /// Says which group, and what is wrong.
+    /// A record is damaged or unknown to this version, or cannot be written.
     pub fn take(&mut self, packed: &Packed) -> Result<(), RestoreError> {
         let group = packed.contents.group;
         self.put(packed).map_err(|source| RestoreError::Group { group, source })?;
@@ -135,7 +137,7 @@ impl Restoring {
     }
 
     fn put(&self, packed: &Packed) -> io::Result<()> {
-        let store = self.store.as_ref().expect("it is let go of with the value itself");
+        let store = self.store.as_ref().expect("the store is open until the restore finishes");
         let keys = Keys::new(packed.contents.group);
         let (mut batch, mut nodes) = (Batch::default(), BTreeMap::new());
         for (key, value) in snapshot::unpacked(keys, &packed.bytes)? {
@@ -145,7 +147,7 @@ impl Restoring {
             } else if let Some(id) = node_of(keys, &key) {
                 nodes.insert(id, decode::<NodeRecord>(&key, &value)?);
             } else if key != keys.single(Kind::Turns) {
-                // Whoever had a turn is no member now, and would never give it back.
+                // The restart lock is dropped: its holder is no longer a member and would never release it.
                 batch.put(Space::State, key, value);
             }
             if batch.0.len() >= ROWS {
@@ -164,21 +166,21 @@ impl Restoring {
         );
         store.write_applied(&batch)?;
         store.write(&log_that_ends_at(keys, last))?;
-        // What would keep a node from starting is found now.
+        // Detect now what would prevent the node from starting.
         let loaded = state::load(store.view().as_ref(), keys)?;
         known_rules(loaded.head.rules_version)
     }
 
-    /// What ran before was this node, so that slots of the time since then were missed for its restart.
+    /// Attributes the last entry to this node, so that the slots since then count as missed due to a restart.
     fn begun_anew(&self, head: &Head) -> Head {
         let stamp = head.stamp.map(|stamp| crate::command::Stamp { node: FOUNDER, ..stamp });
         Head { cluster: Some(self.identity.cluster()), stamp, ..*head }
     }
 
-    /// Makes everything durable and says whose it is: from now on a node can start there.
+    /// Makes the store durable and writes the identity file, after which a node can start.
     ///
     /// # Errors
-    /// A group is missing, or something cannot be written.
+    /// A group is missing, or a write fails.
     pub fn finish(mut self) -> Result<ClusterIdentity, RestoreError> {
         let all = 0..=u64::from(self.identity.shards);
         if let Some(missing) = all.into_iter().find(|group| !self.taken.contains(group)) {
@@ -200,7 +202,7 @@ impl Drop for Place {
         if self.finished {
             return;
         }
-        // What cannot be taken away keeps a node from starting there, which says why.
+        // If the cleanup fails, a later start reports the leftovers.
         let _ = fs::remove_dir_all(self.directory.join(STORE));
         let _ = fs::remove_file(self.directory.join(LOCK));
         if !self.was_there {
@@ -209,19 +211,20 @@ impl Drop for Place {
     }
 }
 
-/// Whether this version knows by which rules health is to be decided.
+/// Checks that this version supports the backup's rules version.
 fn known_rules(rules: u32) -> io::Result<()> {
     let known = model::health::RULES;
     if rules <= known {
         return Ok(());
     }
     let detail = format!(
-        "its health is decided by rules {rules}, this version knows them up to {known}; restore it with a later version"
+        "it uses rules version {rules}, but this version supports only up to {known}; restore it with a later \
+         version"
     );
     Err(io::Error::new(io::ErrorKind::Unsupported, detail))
 }
 
-/// Something in a directory that would be in the way.
+/// Returns an entry that makes the directory non-empty.
 fn found_in(directory: &Path) -> Result<Option<String>, OpenError> {
     let failed = |source| OpenError::Io { path: directory.to_owned(), source };
     let entries = match fs::read_dir(directory) {
@@ -242,13 +245,13 @@ fn put<R: Record>(batch: &mut Batch, key: Vec<u8>, record: &R) {
     batch.put(Space::State, key, value);
 }
 
-/// Whose record this is, if it is that of a node.
+/// Returns the node id if the key is that of a node record.
 fn node_of(keys: Keys, key: &[u8]) -> Option<NodeId> {
     let id = key.strip_prefix(keys.single(Kind::Node).as_slice())?;
     Some(NodeId(u64::from_be_bytes(id.try_into().ok()?)))
 }
 
-/// A log without entries, all of which a snapshot stands for.
+/// Builds an empty log that is purged up to `last`.
 fn log_that_ends_at(keys: Keys, last: StoredLogId) -> Batch {
     let mut batch = Batch::default();
     for kind in [Kind::Purged, Kind::Committed] {

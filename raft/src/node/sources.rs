@@ -1,4 +1,4 @@
-//! What sources write into the shards, and what this node has of it.
+//! Writes from discovery sources to the shards, and local reads of the result.
 
 use std::{collections::BTreeSet, sync::Arc};
 
@@ -12,7 +12,7 @@ use crate::{
 };
 
 impl Groups {
-    /// Begins a start of a source, and returns its epoch.
+    /// Starts a new run of a source and returns its epoch.
     pub(crate) async fn start_source(&self, source: ResourceId) -> Result<u64, ProposeError> {
         let shard = self.shard_of(&source);
         knows_all(self.group(shard))?;
@@ -23,7 +23,7 @@ impl Groups {
         }
     }
 
-    /// Has a shard take in what a source has found. It has done so once this node shows it, too.
+    /// Proposes a source's batch to a shard and waits until the local replica has applied it.
     pub(crate) async fn feed(
         &self,
         shard: ShardId,
@@ -44,12 +44,12 @@ impl Groups {
         }
     }
 
-    /// A resource as this node has it.
+    /// Returns a resource from the local replica.
     pub(crate) fn here(&self, id: &ResourceId) -> Option<Arc<Resource>> {
         self.group(self.shard_of(id)).replica.state.read().resources.get(id).cloned()
     }
 
-    /// The resources of a shard that have a label, as this node has them.
+    /// Returns a shard's resources with a label, from the local replica.
     pub(crate) fn labelled_here(
         &self,
         shard: ShardId,
@@ -60,24 +60,24 @@ impl Groups {
         state.index.labelled(key, value).filter_map(|id| state.resources.get(id).cloned()).collect()
     }
 
-    /// What a source feeds in a shard, as this node has it.
+    /// Returns the ids of a source's resources in a shard, from the local replica.
     pub(crate) fn fed_here(&self, shard: ShardId, source: &ResourceId) -> Vec<ResourceId> {
         self.group(shard).replica.state.read().fed_by(source, None)
     }
 
-    /// The sources that feed resources of a shard, as this node has it.
+    /// Returns the sources that have written to a shard, from the local replica.
     pub(crate) fn sources_here(&self, shard: ShardId) -> Vec<ResourceId> {
         self.group(shard).replica.state.read().sources.keys().cloned().collect()
     }
 
-    /// What resources of a shard depend on, and which of that the shard takes to be down.
+    /// Returns the parents of a shard's resources, and those that the shard considers down.
     pub(crate) fn parents_here(&self, shard: ShardId) -> (Vec<ResourceId>, BTreeSet<ResourceId>) {
         let state = self.group(shard).replica.state.read();
         let parents = state.index.parents().cloned().collect();
         (parents, state.parents_down.keys().cloned().collect())
     }
 
-    /// Tells a shard which parents of its resources are down.
+    /// Reports to a shard which parents of its resources are down.
     pub(crate) async fn tell_parents(
         &self,
         shard: ShardId,

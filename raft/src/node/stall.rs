@@ -1,7 +1,7 @@
-//! What is said of resources when their shards decide nothing any more.
+//! Reports this node's own host as unhealthy while its disk is full.
 //!
-//! Invariant: rows keep the last state that was decided. That it may be out of date is said beside it, by whoever
-//! answers, because nothing can be written.
+//! Invariant: stored rows retain their last committed state. Since nothing can be written, the node that serves a read
+//! overlays the problem on the result.
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
@@ -12,12 +12,12 @@ use tracing::debug;
 use super::Groups;
 use crate::{command::Command, group::Group};
 
-/// Between two looks at the room.
+/// Interval at which the disk space is polled.
 const LOOK: Duration = Duration::from_millis(500);
 
 impl Groups {
-    /// Has what was shown of this node's host while its disk was full become an event, once there is room again.
-    /// Runs until the node closes.
+    /// Publishes an event for each period in which this node's disk was full, once there is space again. Runs until the
+    /// node closes.
     pub(crate) async fn tell_trouble(&self) {
         let mut troubled: BTreeMap<ResourceId, WallTime> = BTreeMap::new();
         while !self.is_closing() {
@@ -31,20 +31,20 @@ impl Groups {
             }
             for (resource, since) in std::mem::take(&mut troubled) {
                 let reason = format!(
-                    "the disk of data_dir was full from {since} to {}: nothing was decided",
+                    "the disk of data_dir was full from {since} to {}: no check results were recorded",
                     self.now()
                 );
                 let shard = self.shard_of(&resource);
                 let command = Command::Troubled { resource: resource.clone(), reason };
                 if let Err(error) = self.group(shard).propose_anywhere(command.into()).await {
-                    debug!(%resource, %error, "its trouble is not told yet; trying again");
+                    debug!(%resource, %error, "recording the disk-full period failed; retrying");
                     troubled.insert(resource, since);
                 }
             }
         }
     }
 
-    /// The host that this node runs on is in trouble itself, which no log can be told.
+    /// Returns the resource with the disk-full status overlaid, if it is this node's host and the disk is full.
     pub(crate) fn in_trouble(&self, resource: &Resource) -> Option<Arc<Resource>> {
         let watched = resource.spec.check.node()?;
         let full = self.disk_room().filter(|room| room.full)?;
@@ -56,13 +56,14 @@ impl Groups {
             .nodes
             .get(&self.node_id())
             .map(|n| n.facts.name.clone());
-        // One that is alone may not have introduced itself to anybody.
+        // A standalone node may have no node record.
         if name.is_some_and(|name| name != watched) {
             return None;
         }
         let mut shown = resource.clone();
         let reason = format!(
-            "the disk of {} is full ({} MiB free, {} wanted): this node decides nothing until there is room",
+            "the disk of {} is full ({} MiB free, {} MiB reserved): this node records no check results until \
+             space is freed",
             full.path.display(),
             full.free >> 20,
             full.reserve >> 20
@@ -71,7 +72,8 @@ impl Groups {
         Some(Arc::new(shown))
     }
 
-    /// What a group holds of this node's own host, where that is in trouble.
+    /// Returns a group's resources for this node's host with the disk-full status overlaid. Empty unless the disk is
+    /// full.
     pub(crate) fn in_trouble_here(&self, group: &Group) -> Vec<Arc<Resource>> {
         if !self.disk_room().is_some_and(|room| room.full) {
             return Vec::new();

@@ -1,4 +1,4 @@
-//! Who is known, and what they have changed.
+//! Tokens and audit logs.
 
 use std::sync::Arc;
 
@@ -9,22 +9,22 @@ use super::Shards;
 use crate::{base::error::ReadError, command::Token, node::query::AuditPage};
 
 impl Shards {
-    /// A token by its public part, as this node's replica of `meta` has it.
+    /// Returns a token by its id, from the local replica of `meta`.
     #[must_use]
     pub fn token(&self, id: &str) -> Option<Arc<Token>> {
         self.groups().meta().replica.state.read().tokens.get(id).cloned()
     }
 
-    /// How many tokens this node's replica of `meta` has.
+    /// Returns the number of tokens in the local replica of `meta`.
     #[must_use]
     pub fn tokens_here(&self) -> usize {
         self.groups().meta().replica.state.read().tokens.len()
     }
 
-    /// All tokens, by their public parts.
+    /// Returns all tokens, ordered by id.
     ///
     /// # Errors
-    /// `meta` does not answer.
+    /// `meta` is unavailable.
     pub fn tokens(&self) -> BoxFuture<'_, Result<Vec<Arc<Token>>, ReadError>> {
         Box::pin(async move {
             let meta = self.groups().meta();
@@ -33,10 +33,10 @@ impl Shards {
         })
     }
 
-    /// Entries of an audit log after a number, in order: that of a shard, or that of `meta`.
+    /// Returns the audit entries after a number, from a shard or (for `None`) from `meta`.
     ///
     /// # Errors
-    /// The group does not answer, or an entry is damaged.
+    /// The group is unavailable, or an entry is damaged.
     pub fn audited(
         &self,
         shard: Option<ShardId>,

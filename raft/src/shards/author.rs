@@ -1,4 +1,4 @@
-//! Changes that somebody asks for by name, which the groups remember.
+//! Writes that are recorded in the audit log with their caller.
 
 use futures_util::future::BoxFuture;
 use model::{NodeId, ShardId, maintenance::Maintenance};
@@ -15,15 +15,15 @@ use crate::{
     node::maintain::MaintenanceOutcome,
 };
 
-/// Changes things in somebody's name; in nobody's where no deed is remembered. Each method does what that of [`Shards`]
-/// does which is called so, and fails as that does.
+/// Performs a write on behalf of a caller. Without an audit record the write is not audited. Each method behaves like
+/// the method of [`Shards`] with the same name.
 pub struct Author<'a> {
     shards: &'a Shards,
     deed: Option<Deed>,
 }
 
 impl Shards {
-    /// See [`Author`].
+    /// Returns a writer that attaches this audit record; see [`Author`].
     #[must_use]
     pub fn by(&self, deed: Option<Deed>) -> Author<'_> {
         Author { shards: self, deed }
@@ -61,12 +61,12 @@ impl<'a> Author<'a> {
         Box::pin(self.shards.groups().set_maintenance(name, window, request, self.deed))
     }
 
-    /// Lets a node that was removed join again.
+    /// Allows a removed node to join again.
     pub fn allow_node(self, node: NodeId) -> BoxFuture<'a, Outcome<()>> {
         Box::pin(self.shards.fleet.allow_node(node, self.deed))
     }
 
-    /// Changes what is to become of a node's replicas.
+    /// Sets a node's membership state.
     pub fn set_standing(
         self,
         node: NodeId,
@@ -76,17 +76,18 @@ impl<'a> Author<'a> {
         Box::pin(self.shards.fleet.set_standing(node, standing, left, self.deed))
     }
 
-    /// Takes a lost node out of the cluster and lets its successor in.
+    /// Removes a lost node and allows its replacement to join.
     pub fn replace_lost(self, node: NodeId) -> BoxFuture<'a, Outcome<()>> {
         Box::pin(self.shards.fleet.replace_lost(node, self.deed))
     }
 
-    /// Asks whether a node may be away for a restart; it keeps its place in the queue if it asks again within seconds.
+    /// Requests the restart lock for a node. A waiting node retains its queue position if it polls again within
+    /// seconds.
     pub fn ask_for_turn(self, node: NodeId) -> BoxFuture<'a, Outcome<TurnAnswer>> {
         Box::pin(self.shards.fleet.ask_for_turn(node, self.deed))
     }
 
-    /// Ends the turn of a node, or its waiting.
+    /// Releases a node's restart lock or withdraws its request.
     pub fn end_turn(self, node: NodeId) -> BoxFuture<'a, Outcome<()>> {
         Box::pin(self.shards.fleet.end_turn(node, self.deed))
     }
@@ -106,17 +107,17 @@ impl<'a> Author<'a> {
         })
     }
 
-    /// Has somebody known by a token.
+    /// Adds a token.
     pub fn add_token(self, token: Token) -> BoxFuture<'a, Outcome<()>> {
         self.ask_meta(Asked::AddToken(Box::new(token)))
     }
 
-    /// Has a token open nothing any more.
+    /// Revokes a token.
     pub fn revoke_token(self, id: &str) -> BoxFuture<'a, Outcome<()>> {
         self.ask_meta(Asked::RevokeToken(id.to_owned()))
     }
 
-    /// Has it remembered that somebody asks for something that no group does.
+    /// Writes an audit entry for an action outside the replicated state.
     pub fn remember(self) -> BoxFuture<'a, Outcome<()>> {
         self.ask_meta(Asked::Elsewhere)
     }
@@ -124,7 +125,7 @@ impl<'a> Author<'a> {
     fn ask_meta(self, asked: Asked) -> BoxFuture<'a, Outcome<()>> {
         Box::pin(async move {
             let groups = self.shards.groups();
-            // These are always remembered.
+            // These actions are always audited.
             let deed = Some(self.deed.unwrap_or_default());
             let command = groups.asked(groups.meta(), asked, deed)?;
             let answer = groups.meta().propose_anywhere(command.into()).await?;

@@ -1,4 +1,4 @@
-//! What a backup is made of.
+//! Exports groups for a backup.
 
 use futures_util::future::BoxFuture;
 use model::ShardId;
@@ -10,11 +10,11 @@ use crate::{
 };
 
 impl Shards {
-    /// Packs all that a shard holds, or `meta`: a consistent view, which sees every write that was acknowledged before,
-    /// unless it may be stale. Takes as much memory as the group's rows and events do.
+    /// Exports a consistent view of a shard, or of `meta` for `None`. A linearizable export includes every write
+    /// acknowledged before the call. Needs as much memory as the group's rows and events.
     ///
     /// # Errors
-    /// The group does not answer, or a record is damaged.
+    /// The group is unavailable, or a record is damaged.
     pub fn pack(
         &self,
         shard: Option<ShardId>,

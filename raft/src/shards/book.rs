@@ -1,4 +1,4 @@
-//! What alerting needs: its book in `meta`, the resources in trouble, and their past.
+//! The interface for alerting: the key-value store in `meta`, unhealthy resources, and health timelines.
 
 use std::{
     io,
@@ -20,16 +20,16 @@ use crate::{
 };
 
 impl Shards {
-    /// Which part this node plays in `meta`, and each change of it.
+    /// Subscribes to this node's role in `meta`.
     #[must_use]
     pub fn meta_role(&self) -> watch::Receiver<Role> {
         self.groups().meta().role()
     }
 
-    /// Changes the book, and returns the time of `meta`, which no clock that jumps moves.
+    /// Changes the key-value store and returns the shard time of `meta`, which is immune to clock jumps.
     ///
     /// # Errors
-    /// See [`ProposeError`]. Proposing it again does no harm.
+    /// See [`ProposeError`]. A retry is safe.
     pub fn write_book(&self, change: BookChange) -> BoxFuture<'_, Result<ShardTime, ProposeError>> {
         Box::pin(async move {
             let meta = self.groups().meta();
@@ -49,13 +49,13 @@ impl Shards {
         })
     }
 
-    /// The version of the rules that all nodes of the cluster know; see [`model::health::RULES`].
+    /// Returns the rules version that all nodes support; see [`model::health::RULES`].
     #[must_use]
     pub fn rules_version(&self) -> u32 {
         self.groups().meta().replica.state.read().head.rules_version
     }
 
-    /// The open pages whose keys begin so, as this node has them.
+    /// Returns the active records with a key prefix, from the local replica.
     #[must_use]
     pub fn open_pages(&self, prefix: &str) -> Vec<(String, Arc<[u8]>)> {
         let state = self.groups().meta().replica.state.read();
@@ -67,7 +67,7 @@ impl Shards {
         pages.map(|(key, value)| (key.clone(), Arc::clone(value))).collect()
     }
 
-    /// How many of them there are.
+    /// Counts the active records with a key prefix.
     #[must_use]
     pub fn open_page_count(&self, prefix: &str) -> usize {
         let state = self.groups().meta().replica.state.read();
@@ -79,19 +79,19 @@ impl Shards {
             .count()
     }
 
-    /// Is another if the open pages may have changed.
+    /// Returns a revision that changes whenever the active records may have changed.
     #[must_use]
     pub fn book_version(&self) -> Revision {
         let replica = &self.groups().meta().replica;
-        // After a snapshot it is not known when they last did.
+        // After a restart or a snapshot, the time of the last change is unknown.
         let changed = replica.state.read().book.changed;
         if changed == Revision(0) { replica.revision() } else { changed }
     }
 
-    /// Shows `visit` the filed pages within a range of keys, in order, until it breaks. It blocks.
+    /// Calls `visit` with the archived records in a key range, in order, until it breaks. Blocks the thread.
     ///
     /// # Errors
-    /// What the device says, or a page is damaged.
+    /// An I/O error, or a damaged record.
     pub fn filed_pages(
         &self,
         keys: Range<&str>,
@@ -115,15 +115,15 @@ impl Shards {
         Ok(outcome?)
     }
 
-    /// Returns once this node has applied all of a shard that was acknowledged before.
+    /// Waits until this node has applied every write to a shard that was acknowledged before the call.
     ///
     /// # Errors
-    /// It has no leader that answers.
+    /// The shard has no reachable leader.
     pub fn barrier(&self, shard: ShardId) -> BoxFuture<'_, Result<(), ReadError>> {
         Box::pin(self.groups().group(shard).barrier())
     }
 
-    /// The resources of a shard that are not HEALTHY, as this node has them.
+    /// Returns a shard's resources that are not HEALTHY, from the local replica.
     #[must_use]
     pub fn unwell_here(&self, shard: ShardId) -> Vec<Arc<Resource>> {
         let state = self.groups().group(shard).replica.state.read();
@@ -133,10 +133,10 @@ impl Shards {
         ids.filter_map(|id| state.resources.get(id).cloned()).collect()
     }
 
-    /// Tells `visit` what each resource of a shard that is `wanted` went through within a period. It blocks.
+    /// Calls `visit` with the health timeline of each `wanted` resource of a shard. Blocks the thread.
     ///
     /// # Errors
-    /// What the device says, or a record is damaged.
+    /// An I/O error, or a damaged record.
     pub fn timelines(
         &self,
         shard: ShardId,

@@ -1,4 +1,4 @@
-//! What is told to watchers, in order.
+//! The ordered change stream for watches.
 
 use std::sync::Arc;
 
@@ -13,36 +13,36 @@ use super::Shards;
 use crate::{base::error::ReadError, node::query::ChangePage};
 
 impl Shards {
-    /// The last applied revision of a shard, and a wake-up for each that follows.
+    /// Subscribes to the last applied revision of a shard.
     #[must_use]
     pub fn applied(&self, shard: ShardId) -> watch::Receiver<Revision> {
         self.groups().group(shard).replica.applied()
     }
 
-    /// The last applied revision of `meta`, and a wake-up for each that follows.
+    /// Subscribes to the last applied revision of `meta`.
     #[must_use]
     pub fn meta_applied(&self) -> watch::Receiver<Revision> {
         self.groups().meta().replica.applied()
     }
 
-    /// Where every shard is now: a watch from here is told everything that follows.
+    /// Returns the current position of every shard. A watch from it gets all later changes.
     #[must_use]
     pub fn cursor(&self) -> Cursor {
         self.groups().cursor()
     }
 
-    /// Whether a watch can go on from a cursor. Where this node is behind it, it catches up first.
+    /// Checks that a watch can resume from a cursor. If this node is behind the cursor, it catches up first.
     ///
     /// # Errors
-    /// It belongs to another cluster, is older than what is kept, or this node does not catch up.
+    /// The cursor belongs to another cluster or has expired, or this node cannot catch up.
     pub fn check_cursor<'a>(&'a self, cursor: &'a Cursor) -> BoxFuture<'a, Result<(), ReadError>> {
         Box::pin(self.groups().check_cursor(cursor))
     }
 
-    /// Up to `limit` of a shard's changes after a position.
+    /// Returns up to `limit` of a shard's changes after a position.
     ///
     /// # Errors
-    /// The position is older than what is kept, or a record is damaged.
+    /// The position has expired, or a record is damaged.
     pub fn changes(
         &self,
         shard: ShardId,
@@ -52,11 +52,11 @@ impl Shards {
         self.groups().changes(shard, after, limit)
     }
 
-    /// Up to `limit` of a shard's changes after a position that are never coalesced:
-    /// declarations, transitions and removals.
+    /// Returns up to `limit` of a shard's changes after a position that are never coalesced: declarations, transitions
+    /// and removals.
     ///
     /// # Errors
-    /// The position is older than what is kept, or a record is damaged.
+    /// The position has expired, or a record is damaged.
     pub fn declarations(
         &self,
         shard: ShardId,
@@ -66,7 +66,7 @@ impl Shards {
         self.groups().declarations(shard, after, limit)
     }
 
-    /// A resource as it was when an entry of the log declared, changed or removed it. None where that is kept no more.
+    /// Returns a resource as a log entry declared, changed or removed it, or `None` if that record has expired.
     ///
     /// # Errors
     /// A record is damaged.

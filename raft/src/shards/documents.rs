@@ -1,4 +1,4 @@
-//! What `meta` keeps for all shards: the configuration, and maintenance.
+//! The documents that `meta` stores for all shards: the configuration and maintenance windows.
 
 use futures_util::future::BoxFuture;
 use model::{ResourceId, ResourceSpec, ShardId, maintenance::Maintenance};
@@ -15,12 +15,11 @@ use crate::{
 };
 
 impl Shards {
-    /// Makes the document of a file the configuration: committed in `meta` by compare-and-set, then adopted
-    /// by every shard as a whole. Loading the document in force again changes nothing, and
-    /// finishes what a crash has interrupted.
+    /// Commits a configuration file to `meta` by compare-and-set, then has every shard adopt it atomically. Loading the
+    /// current document again changes nothing, but completes an interrupted load.
     ///
     /// # Errors
-    /// A group does not answer; the call is safe to repeat.
+    /// A group is unavailable. A retry is safe.
     pub fn load_config<'a>(
         &'a self,
         digest: &'a str,
@@ -31,15 +30,15 @@ impl Shards {
         Box::pin(async move {
             let new = NewConfig { digest, document, file, resources };
             let loaded = self.bring(new, None).await?;
-            Ok(loaded.expect("a file replaces whatever is there"))
+            Ok(loaded.expect("a file always replaces the current version"))
         })
     }
 
-    /// The same for one that somebody applies to the cluster, over whichever node.
+    /// Like [`Shards::load_config`], for `config apply` on any node.
     ///
     /// # Errors
-    /// A group does not answer: the call is safe to repeat. `Ok(Err(version))` if that one has come in between, and
-    /// nothing was changed.
+    /// A group is unavailable; a retry is safe. `Ok(Err(version))` if that version was committed concurrently, and
+    /// nothing changed.
     pub fn apply_config<'a>(
         &'a self,
         new: NewConfig<'a>,
@@ -57,46 +56,47 @@ impl Shards {
         self.groups().load_config(new, applied).await
     }
 
-    /// Returns once this node has all that the shards have acknowledged.
+    /// Waits until this node has applied every acknowledged write of all shards.
     ///
     /// # Errors
-    /// A shard does not answer.
+    /// A shard is unavailable.
     pub fn caught_up(&self) -> BoxFuture<'_, Result<(), ReadError>> {
         let all: Vec<_> =
             self.groups().shard_groups().iter().map(|group| group.barrier()).collect();
         Box::pin(async move { futures_util::future::try_join_all(all).await.map(drop) })
     }
 
-    /// Which of these a configuration would leave as they are, because somebody else has declared them.
+    /// Returns the resources that a configuration would skip because they have another owner.
     #[must_use]
     pub fn owned_by_others(&self, resources: &[ResourceSpec]) -> Vec<ResourceId> {
         self.groups().foreign(resources)
     }
 
-    /// Whether this node is to finish what was applied: it leads `meta`, and some shard lacks the version in force.
+    /// Returns true if this node must complete an interrupted `config apply`: it leads `meta`, and a shard has not
+    /// adopted the current version.
     #[must_use]
     pub fn has_unfinished_config(&self) -> bool {
         self.groups().has_unfinished_config()
     }
 
-    /// Whether what the cluster watches is what somebody has applied to it, and not what a file declares.
+    /// Returns true if the resources come from `config apply` instead of a configuration file.
     #[must_use]
     pub fn is_configured_by_people(&self) -> bool {
         self.groups().is_configured_by_people()
     }
 
-    /// The versions that are kept, the newest first.
+    /// Returns the retained versions, newest first.
     ///
     /// # Errors
-    /// `meta` does not answer.
+    /// `meta` is unavailable.
     pub fn config_history(&self) -> BoxFuture<'_, Result<Vec<ConfigVersion>, ReadError>> {
         Box::pin(self.groups().config_history())
     }
 
-    /// One of them; none if it is not kept.
+    /// Returns one version, or `None` if it is not retained.
     ///
     /// # Errors
-    /// `meta` does not answer.
+    /// `meta` is unavailable.
     pub fn config_version(
         &self,
         version: u64,
@@ -104,10 +104,10 @@ impl Shards {
         Box::pin(self.groups().stored_config(version))
     }
 
-    /// The configuration in force.
+    /// Returns the current configuration.
     ///
     /// # Errors
-    /// `meta` does not answer.
+    /// `meta` is unavailable.
     pub fn config(&self) -> BoxFuture<'_, Result<Read<ConfigStatus>, ReadError>> {
         Box::pin(self.groups().config())
     }
@@ -115,7 +115,7 @@ impl Shards {
     /// Sets or, with `None`, deletes a window, in `meta` and then in every shard.
     ///
     /// # Errors
-    /// `Ok(Err(refusal))` where `meta` refuses it; [`ProposeError`] where `meta` does not answer.
+    /// `Ok(Err(_))` if `meta` rejects the change; [`ProposeError`] if `meta` is unavailable.
     pub fn set_maintenance<'a>(
         &'a self,
         name: &'a str,
@@ -125,19 +125,19 @@ impl Shards {
         Box::pin(self.groups().set_maintenance(name, window, request, None))
     }
 
-    /// All windows that were not deleted.
+    /// Returns all windows that were not deleted.
     ///
     /// # Errors
-    /// `meta` does not answer.
+    /// `meta` is unavailable.
     pub fn maintenance(&self) -> BoxFuture<'_, Result<Read<Vec<MaintenanceView>>, ReadError>> {
         Box::pin(self.groups().maintenance())
     }
 
-    /// Proposes to a shard what it lacks of `meta`'s windows: its leader calls this when its
-    /// term begins and whenever `meta` has moved.
+    /// Proposes the windows of `meta` that a shard is missing. Its leader calls this at the start of its term and
+    /// whenever `meta` changes.
     ///
     /// # Errors
-    /// The shard does not answer; call again.
+    /// The shard is unavailable; retry.
     pub fn catch_up_maintenance(&self, shard: ShardId) -> BoxFuture<'_, Result<(), ProposeError>> {
         Box::pin(self.groups().catch_up_maintenance(shard))
     }

@@ -1,4 +1,4 @@
-//! What the history needs. Groups go by their numbers here: 0 is `meta`, and *n* + 1 is shard *n*.
+//! The interface for the TSDB. Groups are addressed by number: 0 is `meta`, and *n* + 1 is shard *n*.
 
 use std::{io, sync::Arc};
 
@@ -17,84 +17,84 @@ impl Shards {
     /// Makes a batch of samples durable on a majority. Returns the index of its entry in `meta`.
     ///
     /// # Errors
-    /// See [`ProposeError`]. Proposing it again does no harm.
+    /// See [`ProposeError`]. A retry is safe.
     pub fn append_samples(&self, batch: Arc<[u8]>) -> BoxFuture<'_, Result<u64, ProposeError>> {
         Box::pin(self.groups().propose_history(Command::Samples(batch)))
     }
 
-    /// How far this node has applied each group.
+    /// Returns this node's applied index of each group.
     #[must_use]
     pub fn applied_indexes(&self) -> Vec<u64> {
         self.groups().all.iter().map(|group| group.replica.revision().0).collect()
     }
 
-    /// Whether all nodes are known to have a history.
+    /// Returns true if all nodes support samples.
     #[must_use]
     pub fn takes_samples(&self) -> bool {
         self.groups().takes_samples()
     }
 
-    /// Whether this node leads `meta`.
+    /// Returns true if this node leads `meta`.
     #[must_use]
     pub fn leads_meta(&self) -> bool {
         self.groups().meta().role_now().is_leader()
     }
 
-    /// Returns once this node has applied all of `meta` that was acknowledged before.
+    /// Waits until this node has applied every write to `meta` that was acknowledged before the call.
     ///
     /// # Errors
-    /// It has no leader that answers.
+    /// `meta` has no reachable leader.
     pub fn meta_barrier(&self) -> BoxFuture<'_, Result<(), ReadError>> {
         Box::pin(self.groups().meta().barrier())
     }
 
-    /// The journal of a group after an index, until it has `most_bytes`.
+    /// Reads a group's journal after an index, up to about `most_bytes`.
     ///
     /// # Errors
-    /// What the device says.
+    /// An I/O error.
     pub fn journal(&self, group: usize, after: u64, most_bytes: usize) -> io::Result<JournalPage> {
         self.groups().journal(group, after, most_bytes)
     }
 
-    /// Deletes the journal of each group after one index and up to another.
+    /// Deletes the range `(after, upto]` of each group's journal.
     ///
     /// # Errors
-    /// What the device says.
+    /// An I/O error.
     pub fn trim_journal(&self, spans: &[(u64, u64)]) -> io::Result<()> {
         self.groups().trim_journal(spans)
     }
 
-    /// About how much of the disk such spans take.
+    /// Estimates the disk space of these journal ranges.
     #[must_use]
     pub fn journal_bytes(&self, spans: &[(u64, u64)]) -> u64 {
         self.groups().journal_bytes(spans)
     }
 
-    /// What the journal of a group lacks, if it ever lacked anything.
+    /// Returns the gaps in a group's journal, if it ever had any.
     ///
     /// # Errors
-    /// What the device says.
+    /// An I/O error.
     pub fn gap(&self, group: usize) -> io::Result<Option<Gap>> {
         self.groups().gap(group)
     }
 
-    /// Notes that the history has the samples of a gap, unless that has grown meanwhile.
+    /// Records that the TSDB has backfilled a gap, unless the gap has grown meanwhile.
     ///
     /// # Errors
-    /// What the device says.
+    /// An I/O error.
     pub fn close_gap(&self, group: usize, gap: Gap) -> io::Result<()> {
         self.groups().close_gap(group, gap)
     }
 
-    /// Up to which index of each group a receiver has the samples, by this node's replica.
+    /// Returns a remote-write receiver's last forwarded index of each group, from the local replica.
     ///
     /// # Errors
-    /// What the device says.
+    /// An I/O error.
     pub fn forwarded(&self, receiver: &str) -> io::Result<Vec<u64>> {
         self.groups().forwarded(receiver)
     }
 
-    /// Tells all nodes how far a receiver is, if this one leads `meta`.
+    /// Replicates a remote-write receiver's progress, if this node leads `meta`.
     ///
     /// # Errors
     /// See [`ProposeError`].
@@ -109,22 +109,23 @@ impl Shards {
         )
     }
 
-    /// Lets the log of `meta` go up to an index. By itself it counts entries, and those of samples are large.
+    /// Purges the log of `meta` up to an index. The automatic policy counts entries, and entries with samples are
+    /// large.
     pub fn shorten_meta(&self, upto: u64) -> BoxFuture<'_, ()> {
         Box::pin(async move {
             let trigger = self.groups().meta().raft.trigger();
-            // Either fails only if consensus has stopped. The snapshot is for the next time.
+            // These fail only if consensus has stopped. The snapshot enables the next purge.
             let _ = trigger.purge_log(upto).await;
             let _ = trigger.snapshot().await;
         })
     }
 
-    /// Lets time pass in a shard that this node leads and that has resources, so that quiet ones are noted again.
+    /// Proposes a tick in a non-empty shard that this node leads, so that idle resources are journaled again.
     pub fn tick(&self, shard: ShardId) -> BoxFuture<'_, ()> {
         Box::pin(async move {
             let group = self.groups().group(shard);
             if group.role_now().is_leader() && !group.replica.state.read().resources.is_empty() {
-                // If it fails, the next one does as well.
+                // If this tick fails, the next one has the same effect.
                 let _ = group.propose(Command::Tick.into()).await;
             }
         })

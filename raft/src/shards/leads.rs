@@ -1,4 +1,4 @@
-//! Who leads, and who has replicas.
+//! Leadership and replica placement.
 
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
@@ -14,53 +14,51 @@ use crate::{
 };
 
 impl Shards {
-    /// Which part this node plays in a shard, and each change of it.
+    /// Subscribes to this node's role in a shard.
     #[must_use]
     pub fn role(&self, shard: ShardId) -> watch::Receiver<Role> {
         self.groups().group(shard).role()
     }
 
-    /// A lead is not handed over for as long as this is held, within reason.
+    /// Returns a guard that delays leadership transfers of a shard, up to a timeout.
     #[must_use]
     pub fn hold(&self, shard: ShardId) -> Hold {
         self.groups().group(shard).hold()
     }
 
-    /// Whether what works for a shard's leader is to end although this node leads, and each change
-    /// of that: the lead is about to go to another node.
+    /// Subscribes to the flag that requests a shard's leader tasks to stop, because leadership is about to be
+    /// transferred.
     #[must_use]
     pub fn yielding(&self, shard: ShardId) -> watch::Receiver<bool> {
         self.groups().group(shard).yielding()
     }
 
-    /// Says whether this node is to be given leads: one that does not work for its shards yet would only
-    /// keep others from it.
+    /// Sets whether this node may be given leadership. A node whose leader tasks are not running yet would leave its
+    /// shards unchecked.
     pub fn accept_leads(&self, accepts: bool) {
         self.fleet.accept_leads(accepts);
     }
 
-    /// Hands every lead of this node to another voter that is level, where there is one: before
-    /// it stops, so that nobody has to wait for an election. Takes no longer than `patience`.
+    /// Transfers each leadership of this node to a caught-up voter, if there is one, so that a shutdown causes no
+    /// election delay. Gives up after `patience`.
     pub fn yield_leads(&self, patience: Duration) -> BoxFuture<'_, ()> {
         Box::pin(self.fleet.yield_leads(patience))
     }
 
-    /// How many groups a node leads that answers.
+    /// Returns how many groups a node leads, or 0 if it does not respond.
     pub fn leads_of(&self, node: NodeId) -> BoxFuture<'_, usize> {
         Box::pin(self.fleet.leads_of(node))
     }
 
-    /// Whether the cluster goes on without a node: names the groups that would lose their
-    /// quorum, or whose only replica it has.
+    /// Returns the groups that would lose their quorum or their only replica without this node.
     ///
     /// # Errors
-    /// `meta` does not answer.
+    /// `meta` is unavailable.
     pub fn would_lose(&self, node: NodeId) -> BoxFuture<'_, Result<Vec<u64>, ProposeError>> {
         Box::pin(self.fleet.would_lose(node))
     }
 
-    /// Keeps the replicas where `policy` wants them, for as long as this node runs and leads
-    /// `meta`.
+    /// Starts the task that enforces `policy` whenever this node leads `meta`.
     pub fn reconcile(&self, policy: Policy) -> JoinHandle<()> {
         Arc::clone(&self.fleet).reconcile(policy)
     }
@@ -71,8 +69,8 @@ impl Shards {
         u64::from(shard.0) + 1
     }
 
-    /// Makes these nodes the voters of a group that this node leads, others that have caught up
-    /// first. Nodes that were voters and are not named leave the group.
+    /// Sets the voters of a group that this node leads, after waiting for new ones to catch up. Previous voters that
+    /// are not listed leave the group.
     ///
     /// # Errors
     /// See [`MembersError`].
@@ -84,7 +82,7 @@ impl Shards {
         Box::pin(async move { self.fleet.group_of(group)?.set_voters(voters).await })
     }
 
-    /// Hands the lead of a group to another voter and waits until this node has let go of it.
+    /// Transfers a group's leadership to another voter and waits until this node has stepped down.
     ///
     /// # Errors
     /// See [`MembersError`].
@@ -92,7 +90,7 @@ impl Shards {
         Box::pin(async move { self.fleet.group_of(group)?.hand_to(to).await })
     }
 
-    /// Gives a node a replica of a group that this node leads, without a vote.
+    /// Adds a learner to a group that this node leads.
     ///
     /// # Errors
     /// See [`MembersError`].
@@ -100,7 +98,7 @@ impl Shards {
         Box::pin(async move { self.fleet.group_of(group)?.add_learner(node).await })
     }
 
-    /// Takes a replica without a vote away.
+    /// Removes a learner.
     ///
     /// # Errors
     /// See [`MembersError`].
@@ -112,8 +110,8 @@ impl Shards {
         Box::pin(async move { self.fleet.group_of(group)?.drop_learner(node).await })
     }
 
-    /// Ends a change of voters whose second step was lost with the leader that had begun it:
-    /// openraft (0.10.0-alpha.37) leaves that to whoever asked for it.
+    /// Completes a membership change whose leader failed before the second phase. openraft (0.10.0-alpha.37) leaves
+    /// that to the application.
     ///
     /// # Errors
     /// See [`MembersError`].

@@ -1,4 +1,4 @@
-//! The nodes of the cluster, and what they say to each other.
+//! Cluster membership and calls between nodes.
 
 use std::time::Duration;
 
@@ -18,29 +18,29 @@ use crate::{
 };
 
 impl Shards {
-    /// All nodes that ever were, from this node's replica of `meta`.
+    /// Returns all nodes, including removed ones, from the local replica of `meta`.
     #[must_use]
     pub fn nodes(&self) -> Vec<(NodeId, NodeRecord)> {
         self.fleet.nodes()
     }
 
-    /// How many nodes have left.
+    /// Returns the number of removed nodes.
     #[must_use]
     pub fn nodes_left(&self) -> usize {
         self.fleet.nodes_left()
     }
 
-    /// Which node may be away for a restart, and which wait for that, as this node has it.
+    /// Returns the holder and the queue of the restart lock, from the local replica.
     #[must_use]
     pub fn turns(&self) -> Turns {
         self.fleet.turns()
     }
 
-    /// Lets a node into the cluster. Repeated with the same key, it gets the same id.
+    /// Joins a node to the cluster. A retry with the same key gets the same id.
     ///
     /// # Errors
-    /// `Ok(Err(refusal))` where another node has its name, or its certificate is that of one that was
-    /// removed; [`ProposeError`] where `meta` does not answer: safe to repeat.
+    /// `Ok(Err(_))` if the name is taken or the certificate belongs to a removed node. [`ProposeError`] if `meta` is
+    /// unavailable; a retry is safe.
     pub fn admit_node(
         &self,
         key: String,
@@ -50,7 +50,7 @@ impl Shards {
         Box::pin(self.fleet.admit_node(key, facts, shown))
     }
 
-    /// Tells the cluster what this node says of itself now; nothing where that is known.
+    /// Publishes this node's information, unless it is unchanged.
     ///
     /// # Errors
     /// See [`Shards::admit_node`].
@@ -61,7 +61,7 @@ impl Shards {
         Box::pin(self.fleet.describe_self(facts))
     }
 
-    /// Tells the cluster which key this node's certificate has now; nothing where that is known.
+    /// Publishes the key of this node's certificate, unless it is unchanged.
     ///
     /// # Errors
     /// See [`Shards::admit_node`].
@@ -72,7 +72,7 @@ impl Shards {
         Box::pin(self.fleet.show_key(key))
     }
 
-    /// Lets a node that was removed join again, as a new one.
+    /// Allows a removed node to join again under a new id.
     ///
     /// # Errors
     /// See [`Shards::admit_node`].
@@ -83,10 +83,10 @@ impl Shards {
         Box::pin(self.fleet.allow_node(node, None))
     }
 
-    /// Takes a lost node out of the cluster and lets its successor in, in one step.
+    /// Removes a lost node and allows its replacement to join, in one entry.
     ///
     /// # Errors
-    /// See [`Shards::admit_node`]. It is refused while the node answers, and where a group needs it for its majority.
+    /// See [`Shards::admit_node`]. Rejected while the node responds or a group needs it for its quorum.
     pub fn replace_lost(
         &self,
         node: NodeId,
@@ -94,13 +94,12 @@ impl Shards {
         Box::pin(self.fleet.replace_lost(node, None))
     }
 
-    /// Whether another node says anything now.
+    /// Returns true if a node responds, even with an error.
     pub fn is_heard(&self, node: NodeId) -> BoxFuture<'_, bool> {
         Box::pin(self.fleet.is_heard(node))
     }
 
-    /// Changes what is to become of a node's replicas. `left` is [`Shards::nodes_left`] from
-    /// before it was looked whether that may be.
+    /// Sets a node's membership state. `left` is the value of [`Shards::nodes_left`] from before the safety check.
     ///
     /// # Errors
     /// See [`Shards::admit_node`].
@@ -113,17 +112,17 @@ impl Shards {
         Box::pin(self.fleet.set_standing(node, standing, left, None))
     }
 
-    /// Why nobody with such a certificate has a say in the cluster, if so: its node was removed.
+    /// Returns a rejection if the certificate belongs to a removed node.
     #[must_use]
     pub fn barred(&self, shown: &Shown) -> Option<Refusal> {
         let state = self.groups().meta().replica.state.read();
         barred(&state.nodes, shown).map(|(id, name)| Refusal::NodeBarred(id, name.to_owned()))
     }
 
-    /// Whether a node takes part that says who it is and has shown its certificate.
+    /// Verifies a peer's claimed id and name and its certificate against the membership.
     ///
     /// # Errors
-    /// Says why it does not.
+    /// The peer is not a member.
     pub fn acquaintance(
         &self,
         node: NodeId,
@@ -133,8 +132,8 @@ impl Shards {
         acquaintance(&self.groups().meta().replica.state.read().nodes, node, name, shown)
     }
 
-    /// Another node can be reached again: it is sent what it lacks at once. openraft would try up to a
-    /// second later, and until then a group with one voter less would stand still.
+    /// Resumes replication immediately to a node that is reachable again. openraft would retry up to a second later,
+    /// and a group that needs this voter would be blocked until then.
     pub fn reached(&self, node: NodeId) {
         self.fleet.reached(node);
     }
@@ -180,18 +179,18 @@ impl Shards {
         self.fleet.node_named(name)
     }
 
-    /// The nodes of a region.
+    /// Returns the nodes of a region.
     ///
     /// # Errors
-    /// It has none. Says which regions have.
+    /// The region has no nodes. The message lists the regions that have.
     pub fn region(&self, region: &str) -> Result<Vec<NodeId>, String> {
         self.fleet.region(region)
     }
 
-    /// Answers what the node `from` asks a group of this one.
+    /// Handles a request from the node `from` to one of this node's groups.
     ///
     /// # Errors
-    /// Says why there is no answer: no such group, bytes that are no message, a node that stops.
+    /// The group does not exist, the request is invalid, or this node is stopping.
     pub fn answer_peer<'a>(
         &'a self,
         from: NodeId,
@@ -201,12 +200,12 @@ impl Shards {
         Box::pin(self.fleet.answer(from, group, body))
     }
 
-    /// Asks all nodes of the cluster, each no longer than a second.
+    /// Polls the status of all nodes, with a timeout of one second times the slowdown factor.
     pub fn survey(&self) -> BoxFuture<'_, Survey> {
         Box::pin(self.fleet.survey())
     }
 
-    /// What this node knows.
+    /// Returns this node's status.
     #[must_use]
     pub fn node_report(&self) -> NodeReport {
         self.fleet.node_report()

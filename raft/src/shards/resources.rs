@@ -1,4 +1,4 @@
-//! Resources: what is written of them, and what is known.
+//! Writes and reads of resources.
 
 use std::sync::Arc;
 
@@ -18,11 +18,10 @@ use crate::{
 };
 
 impl Shards {
-    /// Proposes a command to a shard, at its leader wherever that is, and waits until it is
-    /// applied.
+    /// Proposes a command to a shard's leader and waits until it is applied.
     ///
     /// # Errors
-    /// See [`ProposeError`]: each variant says what to do next.
+    /// See [`ProposeError`]; each variant documents what to do next.
     pub fn propose(
         &self,
         shard: ShardId,
@@ -63,7 +62,7 @@ impl Shards {
         Box::pin(self.groups().remove(removal, request, None))
     }
 
-    /// Reports for a push-fed resource.
+    /// Submits a report for a resource with a push check.
     ///
     /// # Errors
     /// See [`ProposeError`].
@@ -75,10 +74,10 @@ impl Shards {
         Box::pin(self.groups().push(push, request))
     }
 
-    /// One resource by its id.
+    /// Returns one resource by its id.
     ///
     /// # Errors
-    /// The shard does not answer.
+    /// The shard is unavailable.
     pub fn get<'a>(
         &'a self,
         id: &'a ResourceId,
@@ -87,10 +86,10 @@ impl Shards {
         Box::pin(self.groups().get(id, consistency))
     }
 
-    /// A page of the resources that match, ordered by id, gathered from all shards.
+    /// Returns a page of matching resources from all shards, ordered by id.
     ///
     /// # Errors
-    /// Names the shards that do not answer, unless the query allows them to be missing.
+    /// Lists the unavailable shards, unless the query allows partial results.
     pub fn list<'a>(
         &'a self,
         query: &'a ListQuery,
@@ -98,28 +97,28 @@ impl Shards {
         Box::pin(self.groups().list(query))
     }
 
-    /// All resources of a shard, as this node has them.
+    /// Returns all resources of a shard from the local replica.
     #[must_use]
     pub fn resources(&self, shard: ShardId) -> Vec<Arc<Resource>> {
         self.groups().resources(shard)
     }
 
-    /// The same as lists show them: with the trouble that a full disk keeps from being stored.
+    /// Like [`Shards::resources`], with the disk-full status of this node's host overlaid as in lists.
     #[must_use]
     pub fn shown_here(&self, shard: ShardId) -> Vec<Arc<Resource>> {
         self.groups().shown_here(shard)
     }
 
-    /// The resources that depend on one directly, as this node has them.
+    /// Returns the direct dependents of a resource, from the local replicas.
     #[must_use]
     pub fn dependents_here(&self, id: &ResourceId) -> Vec<Arc<Resource>> {
         self.shard_ids().flat_map(|shard| self.groups().dependents_here(shard, id)).collect()
     }
 
-    /// The health of a cluster, rolled up from those of its parts that `within` selects; `None` where there are none.
+    /// Returns the health of a cluster, rolled up from the parts that `within` selects. `None` if there are none.
     ///
     /// # Errors
-    /// Names the shards that do not answer, unless they may be missing.
+    /// Lists the unavailable shards, unless `partial` is set.
     pub fn cluster_health<'a>(
         &'a self,
         cluster_id: &'a str,
@@ -130,17 +129,17 @@ impl Shards {
         Box::pin(self.groups().cluster_health(cluster_id, within, consistency, partial))
     }
 
-    /// How many resources have each health, over all shards.
+    /// Counts the resources of all shards by health status.
     #[must_use]
     pub fn health_counts(&self) -> Vec<(HealthStatus, usize)> {
         self.groups().health_counts()
     }
 
-    /// The events of a resource's present incarnation after a sequence, oldest first. `None`
-    /// where there is no such resource.
+    /// Returns the events of a resource's current incarnation after a sequence number, oldest first. `None` if the
+    /// resource does not exist.
     ///
     /// # Errors
-    /// The shard does not answer, or a record is damaged.
+    /// The shard is unavailable, or a record is damaged.
     pub fn events<'a>(
         &'a self,
         id: &'a ResourceId,
@@ -151,11 +150,10 @@ impl Shards {
         Box::pin(self.groups().events(id, after, limit, consistency))
     }
 
-    /// The coverage of one resource or of all, over the last `since`. `None` where there is no
-    /// such resource.
+    /// Returns the coverage of one resource or of all, over the last `since`. `None` if the resource does not exist.
     ///
     /// # Errors
-    /// A shard does not answer, or a record is damaged.
+    /// A shard is unavailable, or a record is damaged.
     pub fn coverage<'a>(
         &'a self,
         since: Millis,
@@ -165,7 +163,7 @@ impl Shards {
         Box::pin(self.groups().coverage(since, id, &ALL))
     }
 
-    /// The same of all resources that `within` selects.
+    /// Returns the coverage of all resources that `within` selects.
     ///
     /// # Errors
     /// See [`Shards::coverage`].
@@ -177,14 +175,14 @@ impl Shards {
         Box::pin(self.groups().coverage(since, None, within))
     }
 
-    /// How old what this node knows of the shards may be: for how long it has not heard of a majority of the one
-    /// that has been silent the longest, or one has decided nothing because its disk is full.
+    /// Returns the maximum staleness over all shards: the time without quorum contact, or without progress because the
+    /// disk is full.
     #[must_use]
     pub fn age(&self) -> Millis {
         self.groups().age()
     }
 
-    /// How fresh what this node has of all shards is.
+    /// Returns the freshness of the local replicas of all shards.
     #[must_use]
     pub fn freshness(&self) -> Served {
         self.groups().freshness()

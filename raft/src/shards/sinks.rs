@@ -1,4 +1,4 @@
-//! What sinks are sent, and how they do.
+//! The outbox, sink cursors and sink health.
 
 use futures_util::future::BoxFuture;
 use model::{Offset, ShardId};
@@ -25,19 +25,19 @@ impl Shards {
         Box::pin(self.groups().outbox(shard, after, limit))
     }
 
-    /// How far a sink has acknowledged a shard.
+    /// Returns a sink's acknowledged position in a shard.
     #[must_use]
     pub fn sink_cursor(&self, shard: ShardId, sink: &str) -> Option<SinkCursor> {
         self.groups().group(shard).replica.state.read().sinks.get(sink).cloned()
     }
 
-    /// How far each sink is in each shard, as this node knows.
+    /// Returns each sink's progress in each shard, from the local replicas.
     #[must_use]
     pub fn sinks(&self) -> Vec<SinkStatus> {
         self.fleet.sinks()
     }
 
-    /// Has this node say how its sinks do. What is lent later than the first is dropped.
+    /// Registers the callback for the health of this node's sinks. Later registrations are ignored.
     pub fn lend_sinks(&self, source: SinkSource) {
         self.fleet.lend_sinks(source);
     }
@@ -48,7 +48,7 @@ impl Shards {
         self.fleet.node_sinks()
     }
 
-    /// Asks all nodes of the cluster for their sinks, each no longer than a second.
+    /// Polls all nodes for their sinks, with a timeout of one second times the slowdown factor.
     pub fn survey_sinks(&self) -> BoxFuture<'_, SinkSurvey> {
         Box::pin(self.fleet.survey_sinks())
     }

@@ -1,4 +1,4 @@
-//! Sources, and what resources depend on across shards.
+//! Discovery sources and cross-shard dependencies.
 
 use std::{collections::BTreeSet, sync::Arc};
 
@@ -12,8 +12,8 @@ use crate::{
 };
 
 impl Shards {
-    /// Begins a start of a source, and returns its epoch: what former starts still send is refused from its first
-    /// batch on.
+    /// Starts a new run of a source and returns its epoch. After its first batch, a shard rejects batches from older
+    /// runs.
     ///
     /// # Errors
     /// See [`ProposeError`].
@@ -21,11 +21,11 @@ impl Shards {
         Box::pin(self.groups().start_source(source))
     }
 
-    /// Has a shard take in what a source has found, and returns the ids that somebody else owns. By then this node
-    /// shows it, too.
+    /// Proposes a source's batch to a shard and waits until the local replica has applied it. Returns the ids that have
+    /// another owner.
     ///
     /// # Errors
-    /// See [`ProposeError`]; the same batch is safe to send again.
+    /// See [`ProposeError`]. Retrying the same batch is safe.
     pub fn feed(
         &self,
         shard: ShardId,
@@ -34,10 +34,10 @@ impl Shards {
         Box::pin(self.groups().feed(shard, feeding))
     }
 
-    /// Removes all that a source has found in a shard. It must be declared no more.
+    /// Removes all of a source's resources from a shard. The source must no longer be declared.
     ///
     /// # Errors
-    /// See [`ProposeError`]; call again.
+    /// See [`ProposeError`]; retry.
     pub fn drop_source(
         &self,
         shard: ShardId,
@@ -49,40 +49,40 @@ impl Shards {
         })
     }
 
-    /// A resource as this node has it.
+    /// Returns a resource from the local replica.
     #[must_use]
     pub fn here(&self, id: &ResourceId) -> Option<Arc<Resource>> {
         self.groups().here(id)
     }
 
-    /// The resources that have a label, as this node has them.
+    /// Returns the resources with a label, from the local replicas.
     #[must_use]
     pub fn labelled_here(&self, key: &str, value: &str) -> Vec<Arc<Resource>> {
         self.shard_ids().flat_map(|shard| self.groups().labelled_here(shard, key, value)).collect()
     }
 
-    /// What a source feeds in a shard, as this node has it.
+    /// Returns the ids of a source's resources in a shard, from the local replica.
     #[must_use]
     pub fn fed_here(&self, shard: ShardId, source: &ResourceId) -> Vec<ResourceId> {
         self.groups().fed_here(shard, source)
     }
 
-    /// The sources that feed resources of a shard, as this node has it.
+    /// Returns the sources that have written to a shard, from the local replica.
     #[must_use]
     pub fn sources_here(&self, shard: ShardId) -> Vec<ResourceId> {
         self.groups().sources_here(shard)
     }
 
-    /// What resources of a shard depend on, and which of that the shard takes to be down.
+    /// Returns the parents of a shard's resources, and those that the shard considers down.
     #[must_use]
     pub fn parents_here(&self, shard: ShardId) -> (Vec<ResourceId>, BTreeSet<ResourceId>) {
         self.groups().parents_here(shard)
     }
 
-    /// Tells a shard which parents of its resources are down.
+    /// Reports to a shard which parents of its resources are down.
     ///
     /// # Errors
-    /// See [`ProposeError`]; call again.
+    /// See [`ProposeError`]; retry.
     pub fn tell_parents(
         &self,
         shard: ShardId,

@@ -1,4 +1,4 @@
-//! A node's groups over a disk that is damaged, goes backwards, or loses its power.
+//! Tests of a node's groups on a disk that is corrupted, rolled back or loses power.
 
 mod backwards;
 mod damage;
@@ -39,12 +39,12 @@ fn leadership(shards: &Shards, shard: ShardId) -> Option<Leadership> {
     }
 }
 
-/// Declares with a request id that is the resource's own.
+/// Declares a resource with a request id derived from its id.
 async fn declare(shards: &Shards, id: &str) -> Result<Answer, ProposeError> {
     shards.declare(registration(spec(id)), Some(format!("declare-{id}"))).await
 }
 
-/// While a cluster is upgraded, the log holds nothing that a node cannot read.
+/// During a rolling upgrade, the log must contain nothing that an older node cannot decode.
 #[tokio::test]
 async fn a_check_that_older_nodes_cannot_read_waits_for_them() {
     let shards = Shards::open(Options::in_memory("home", 1)).await.unwrap();
@@ -55,16 +55,16 @@ async fn a_check_that_older_nodes_cannot_read_waits_for_them() {
         shards.groups().group(shard).replica.state.write().head.rules_version = rules;
     };
     set(2);
-    assert!(declare(&shards, "b").await.is_ok(), "what they can read is taken");
+    assert!(declare(&shards, "b").await.is_ok(), "a supported check is accepted");
     let refused = shards.declare(later(), None).await.unwrap_err();
     assert_eq!(refused, ProposeError::OlderNodes(shard));
     let config = [ResourceSpec { check: check.clone(), ..spec("c") }];
     let loaded = shards.load_config("digest", "{}", "test", &config).await;
-    assert!(loaded.is_ok(), "no other node is there: {loaded:?}");
+    assert!(loaded.is_ok(), "a single node raises its rules version: {loaded:?}");
     assert!(shards.declare(later(), None).await.is_ok());
 }
 
-/// A result for the slot that is due now.
+/// Reports a result for the current slot.
 async fn observe(shards: &Shards, id: &ResourceId, passed: bool) -> Result<u64, ProposeError> {
     let shard = shards.shard_of(id);
     let unknown = ProposeError::Unknown(shard);
@@ -90,7 +90,7 @@ async fn observe(shards: &Shards, id: &ResourceId, passed: bool) -> Result<u64, 
     }
 }
 
-/// Declares so many and observes each a few times: some health changes, some does not.
+/// Declares resources and reports a few results for each. Half of them change health.
 async fn live(shards: &Shards, clock: &ManualClock, resources: usize) {
     let ids: Vec<ResourceId> = (0..resources).map(|n| format!("r{n}").parse().unwrap()).collect();
     for id in &ids {

@@ -1,4 +1,4 @@
-//! The audit logs.
+//! Queries of the audit logs.
 
 use std::ops::ControlFlow;
 
@@ -12,17 +12,17 @@ use crate::{
     store::{disk::Space, keys::Kind, record::decode},
 };
 
-/// Some entries of an audit log, in order.
+/// A page of an audit log, in order.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct AuditPage {
-    /// Each with its number.
+    /// The entries with their numbers.
     pub lines: Vec<(u64, AuditLine)>,
-    /// The number of the last entry there is.
+    /// The number of the log's last entry.
     pub last: u64,
 }
 
 impl Groups {
-    /// Entries after a number: of a shard, or of `meta`.
+    /// Returns the entries after a number, from a shard or (for `None`) from `meta`.
     pub(crate) async fn audited(
         &self,
         shard: Option<ShardId>,

@@ -1,4 +1,4 @@
-//! A group's whole state for a backup: packed as other nodes are sent it, with a word on what is in it.
+//! Exports a group's state for a backup: a snapshot plus a summary of its contents.
 
 use std::{io, sync::Arc};
 
@@ -14,47 +14,47 @@ use crate::{
     store::{keys::Keys, snapshot, types::read_applied},
 };
 
-/// What a packed group holds. The bytes do not say it themselves.
+/// The summary of a group's backup. The snapshot itself does not contain it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Contents {
     /// 0 for `meta`, n + 1 for shard n.
     pub group: u64,
-    /// The term of the last log entry that it goes up to.
+    /// The term of the last included log entry.
     pub term: u64,
     /// The index of that entry.
     pub index: u64,
-    /// The rules by which its health is decided.
+    /// The group's rules version.
     pub rules: u32,
-    /// How many resources.
+    /// The number of resources.
     pub resources: u64,
-    /// How many events.
+    /// The number of events.
     pub events: u64,
-    /// When the group decided last, by the wall clock of its leader.
+    /// The time of the last applied entry, by the leader's wall clock.
     pub decided_at: WallTime,
 }
 
-/// A group's whole state.
+/// The backup of one group.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Packed {
-    /// What is in it.
+    /// Its summary.
     pub contents: Contents,
     /// A snapshot, as [`crate::Restoring`] takes it.
     pub bytes: Vec<u8>,
 }
 
 impl Packed {
-    /// Whether a node could start from it: every record is sound and understood, and there is as much as is said.
-    /// Takes as much memory as the group does in a node.
+    /// Verifies that a node could start from this backup: every record is intact and decodable, and the counts match
+    /// the summary. Needs as much memory as the loaded group.
     ///
     /// # Errors
-    /// Says what is wrong.
+    /// A record is invalid or a count differs.
     pub fn verify(&self) -> io::Result<()> {
         let state = load(self)?;
         let found = (state.resources.len() as u64, events(&state), state.head.rules_version);
         if found == (self.contents.resources, self.contents.events, self.contents.rules) {
             return Ok(());
         }
-        Err(io::Error::new(io::ErrorKind::InvalidData, "it does not hold what is said of it"))
+        Err(io::Error::new(io::ErrorKind::InvalidData, "its contents do not match its summary"))
     }
 }
 
@@ -68,7 +68,7 @@ fn events(state: &State) -> u64 {
 }
 
 impl Groups {
-    /// Packs a shard, or `meta`.
+    /// Exports a shard, or `meta` for `None`.
     pub(crate) async fn pack(
         &self,
         shard: Option<ShardId>,
@@ -86,7 +86,7 @@ impl Groups {
 
 fn pack(replica: &Replica) -> io::Result<Packed> {
     let (view, contents) = {
-        // Memory and store say the same as long as this is held.
+        // The lock keeps memory and store consistent.
         let state = replica.state.read();
         let view = replica.disk.view();
         let last = read_applied(view.as_ref(), replica.keys)?.last;

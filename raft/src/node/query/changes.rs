@@ -1,4 +1,4 @@
-//! A shard's changes after a position, merged from what is never coalesced and the latest rows.
+//! Reads a shard's changes after a position by merging the change records with the latest rows.
 
 use std::{io, ops::ControlFlow, sync::Arc};
 
@@ -20,17 +20,17 @@ use crate::{
 };
 
 impl Groups {
-    /// Where every shard is now: a watch from here is told everything that follows.
+    /// Returns the current position of every shard. A watch from it gets all later changes.
     pub(crate) fn cursor(&self) -> Cursor {
         let positions = self.shard_groups().iter().map(|group| {
-            // The lock makes sure that what this position covers can be read.
+            // The lock ensures that everything up to this position is readable.
             let _state = group.replica.state.read();
             (group.shard, Position { index: group.replica.revision().0, place: u32::MAX })
         });
         Cursor { cluster_incarnation: self.cluster().incarnation, shards: positions.collect() }
     }
 
-    /// Whether a watch can go on from a cursor. Where this node is behind it, it catches up first.
+    /// Checks that a watch can resume from a cursor. If this node is behind the cursor, it catches up first.
     pub(crate) async fn check_cursor(&self, cursor: &Cursor) -> Result<(), ReadError> {
         if cursor.cluster_incarnation != self.cluster().incarnation
             || cursor.shards.keys().any(|shard| shard.0 >= self.shard_count())
@@ -39,7 +39,7 @@ impl Groups {
         }
         for group in self.shard_groups() {
             let position = cursor.shards.get(&group.shard).copied().unwrap_or_default();
-            // A snapshot takes the state ahead of the log, whose end moves a little later.
+            // After a snapshot is installed, the state is briefly ahead of the log.
             let is_behind = || {
                 let logged = group.log.last().map_or(0, |id| id.index);
                 position.index > logged.max(group.replica.revision().0)
@@ -97,7 +97,7 @@ impl Groups {
 }
 
 impl Groups {
-    /// A resource as it was when an entry of the log declared, changed or removed it. None where that is kept no more.
+    /// Returns a resource as a log entry declared, changed or removed it, or `None` if that record has expired.
     pub(crate) fn as_it_was(
         &self,
         id: &ResourceId,
@@ -121,8 +121,8 @@ impl Groups {
     }
 }
 
-/// Reads up to `limit` changes after `after`. `None` where older changes than that were
-/// forgotten (SEMANTICS 13). The caller holds the state still, so store and memory agree.
+/// Reads up to `limit` changes after `after`. Returns `None` if that position has expired (SEMANTICS 13). The caller
+/// holds the state lock, so store and memory agree.
 pub(crate) fn page(
     view: &dyn View,
     keys: Keys,
@@ -134,11 +134,11 @@ pub(crate) fn page(
     if after < state.head.change_floor {
         return Ok(None);
     }
-    // A page of nothing would never come to an end.
+    // Empty pages would never make progress.
     let limit = limit.max(1);
     let mut changes = recorded(view, keys, shard, after, limit)?;
     let full = changes.len() >= limit;
-    // Where the records fill the page, the latest rows are told up to its end only.
+    // If the records fill the page, include the latest rows only up to its end.
     let end = if full { changes.last().map(|change| change.position) } else { None };
     changes.extend(latest_rows(state, shard, after, end).take(limit + 1));
     changes.sort_by_key(|change| change.position);
@@ -182,10 +182,10 @@ fn latest_rows(
     })
 }
 
-/// Takes a change in; says whether it wants more.
+/// Receives a change and returns true to continue.
 type Take<'a> = &'a mut dyn FnMut(Position, &[u8], &[u8]) -> Result<bool, Damaged>;
 
-/// Visits the changes that are never coalesced after `after`, until `take` has enough.
+/// Visits the change records after `after`, until `take` returns false.
 fn visit(view: &dyn View, keys: Keys, after: Position, take: Take<'_>) -> io::Result<()> {
     let (_, last) = keys.all(Kind::Change);
     let from = keys.position(Kind::Change, after);

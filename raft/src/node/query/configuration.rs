@@ -1,4 +1,4 @@
-//! Former configurations, as far as `meta` keeps them.
+//! Queries of the configuration versions retained in `meta`.
 
 use std::ops::ControlFlow;
 
@@ -15,17 +15,17 @@ use crate::{
 /// A version of the configuration.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ConfigVersion {
-    /// Which.
+    /// The version number.
     pub version: u64,
     /// SHA-256 of the document, in hexadecimal.
     pub digest: String,
     /// The document, as JSON text; empty in a list.
     pub document: String,
-    /// The file that it was read from, for people.
+    /// The file that it was read from, for display.
     pub file: String,
-    /// Since when it was in force.
+    /// The time at which it took effect.
     pub loaded_at: WallTime,
-    /// Who has applied it to the cluster; none if it is that of a file.
+    /// The caller of `config apply`, or `None` for a configuration file.
     pub applied_by: Option<String>,
 }
 
@@ -38,14 +38,14 @@ impl From<StoredConfig> for ConfigVersion {
 }
 
 impl Groups {
-    /// All that are kept, the newest first, without their documents.
+    /// Returns all retained versions, newest first, without their documents.
     pub(crate) async fn config_history(&self) -> Result<Vec<ConfigVersion>, ReadError> {
         let mut kept = self.stored_configs(0, u64::MAX, false).await?;
         kept.reverse();
         Ok(kept)
     }
 
-    /// One of them with its document.
+    /// Returns one version with its document.
     pub(crate) async fn stored_config(
         &self,
         version: u64,
@@ -69,7 +69,7 @@ impl Groups {
                 Ok(stored) => {
                     let mut version = ConfigVersion::from(stored);
                     if !whole {
-                        // Each may have 64 MiB.
+                        // Each document can be 64 MiB.
                         version.document = String::new();
                     }
                     found.push(version);

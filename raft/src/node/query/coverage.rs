@@ -1,10 +1,10 @@
-//! How much of the schedule was kept (SEMANTICS 7).
+//! Coverage: how many of the scheduled checks ran (SEMANTICS 7).
 //!
-//! `to` is the moment up to which every slot has ended, the same lag behind each shard's last
-//! command; expected slots are computed from the schedules, the rest is counted from the ledger.
+//! `to` is the time up to which every slot has ended, with the same lag behind each shard's last command. Expected
+//! slots are computed from the schedules; the other counts come from the ledger.
 //!
-//! Invariant: the shown `to` counts from the wall clock of the oldest of those commands, never
-//! from now, up to which nobody has accounted for anything yet.
+//! Invariant: the reported `to` is relative to the wall clock of the oldest of those commands, never to the current
+//! time, up to which the slots are not recorded yet.
 
 use std::{io, ops::ControlFlow, sync::Arc};
 
@@ -28,20 +28,19 @@ use crate::{
     },
 };
 
-/// Resources whose ledgers are read without a pause: some milliseconds.
+/// Number of ledgers read between yields: a few milliseconds of work.
 const AT_ONCE: usize = 64;
 
 struct Slice<'a> {
     group: &'a Group,
     now: ShardTime,
-    /// The wall clock when it was `now`.
+    /// The wall clock that corresponds to `now`.
     wall: WallTime,
     rows: Vec<Arc<Resource>>,
 }
 
 impl Groups {
-    /// The coverage of one resource or of all, over the last `since`. `None` where there is no
-    /// such resource.
+    /// Returns the coverage of one resource or of all, over the last `since`. `None` if the resource does not exist.
     pub(crate) async fn coverage(
         &self,
         since: Millis,
@@ -76,7 +75,7 @@ impl Groups {
         since: Millis,
         alone: bool,
     ) -> io::Result<CoverageReport> {
-        // Who reports once a day holds up its own account, and not that of all others.
+        // A job that reports once a day delays its own coverage, but not the total.
         let counts = |row: &Resource| alone || row.spec.check.is_probed();
         let lag = slices.iter().map(|slice| slice.lag(counts)).max().unwrap_or_default();
         let mut coverage = Coverage::default();
@@ -86,7 +85,7 @@ impl Groups {
                 for row in rows {
                     coverage += slice.of(row, from, to)?;
                 }
-                // Others are served meanwhile, and who has gone is answered no more.
+                // Let other tasks run, and allow cancellation if the caller is gone.
                 yield_now().await;
             }
         }
@@ -96,7 +95,7 @@ impl Groups {
     }
 }
 
-/// The rows of a shard and its time, taken together.
+/// Takes a consistent copy of a shard's rows and time.
 fn slice<'a>(
     group: &'a Group,
     (id, within): (Option<&ResourceId>, &Selector),
@@ -115,7 +114,7 @@ fn slice<'a>(
 }
 
 impl Slice<'_> {
-    /// How far behind now the slowest ledger is of those resources that count.
+    /// Returns the largest ledger lag among the resources selected by `counts`.
     fn lag(&self, counts: impl Fn(&Resource) -> bool) -> Millis {
         let counted = self.rows.iter().filter(|row| counts(row));
         let lags = counted.map(|row| self.now.since(row.state.ledger.watermark(self.now)));
@@ -130,7 +129,7 @@ impl Slice<'_> {
     }
 }
 
-/// The schedules of a resource, and what became of their slots.
+/// Returns a resource's schedules and the outcomes of their slots.
 pub(super) fn ledger(
     view: &dyn View,
     keys: Keys,
@@ -144,7 +143,7 @@ pub(super) fn ledger(
         .collect();
     epochs.push(EpochSpan { epoch: *ledger.epoch(), slots: None });
     let mut runs: Vec<Run> = stored(view, keys, Kind::Run, row.id())?;
-    // Runs that were closed after the row was taken repeat what its open run says.
+    // Runs closed after the row was copied would duplicate its open run.
     let (number, next) = (ledger.epoch().number, ledger.next());
     let open_from = ledger.open().map_or(next, |open| open.from);
     runs.retain(|run| (run.epoch, run.to) <= (number, open_from));
@@ -162,7 +161,7 @@ fn stored<R: Record>(
     between(view, &from, &after(&from))
 }
 
-/// The records from one key to before another.
+/// Returns the records with `from <= key < to`.
 pub(super) fn between<R: Record>(view: &dyn View, from: &[u8], to: &[u8]) -> io::Result<Vec<R>> {
     let mut found = Vec::new();
     view.scan(Space::State, from, to, &mut |key, bytes| {

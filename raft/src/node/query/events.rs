@@ -1,4 +1,4 @@
-//! The event history: of one resource, and of a shard's outbox.
+//! Queries of the event history, by resource and by shard.
 
 use std::{io, ops::ControlFlow};
 
@@ -17,8 +17,8 @@ use crate::{
 };
 
 impl Groups {
-    /// The events of a resource's present incarnation after a sequence, oldest first. `None`
-    /// where there is no such resource.
+    /// Returns the events of a resource's current incarnation after a sequence number, oldest first. `None` if the
+    /// resource does not exist.
     pub(crate) async fn events(
         &self,
         id: &ResourceId,
@@ -112,7 +112,7 @@ fn offsets(
     Ok(found)
 }
 
-/// The events at these offsets; those that retention has taken meanwhile are left out.
+/// Returns the events at these offsets, skipping those that retention has deleted meanwhile.
 fn stored(view: &dyn View, keys: Keys, offsets: &[u64]) -> io::Result<Vec<OutboxRecord>> {
     let mut events = Vec::with_capacity(offsets.len());
     for offset in offsets {

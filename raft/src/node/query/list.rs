@@ -1,4 +1,4 @@
-//! One resource, and pages of many (SEMANTICS 15).
+//! Reads single resources and paginated lists (SEMANTICS 15).
 
 use std::{collections::BTreeMap, ops::Bound, sync::Arc};
 
@@ -18,7 +18,7 @@ use crate::{
 #[cfg(test)]
 mod tests;
 
-/// The most rows that one page examines in one shard.
+/// Maximum number of rows that one page scans per shard.
 const EXAMINED: usize = 10_000;
 
 impl Groups {
@@ -44,12 +44,12 @@ impl Groups {
         Ok(Read { value: row, revision, served, missing: Vec::new() })
     }
 
-    /// All resources of a shard, as this node has them.
+    /// Returns all resources of a shard from the local replica.
     pub(crate) fn resources(&self, shard: ShardId) -> Vec<Arc<Resource>> {
         self.group(shard).replica.state.read().resources.values().cloned().collect()
     }
 
-    /// The same as lists show them.
+    /// Like `resources`, with the disk-full status overlaid as in lists.
     pub(crate) fn shown_here(&self, shard: ShardId) -> Vec<Arc<Resource>> {
         let all = self.resources(shard);
         if !self.disk_room().is_some_and(|room| room.full) {
@@ -58,7 +58,7 @@ impl Groups {
         all.into_iter().map(|resource| self.in_trouble(&resource).unwrap_or(resource)).collect()
     }
 
-    /// The resources of a shard that depend on another one directly, as this node has them.
+    /// Returns a shard's direct dependents of a resource, from the local replica.
     pub(crate) fn dependents_here(&self, shard: ShardId, id: &ResourceId) -> Vec<Arc<Resource>> {
         let state = self.group(shard).replica.state.read();
         let children = state.index.children_of(id);
@@ -69,7 +69,7 @@ impl Groups {
     pub(crate) async fn list(&self, query: &ListQuery) -> Result<Read<Page>, ReadError> {
         let (groups, missing) =
             answering(self.shard_groups(), query.consistency, query.partial).await?;
-        // Before the rows: a watch from here tells some rows twice rather than missing one.
+        // Taken before the rows, so that a watch may repeat rows but never misses one.
         let cursor = self.cursor();
         let mut gathered = Gathered::default();
         for group in &groups {
@@ -84,7 +84,7 @@ impl Groups {
         Ok(Read { value, revision, served: self.served(query.consistency, &groups), missing })
     }
 
-    /// The health of a cluster, rolled up from its parts; `None` where there are none.
+    /// Returns the health of a cluster, rolled up from its parts. `None` if it has no parts.
     pub(crate) async fn cluster_health(
         &self,
         cluster_id: &str,
@@ -110,21 +110,21 @@ impl Groups {
         Ok(Read { value, revision, served: self.served(consistency, &groups), missing })
     }
 
-    /// How old what this node knows of the shards may be: for how long it has not heard of a majority of the one
-    /// that has been silent the longest, or one has decided nothing because its disk is full.
+    /// Returns the maximum staleness over all shards: the time without quorum contact, or without progress because the
+    /// disk is full.
     pub(crate) fn age(&self) -> Millis {
         let all = self.shard_groups().iter().collect::<Vec<_>>();
         let Served { age, stale_since, .. } = self.served(Consistency::Stale, &all);
         age.max(stale_since.map(|since| self.now().since(since)).unwrap_or_default())
     }
 
-    /// How fresh what this node has of all shards is.
+    /// Returns the freshness of the local replicas of all shards.
     pub(crate) fn freshness(&self) -> Served {
         let groups: Vec<&Group> = self.shard_groups().iter().collect();
         self.served(Consistency::Stale, &groups)
     }
 
-    /// How fresh an answer from these groups is: as fresh as that of the one that lags most.
+    /// Returns the freshness of a read from these groups: that of the most stale one.
     pub(super) fn served(&self, consistency: Consistency, groups: &[&Group]) -> Served {
         let ages = groups.iter().map(|group| age_of(group, consistency, self.now()));
         let stalled =
@@ -134,7 +134,7 @@ impl Groups {
     }
 }
 
-/// Those of some groups that answer, and the shards that do not.
+/// Splits groups into those that are readable and the shards that are not.
 pub(super) async fn answering(
     groups: &[Group],
     consistency: Consistency,
@@ -157,11 +157,11 @@ pub(super) async fn answering(
     }
 }
 
-/// Makes sure that an answer from a group keeps what was asked for.
+/// Waits until a group can be read with the requested consistency.
 pub(super) async fn prepare(group: &Group, consistency: Consistency) -> Result<(), ReadError> {
     match consistency {
         Consistency::Linearizable => group.barrier().await,
-        // Nothing is worse than an empty answer for a shard that is elsewhere.
+        // Fail instead of returning an empty result for a shard without a local replica.
         Consistency::Stale if !group.has_replica() => {
             Err(ReadError::Unavailable(vec![group.shard]))
         }
@@ -169,7 +169,7 @@ pub(super) async fn prepare(group: &Group, consistency: Consistency) -> Result<(
     }
 }
 
-/// How old an answer may be. One that was not level since it was started counts from its last entry.
+/// Returns a read's maximum age. A replica that has not caught up since the start counts from its last entry.
 fn age_of(group: &Group, consistency: Consistency, now: WallTime) -> Millis {
     match (consistency, group.age()) {
         (Consistency::Linearizable, _) => Millis(0),
@@ -182,16 +182,16 @@ pub(super) fn row(state: &State, shard: ShardId, resource: &Arc<Resource>) -> Ro
     Row::of(Arc::clone(resource), shard, state)
 }
 
-/// Rows of all shards in the order of their ids, and how far each shard was looked through.
+/// Rows from all shards, ordered by id, and how far the shards were scanned.
 #[derive(Default)]
 struct Gathered {
     rows: BTreeMap<ResourceId, Row>,
-    /// The least id up to which some shard was examined without reaching its end.
+    /// The lowest id at which a shard's scan stopped early.
     examined_upto: Option<ResourceId>,
 }
 
 impl Gathered {
-    /// Adds the matches of a shard. Those that are `troubled` replace what the state says of them.
+    /// Adds a shard's matches. Rows in `troubled` replace the stored ones.
     fn add(
         &mut self,
         (state, shard, stale_since): (&State, ShardId, Option<WallTime>),
@@ -208,7 +208,7 @@ impl Gathered {
         for resource in sound.chain(shown) {
             let row = Row { stale_since, ..row(state, shard, &resource) };
             self.rows.insert(resource.id().clone(), row);
-            // One beyond the page says that there is more; what lies behind it takes no memory.
+            // One extra row shows that there is another page; further rows are dropped to save memory.
             if self.rows.len() > query.limit.saturating_add(1) {
                 self.rows.pop_last();
             }
@@ -234,7 +234,7 @@ impl Gathered {
     }
 }
 
-/// Up to `limit` matches among `most` rows after an id, and where the search stopped short of the end.
+/// Returns up to `limit` matches among `most` rows after an id, and the id at which the scan stopped early.
 fn matching(
     state: &State,
     filter: &Filter,
@@ -247,7 +247,7 @@ fn matching(
         Some(sets) => {
             let ranges = sets.into_iter().map(|set| set.range::<ResourceId, _>(bounds).peekable());
             let mut ranges: Vec<_> = ranges.collect();
-            // In the order of all ids.
+            // Merge the sets in id order.
             let ids = std::iter::from_fn(|| {
                 let heads = ranges.iter_mut().filter_map(|range| Some((*range.peek()?, range)));
                 heads.min_by_key(|(id, _)| *id)?.1.next()

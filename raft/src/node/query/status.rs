@@ -1,4 +1,4 @@
-//! What the people who run the cluster want to know of it.
+//! Status queries for operators.
 
 use model::{
     HealthStatus, NodeId, Revision, ShardId, ShardTime, Term, WallTime, maintenance::Maintenance,
@@ -8,12 +8,12 @@ use openraft::async_runtime::WatchReceiver as _;
 
 use crate::{group::Group, node::Groups};
 
-/// One shard, as this node sees it.
+/// The status of a shard on this node.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ShardStatus {
-    /// Which shard.
+    /// The shard.
     pub shard: ShardId,
-    /// Who leads it, if that is known and a majority was heard of lately.
+    /// Its leader, if known and if there was recent contact with a quorum.
     pub leader: Option<NodeId>,
     /// Its term.
     pub term: Term,
@@ -23,55 +23,55 @@ pub struct ShardStatus {
     pub last_log: u64,
     /// The last log index that this node has applied.
     pub applied: Revision,
-    /// Its own time.
+    /// Its shard time.
     pub time: ShardTime,
     /// How many resources it holds.
     pub resources: usize,
     /// The last offset of its outbox.
     pub outbox_head: u64,
-    /// The first offset that is kept.
+    /// The oldest retained offset.
     pub outbox_floor: u64,
 }
 
-/// A maintenance window and where it stands.
+/// A maintenance window and its distribution status.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct MaintenanceView {
     /// The window.
     pub window: Maintenance,
-    /// The resources that its author reaches: it covers no others.
+    /// Its creator's scope. It covers no resources outside it.
     pub within: Selector,
     /// Its version in `meta`.
     pub version: u64,
-    /// Shards that have not taken it over yet.
+    /// Shards that have not adopted it yet.
     pub missing: Vec<ShardId>,
 }
 
-/// The configuration in force.
+/// The current configuration.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ConfigStatus {
-    /// Its version, 0 where there is none.
+    /// Its version, or 0 if there is none.
     pub version: u64,
     /// SHA-256 of the document, in hexadecimal.
     pub digest: String,
     /// The document, as JSON text.
     pub document: String,
-    /// Where it was loaded from.
+    /// The location that it was loaded from.
     pub origin: String,
-    /// When.
+    /// The time at which it was loaded.
     pub loaded_at: WallTime,
-    /// Who has applied it to the cluster; none if it is that of a file.
+    /// The caller of `config apply`, or `None` for a configuration file.
     pub applied_by: Option<String>,
     /// The version that each shard has adopted.
     pub shards: Vec<(ShardId, u64)>,
 }
 
 impl Groups {
-    /// Every shard, as this node sees it.
+    /// Returns the status of every shard on this node.
     pub(crate) fn status(&self) -> Vec<ShardStatus> {
         self.shard_groups().iter().map(shard_status).collect()
     }
 
-    /// How many resources have each health, over all shards.
+    /// Counts the resources of all shards by health status.
     pub(crate) fn health_counts(&self) -> Vec<(HealthStatus, usize)> {
         let count = |status| {
             let counts = self.shard_groups().iter();

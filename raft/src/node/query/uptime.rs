@@ -1,4 +1,4 @@
-//! What the resources of a shard went through, from this node's replica.
+//! Builds health timelines from the local replica of a shard.
 
 use std::{io, ops::Range};
 
@@ -16,7 +16,7 @@ use crate::{
 };
 
 impl Groups {
-    /// Tells `visit` the timeline of each resource of a shard that is `wanted`.
+    /// Calls `visit` with the timeline of each `wanted` resource of a shard.
     pub(crate) fn timelines(
         &self,
         shard: ShardId,
@@ -46,7 +46,7 @@ impl Groups {
             marks.extend(between::<Mark>(view, &start, &keys.mark(row.id(), period.end))?);
             let mut blind: Vec<_> = unled.iter().map(|Unled(from, to)| *from..*to).collect();
             if row.spec.check.is_probed() {
-                // The ledger knows better when it was not checked.
+                // The ledger records the unchecked periods of a probed resource more precisely.
                 let (epochs, runs) = ledger(view, keys, &row)?;
                 let missed = runs
                     .iter()

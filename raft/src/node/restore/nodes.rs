@@ -1,4 +1,4 @@
-//! Who the nodes of a cluster are once one of them has founded it anew.
+//! Rewrites the node records for a restored cluster.
 
 use std::collections::BTreeMap;
 
@@ -9,8 +9,8 @@ use crate::{
     state::NodeRecord,
 };
 
-/// The node of this name is the founder. All others that took part are removed and may come back: they have forgotten
-/// nothing of the former life, and join with an empty directory. Who was barred stays barred.
+/// Makes the named node the bootstrap node. The other members are removed but may rejoin, with an empty directory
+/// because their state belongs to the old incarnation. Banned nodes stay banned.
 pub(super) fn begun_anew(
     mut nodes: BTreeMap<NodeId, NodeRecord>,
     name: &str,
@@ -21,7 +21,7 @@ pub(super) fn begun_anew(
     for (id, node) in nodes {
         let took_part = node.standing != NodeStanding::Removed;
         if took_part && node.facts.name.eq_ignore_ascii_case(name) {
-            // Its former disk would be known by the key.
+            // Clear the join key, which would identify the node's old disk as a member.
             let (standing, key) = (NodeStanding::Active, String::new());
             anew.insert(FOUNDER, NodeRecord { standing, key, ..node });
             continue;
@@ -38,8 +38,8 @@ pub(super) fn begun_anew(
     anew
 }
 
-/// A node that was replaced would bar its successor once that is removed, too. It gives up the name and the keys that
-/// they share; a key that only it had stays barred.
+/// Removes from replaced nodes the name and keys that they share with a member, which would otherwise be banned once it
+/// is removed too. Keys that only the replaced node had stay banned.
 fn yield_to_successors(nodes: &mut BTreeMap<NodeId, NodeRecord>) {
     let (former, members): (Vec<_>, Vec<_>) =
         nodes.values_mut().partition(|node| node.standing == NodeStanding::Removed);
@@ -82,6 +82,6 @@ mod tests {
             (5, "n1", removed, true),
         ];
         assert_eq!(told, expected);
-        assert_eq!(anew[&FOUNDER].key, "", "its former disk is no member");
+        assert_eq!(anew[&FOUNDER].key, "", "its old disk is not a member");
     }
 }

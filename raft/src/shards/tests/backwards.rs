@@ -1,4 +1,4 @@
-//! SEMANTICS 26: a database that is older than what was acknowledged.
+//! SEMANTICS 26: a database that was rolled back behind acknowledged writes.
 
 use std::{collections::BTreeMap, fs};
 
@@ -21,7 +21,7 @@ fn copy(from: &Path, to: &Path) {
     }
 }
 
-/// A directory whose database lacks the declaration of `b`.
+/// Prepares a directory whose database is missing the declaration of `b`.
 async fn went_back(path: &Path, clock: &Arc<ManualClock>) {
     let shards = Shards::open(on_disk(path, 1, clock)).await.unwrap();
     declare(&shards, "a").await.unwrap();
@@ -46,7 +46,7 @@ async fn semantics_26_a_log_that_went_backwards_is_refused_until_the_loss_is_acc
     let directory = tempfile::tempdir().unwrap();
     let (path, clock) = (directory.path(), Arc::new(ManualClock::default()));
     went_back(path, &clock).await;
-    // Refusing must not write: a second attempt finds the same.
+    // A failed start must not write, so the second attempt fails the same way.
     for _ in 0..2 {
         let refused = Shards::open(on_disk(path, 1, &clock)).await.err().unwrap();
         assert!(matches!(refused, OpenError::LogWentBackwards { .. }), "{refused}");
@@ -64,7 +64,7 @@ async fn semantics_26_a_log_that_went_backwards_is_refused_until_the_loss_is_acc
     drop(shards);
     let shards = Shards::open(on_disk(path, 1, &clock)).await.unwrap();
     assert!(holds(&shards, "a") && holds(&shards, "c"));
-    assert_eq!(shards.cluster().incarnation, life, "it goes on");
+    assert_eq!(shards.cluster().incarnation, life, "the incarnation is stable");
     shards.close().await;
 }
 
@@ -78,8 +78,8 @@ async fn semantics_26_an_emptied_database_is_refused() {
     assert!(matches!(refused, OpenError::LogWentBackwards { found: 0, .. }), "{refused}");
 }
 
-/// As after a crash that came before the log said that it begins behind a snapshot, or before an
-/// entry was written that others had committed.
+/// This happens after a crash between installing a snapshot and purging the log, or before writing an entry that others
+/// had committed.
 #[tokio::test]
 async fn semantics_26_a_state_that_goes_further_than_its_log_is_no_loss() {
     let directory = tempfile::tempdir().unwrap();

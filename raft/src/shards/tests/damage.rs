@@ -1,4 +1,4 @@
-//! A flipped bit in a stored record: its key is named, and its value is never served.
+//! A flipped bit in a stored record is reported with its key, and the value is never served.
 
 use model::{Offset, Sequence, cursor::Position, delivery::Change, maintenance::Maintenance};
 
@@ -45,7 +45,7 @@ async fn lived(disk: &Arc<MemoryDisk>, clock: &Arc<ManualClock>) -> Shards {
     shards
 }
 
-/// The last record of a kind, which for entries is the one that opening reads.
+/// Returns the key of the last record of a kind. For log entries, that is the one read at startup.
 fn last_of(disk: &MemoryDisk, space: Space, kind: Kind) -> Vec<u8> {
     let of_kind = |(key, _): &(Vec<u8>, Vec<u8>)| key[8] == kind as u8;
     let mut found = stored(disk, space, keys());

@@ -1,5 +1,4 @@
-//! Documents that span `meta` and the shards: windows and configurations that a crash has left
-//! half-way, and two callers at once.
+//! Tests of maintenance windows and configurations after an interrupted distribution, and with concurrent callers.
 
 use model::{HealthStatus, maintenance::Maintenance};
 
@@ -30,7 +29,7 @@ fn window(shards: &Shards) -> Maintenance {
     }
 }
 
-/// What the caller's node does before it dies: only `meta` has it.
+/// Commits to `meta` only, as if the caller's node crashed afterwards.
 async fn set_in_meta_alone(shards: &Shards, window: Option<Maintenance>) -> Reply {
     let command = Command::SetMaintenance { name: "upgrade".to_owned(), window };
     shards.groups().meta().propose(command.into()).await.unwrap().reply
@@ -76,7 +75,7 @@ async fn semantics_18_a_repeat_brings_the_first_window_to_the_shards_whatever_co
     let other = Maintenance { reason: "other".to_owned(), ..first.clone() };
     let (name, request) = ("upgrade".to_owned(), Some("key".to_owned()));
     let command = Command::SetMaintenance { name, window: Some(first.clone()) };
-    // What the first node does before it dies: only `meta` has it.
+    // The first node commits to `meta` and then crashes.
     shards.groups().meta().propose(Envelope { request: request.clone(), command }).await.unwrap();
     let outcome = shards.set_maintenance("upgrade", Some(other), request).await;
     let outcome = outcome.unwrap().unwrap();
@@ -174,7 +173,7 @@ async fn semantics_19_what_was_applied_half_way_is_known_and_finished() {
     let document = ConfigDocument { replaces: 0, digest, document, origin };
     let step = Applied::Document { document, by: "ann".to_owned() };
     assert!(!shards.has_unfinished_config());
-    // What the node does that was asked, before it stops.
+    // The node that got the request commits to `meta` and then stops.
     let meta = shards.groups().meta();
     meta.propose(Command::Applied(Box::new(step)).into()).await.unwrap();
     assert!(shards.has_unfinished_config() && shards.is_configured_by_people());
@@ -183,7 +182,7 @@ async fn semantics_19_what_was_applied_half_way_is_known_and_finished() {
     assert_eq!((finished.version, finished.changed), (1, false));
     assert!(!shards.has_unfinished_config() && shards.is_configured_by_people());
     assert_eq!(declared(&shards), ["a", "b", "c", "d"]);
-    // Whoever has seen another version changes nothing.
+    // A request based on an outdated version changes nothing.
     let late = NewConfig { digest: "d2", resources: &specs[..1], ..new };
     let late = shards.apply_config(late, Application { by: "bob", replaces: 0 }).await.unwrap();
     assert_eq!((late, declared(&shards).len()), (Err(1), 4));
@@ -244,7 +243,7 @@ async fn the_last_twenty_configurations_are_kept_and_the_newest_is_in_force_afte
     shards.close().await;
 }
 
-/// As a version has left it that took any command of another node.
+/// Older versions accepted any command from another node, so their logs can contain this.
 #[tokio::test]
 async fn semantics_19_a_log_with_the_highest_version_is_applied_again_and_the_next_is_adopted() {
     let (memory, clock) = (Arc::new(MemoryDisk::new()), Arc::new(ManualClock::default()));
@@ -255,7 +254,7 @@ async fn semantics_19_a_log_with_the_highest_version_is_applied_again_and_the_ne
     let highest = Command::AdoptConfig { version: u64::MAX, parts: 0 };
     let answer = shards.groups().group(ShardId(0)).propose(highest.into()).await.unwrap();
     assert!(matches!(answer.reply, Reply::Refused(_)), "{answer:?}");
-    // What was applied is lost, the log is not.
+    // The applied state is lost, but the log is not.
     power.cut();
     let shards = Shards::open(in_memory(1, memory, &clock)).await.unwrap();
     assert!(*shards.applied(ShardId(0)).borrow() >= answer.revision);

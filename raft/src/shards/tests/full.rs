@@ -1,4 +1,4 @@
-//! A disk that runs full and gets room again.
+//! Tests of a disk that fills up and then has space again.
 
 use std::{
     sync::atomic::{AtomicU64, Ordering::SeqCst},
@@ -15,7 +15,7 @@ use crate::{
     store::room::Extent,
 };
 
-/// A file system of 1,000 MiB, of which so many are free.
+/// Simulates a file system of 1,000 MiB with `free` MiB available.
 fn gauged(free: &Arc<AtomicU64>, clock: &Arc<ManualClock>) -> Options {
     let free = Arc::clone(free);
     let measured = move || Ok(Extent { free: free.load(SeqCst) << 20, total: 1_000 << 20 });
@@ -30,7 +30,7 @@ async fn until(shards: &Shards, full: bool) {
         }
         tokio::time::sleep(Duration::from_millis(10)).await;
     }
-    panic!("the watch does not see that the disk is {}full", if full { "" } else { "not " });
+    panic!("the monitor did not detect that the disk is {}full", if full { "" } else { "not " });
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -43,14 +43,14 @@ async fn a_full_disk_refuses_writes_keeps_reads_and_recovers() {
     let refused = declare(&shards, "b").await.unwrap_err();
     assert!(matches!(refused, ProposeError::DiskFull { free, .. } if free == 49 << 20));
     let read = shards.get(&"a".parse().unwrap(), Consistency::Linearizable).await.unwrap();
-    assert!(read.value.is_some(), "reads go on");
+    assert!(read.value.is_some(), "reads still work");
     free.store(63, SeqCst);
     until(&shards, false).await;
     declare(&shards, "b").await.unwrap();
     shards.close().await;
 }
 
-/// What everybody is told while nothing can be written becomes an event afterwards.
+/// The status shown while the node cannot write becomes an event afterwards.
 #[tokio::test(flavor = "multi_thread")]
 async fn while_its_disk_is_full_a_node_says_so_in_every_answer() {
     let (free, clock) = (Arc::new(AtomicU64::new(500)), Arc::default());
@@ -79,7 +79,7 @@ async fn while_its_disk_is_full_a_node_says_so_in_every_answer() {
     assert_eq!(host.resource.status(), HealthStatus::Critical);
     let critical = Filter { health_status: [HealthStatus::Critical].into(), ..Filter::default() };
     let asked = ListQuery { filter: critical, limit: 9, ..ListQuery::default() };
-    assert_eq!(shards.list(&asked).await.unwrap().value.rows.len(), 1, "it is found as critical");
+    assert_eq!(shards.list(&asked).await.unwrap().value.rows.len(), 1, "a filter for CRITICAL finds the host");
 
     free.store(500, SeqCst);
     until(&shards, false).await;
@@ -88,13 +88,13 @@ async fn while_its_disk_is_full_a_node_says_so_in_every_answer() {
     for _ in 0..500 {
         let row = applied().await.value.unwrap();
         if row.resource.status() == HealthStatus::Critical {
-            assert!(row.resource.state.health.reason().contains("nothing was decided"));
+            assert!(row.resource.state.health.reason().contains("no check results were recorded"));
             telling.abort();
             return shards.close().await;
         }
         tokio::time::sleep(Duration::from_millis(10)).await;
     }
-    panic!("what was shown has become no event");
+    panic!("the disk-full period produced no event");
 }
 
 #[tokio::test(flavor = "multi_thread")]

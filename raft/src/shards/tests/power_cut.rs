@@ -1,4 +1,4 @@
-//! Power cuts in the middle of writing: everything that was acknowledged is there.
+//! Every acknowledged write survives a power cut in the middle of writing.
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -15,18 +15,18 @@ use crate::{
 const ROUNDS: u32 = 50;
 const WRITERS: u32 = 4;
 
-/// What callers were told.
+/// The writes that were acknowledged to callers.
 #[derive(Clone, Default)]
 struct Told {
     declared: BTreeMap<ResourceId, Generation>,
-    /// The last slot that was taken in, and how it ended.
+    /// The last accepted slot, and whether it passed.
     observed: BTreeMap<ResourceId, (u64, bool)>,
     revision: BTreeMap<ShardId, u64>,
 }
 
 type Acknowledged = Arc<Mutex<Told>>;
 
-/// Declares and observes until nothing is answered any more.
+/// Declares resources and reports results until a write fails.
 async fn write(shards: Shards, clock: Arc<ManualClock>, told: Acknowledged, name: String) {
     for number in 0.. {
         let id: ResourceId = format!("{name}-{number}").parse().unwrap();
@@ -57,7 +57,7 @@ async fn check(shards: &Shards, told: &Told) {
         assert_eq!(resource.identity.generation, *generation, "{id}");
         if let Some((slot, passed)) = told.observed.get(id) {
             assert!(resource.state.ledger.next() > *slot, "slot {slot} of {id} is lost");
-            // A result behind the last acknowledged one may have been written, too.
+            // A result after the last acknowledged one may have been written too.
             let exact = resource.state.ledger.next() == slot + 1;
             let healthy = resource.status() == model::HealthStatus::Healthy;
             assert!(!exact || healthy == *passed, "{id} ended {passed}: {:?}", resource.status());
@@ -71,7 +71,7 @@ async fn check(shards: &Shards, told: &Told) {
     assert!(coverage.value.unwrap().coverage.adds_up());
 }
 
-/// One life of the node; the power is cut somewhere in it.
+/// Runs the node once and cuts the power after `operations` disk operations.
 async fn round(
     (memory, clock): (&Arc<MemoryDisk>, &Arc<ManualClock>),
     told: &Acknowledged,
@@ -90,16 +90,16 @@ async fn round(
         let (shards, clock, told) = (shards.clone(), Arc::clone(clock), Arc::clone(told));
         writers.spawn(write(shards, clock, told, format!("n{n}-w{writer}")));
     }
-    // Those who wait for an answer wait for ever: a process would be gone.
-    tokio::time::timeout(Duration::from_secs(20), power.is_off()).await.expect("writers write");
+    // Waiting writers would block forever; a real process would be dead.
+    tokio::time::timeout(Duration::from_secs(20), power.is_off()).await.expect("the writers reach the power cut");
     writers.abort_all();
     while let Some(ended) = writers.join_next().await {
-        assert!(!ended.is_err_and(|error| error.is_panic()), "a writer was told nonsense");
+        assert!(!ended.is_err_and(|error| error.is_panic()), "a writer got an unexpected reply");
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[expect(clippy::print_stderr, reason = "the seed repeats a failure")]
+#[expect(clippy::print_stderr, reason = "the seed reproduces a failure")]
 async fn everything_acknowledged_survives_power_cuts_at_any_moment() {
     let seed = seed();
     eprintln!("BELLWETHER_SEED={seed}");

@@ -1,4 +1,4 @@
-//! A restart from a log that begins long after its first entry.
+//! Tests of restarts with a purged log.
 
 use std::time::Duration;
 
@@ -18,7 +18,7 @@ use crate::{
     },
 };
 
-/// Packs a group, and forgets every entry up to its last.
+/// Snapshots a group and purges its whole log.
 pub(super) async fn purge(group: &Group) {
     let within = Some(Duration::from_secs(10));
     let last = group.raft.metrics().borrow_watched().last_applied.unwrap();
@@ -43,7 +43,7 @@ async fn served(shards: &Shards) -> Served {
     for shard in shards.shard_ids() {
         let mut page = shards.changes(shard, Position::default(), 10_000).unwrap();
         assert!(!page.more);
-        // The new term moves the revision, and is shown with each row.
+        // The new term advances the revision and appears in each row, so ignore both.
         page.upto = Position::default();
         page.changes.iter_mut().for_each(|change| change.row.term = model::Term(0));
         changes.push(page);
@@ -92,7 +92,7 @@ async fn everything_is_served_after_a_snapshot_a_purge_and_a_restart() {
     shards.close().await;
 }
 
-/// As former versions took it from any node: nobody can be elected after it.
+/// Older versions accepted such a vote from any node, after which no election can succeed.
 #[tokio::test]
 async fn a_stored_vote_for_a_term_that_no_elections_lead_to_is_taken_back() {
     let (disk, clock) = (Arc::new(MemoryDisk::new()), Arc::new(ManualClock::default()));
@@ -115,7 +115,7 @@ async fn a_stored_vote_for_a_term_that_no_elections_lead_to_is_taken_back() {
     shards.close().await;
 }
 
-/// A start is answered with descriptions alone; a group that runs must never be.
+/// Snapshots contain only metadata during startup, but never afterwards.
 #[tokio::test]
 async fn a_group_that_runs_hands_out_whole_snapshots_after_a_fresh_start_and_a_restart() {
     let directory = tempfile::tempdir().unwrap();

@@ -1,4 +1,4 @@
-//! SEMANTICS 12: a cluster that is founded anew from a backup.
+//! SEMANTICS 12: restoring a cluster from a backup.
 
 use std::fs;
 
@@ -15,7 +15,7 @@ use crate::{
 const SHARDS: u32 = 3;
 const NOW: WallTime = WallTime(1_800_000_000_000);
 
-/// All shards, then `meta`.
+/// Exports all shards, then `meta`.
 async fn packed(shards: &Shards) -> Vec<Packed> {
     let mut all = Vec::new();
     for group in shards.shard_ids().map(Some).chain([None]) {
@@ -30,7 +30,7 @@ fn restore(path: &Path, of: &Shards, parts: &[Packed]) -> Result<u64, RestoreErr
     Ok(restoring.finish()?.incarnation)
 }
 
-/// Rows and events, as people see them.
+/// Returns all rows and events as text.
 async fn told(shards: &Shards) -> Vec<String> {
     let mut told = Vec::new();
     for shard in shards.shard_ids() {
@@ -70,7 +70,7 @@ async fn semantics_12_a_restored_cluster_goes_on_in_a_new_life_behind_all_positi
     restored.close().await;
     drop(restored);
     let restored = Shards::open(on_disk(&path, SHARDS, &clock)).await.unwrap();
-    assert_eq!(told(&restored).await, all, "it starts again");
+    assert_eq!(told(&restored).await, all, "the state survives a restart");
     restored.close().await;
 }
 
@@ -91,11 +91,11 @@ async fn what_cannot_be_restored_leaves_nothing_behind() {
         assert!(damaged[0].verify().is_err(), "byte {at}");
         let refused = restore(&path, &shards, &damaged).unwrap_err().to_string();
         assert!(refused.contains("shard 0 cannot be restored"), "{refused}");
-        assert_eq!(fs::read_dir(&path).unwrap().count(), 0, "the directory itself was there");
+        assert_eq!(fs::read_dir(&path).unwrap().count(), 0, "an existing directory is emptied, not removed");
     }
     fs::write(path.join("notes"), "").unwrap();
     let refused = restore(&path, &shards, &parts).unwrap_err().to_string();
-    assert!(refused.contains("it holds notes"), "{refused}");
+    assert!(refused.contains("it contains notes"), "{refused}");
     assert_eq!(fs::read_dir(&path).unwrap().count(), 1);
     fs::remove_file(path.join("notes")).unwrap();
 

@@ -1,4 +1,4 @@
-//! Pages of lists against a model that looks at everything at once.
+//! Tests pagination against a model that filters everything at once.
 
 use model::{
     Generation, Health, HealthStatus, Incarnation, Metrics, Outcome, Owner, ResourceType, Sequence,
@@ -13,7 +13,7 @@ use proptest::prelude::*;
 use super::*;
 use crate::fixture::spec;
 
-/// What filters look at, from a few values each.
+/// The filterable fields of a resource, with a few values each.
 #[derive(Debug, Clone)]
 struct Sketch {
     host: bool,
@@ -65,7 +65,7 @@ fn insert(state: &mut State, resource: &Arc<Resource>) {
     state.resources.insert(resource.id().clone(), Arc::clone(resource));
 }
 
-/// All pages of a list, each within its bounds.
+/// Reads all pages of a list and checks their sizes.
 fn walk(states: &[State], query: ListQuery, most: usize) -> Vec<ResourceId> {
     let (mut query, mut ids) = (query, Vec::new());
     loop {
@@ -166,10 +166,10 @@ fn semantics_15_a_page_examines_at_most_ten_thousand_rows() {
     let (found, stopped) = examine(candidates, &filter, 10, EXAMINED);
     assert!(found.is_empty());
     assert_eq!(stopped.as_ref(), Some(rows[EXAMINED - 1].id()));
-    // One more is looked for, to tell a short page from the end.
+    // One extra row is read to distinguish a short page from the last one.
     assert_eq!((EXAMINED, seen), (10_000, EXAMINED + 1));
     let (_, stopped) = examine(rows[..EXAMINED].iter(), &filter, 10, EXAMINED);
-    assert_eq!(stopped, None, "the last page says so");
+    assert_eq!(stopped, None, "the last page has no continuation");
 }
 
 #[test]
