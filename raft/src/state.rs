@@ -1,7 +1,7 @@
-//! What a group knows: the replicated state, held in memory as it is stored.
+//! A group's replicated state, held in memory.
 //!
-//! Invariant: memory and store say the same after every batch; indexes and timers follow from
-//! the rows and are rebuilt when a group is loaded.
+//! Invariant: memory and store agree after every batch. Indexes and timers are derived from the rows and rebuilt on
+//! load.
 
 pub(crate) mod acquaintance;
 mod audit;
@@ -54,36 +54,36 @@ pub(crate) use timers::{TimerKey, Timers};
 pub use turns::{Turn, Turns};
 pub(crate) use versions::NEVER;
 
-/// Time, term, counters and floors of a group: one small record that every batch rewrites.
+/// A group's time, term, counters and retention floors: one small record that every batch rewrites.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Head {
-    /// The cluster; absent until the group is founded.
+    /// The cluster, or `None` until the group is bootstrapped.
     pub(crate) cluster: Option<ClusterIdentity>,
-    /// How many shards the cluster has.
+    /// The number of shards.
     pub(crate) shards: u32,
     /// The group's own time.
     pub(crate) time: ShardTime,
     /// The wall clock of the last entry, which never runs backwards.
     pub(crate) wall: WallTime,
-    /// The term in force, and when it began.
+    /// The current term and its start.
     pub(crate) term: Term,
     pub(crate) term_began: ShardTime,
     /// The leader's clocks at the last entry.
     pub(crate) stamp: Option<Stamp>,
-    /// Why slots of a leaderless gap are missed.
+    /// The reason recorded for slots missed in the last leaderless gap.
     pub(crate) gap: Miss,
-    /// The last offset of the outbox, and the first that is kept.
+    /// The last offset of the outbox, and the oldest retained one.
     pub(crate) outbox_head: Offset,
     pub(crate) outbox_floor: Offset,
-    /// Changes at or before this position are not kept any more.
+    /// Changes at or before this position have expired.
     pub(crate) change_floor: Position,
-    /// How many bytes of changes are kept, about.
+    /// The approximate size of the retained changes, in bytes.
     pub(crate) change_bytes: u64,
-    /// When old records were last looked for.
+    /// The time of the last retention pass.
     pub(crate) trimmed_at: ShardTime,
-    /// The configuration version in force.
+    /// The current configuration version.
     pub(crate) config_version: u64,
-    /// The rules that decide health; raised with the feature level (SEMANTICS 3).
+    /// The version of the rules for health evaluation. It also gates new commands (SEMANTICS 3).
     pub(crate) rules_version: u32,
     /// End of the grace period for push reports that could not be delivered while the shard had no leader.
     pub(crate) push_grace_until: ShardTime,
@@ -116,10 +116,10 @@ impl Default for Head {
     }
 }
 
-/// An event and when it was decided, in shard time.
+/// An event and its shard time.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct OutboxRecord {
-    /// When, in shard time: retention and hold times count from here.
+    /// The shard time of the event. Retention and hold times count from it.
     pub at: ShardTime,
     /// The event.
     pub event: Event,
@@ -129,11 +129,10 @@ impl Record for OutboxRecord {
     const VERSION: u8 = 3;
 }
 
-/// How far a sink has acknowledged a shard's outbox (SEMANTICS 9). The position is the sink's own
-/// name for that place.
+/// A sink's acknowledged position in a shard's outbox (SEMANTICS 9), including the sink's own identifier of it.
 pub type SinkCursor = model::delivery::SinkCursor<String>;
 
-/// A cursor before there were sessions.
+/// The cursor format from before sessions existed.
 #[derive(Deserialize)]
 struct SinkCursorV1 {
     epoch: u64,
@@ -152,19 +151,19 @@ impl Record for SinkCursor {
     }
 }
 
-/// A maintenance window in `meta`: the highest version per name counts, deletions included.
+/// A maintenance window in `meta`. The highest version per name wins, including deletions.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct MetaMaintenance {
     pub(crate) version: u64,
     pub(crate) window: Option<Maintenance>,
-    /// The resources that its author reaches.
+    /// Its creator's scope.
     pub(crate) within: Selector,
 }
 
-/// What the last event of a resource has said: that it follows from another.
+/// Records that a resource's last event was suppressed by a parent.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Unpaged {
-    /// When it is told for itself, unless it has recovered by then; absent while it still follows.
+    /// The time at which it gets its own event unless it has recovered. `None` while it is still suppressed.
     pub(crate) due: Option<ShardTime>,
 }
 
@@ -190,7 +189,7 @@ pub(crate) struct StoredConfig {
     pub(crate) version: u64,
     pub(crate) loaded_at: WallTime,
     pub(crate) document: ConfigDocument,
-    /// Who has applied it to the cluster; none if it is that of a file.
+    /// The caller of `config apply`, or `None` for a configuration file.
     pub(crate) applied_by: Option<String>,
 }
 
@@ -198,13 +197,13 @@ impl Record for StoredConfig {
     const VERSION: u8 = 1;
 }
 
-/// All that a group knows.
+/// A group's complete in-memory state.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct State {
-    /// Whether this node keeps a history. It decides nothing that replicas share.
+    /// True if this node writes a journal for its TSDB. It does not affect replicated state.
     pub(crate) keeps_journal: bool,
     pub(crate) head: Head,
-    /// The last applied log index; what is in memory goes exactly this far.
+    /// The last applied log index, which the in-memory state matches exactly.
     pub(crate) applied: u64,
     pub(crate) resources: BTreeMap<ResourceId, Arc<Resource>>,
     pub(crate) index: Index,
@@ -219,20 +218,20 @@ pub(crate) struct State {
     pub(crate) config: Option<StoredConfig>,
     pub(crate) nodes: BTreeMap<NodeId, NodeRecord>,
     pub(crate) sources: BTreeMap<ResourceId, SourceRecord>,
-    /// Parents of resources here that are down, each with its revision by then.
+    /// The parents of this shard's resources that are down, each with its revision at that time.
     pub(crate) parents_down: BTreeMap<ResourceId, Revision>,
-    /// Resources that nobody was paged for, because they followed from others.
+    /// Resources whose paging was suppressed by a parent.
     pub(crate) unpaged: BTreeMap<ResourceId, Unpaged>,
-    /// The tokens by which `meta` knows people and programs.
+    /// The API tokens, in `meta`.
     pub(crate) tokens: BTreeMap<String, Arc<Token>>,
     pub(crate) audit: AuditHead,
-    /// Which node may be away for a restart, as `meta` has it.
+    /// The restart lock, in `meta`.
     pub(crate) turns: Turns,
     pub(crate) book: Book,
 }
 
 impl State {
-    /// The name of the maintenance window that holds for a resource now; the first by name.
+    /// Returns the name of the active maintenance window that covers a resource; the first by name.
     pub(crate) fn window_for(&self, resource: &Resource) -> Option<&str> {
         let (now, id, labels) = (self.head.time, resource.id(), &resource.spec.labels);
         self.maintenance
@@ -241,18 +240,18 @@ impl State {
             .map(|(name, _)| name.as_str())
     }
 
-    /// When a resource becomes UNKNOWN if nothing is heard of it.
+    /// Returns the time at which a resource without new results becomes UNKNOWN.
     ///
-    /// A term's first command moves this behind the catch-up probe, so that a leaderless gap
-    /// makes nothing UNKNOWN by itself (SEMANTICS 2). A new schedule has its first check, too.
-    /// A push check gets only the grace period: a full `ttl` per term could hide a dead monthly job forever.
+    /// A new term postpones this until after the catch-up probe, so that a leaderless gap alone makes nothing UNKNOWN
+    /// (SEMANTICS 2). A new schedule likewise gets time for its first check. A push check gets only the grace period: a
+    /// full `ttl` per term could hide a dead monthly job forever.
     pub(crate) fn stale_at(&self, resource: &Resource) -> Option<ShardTime> {
         let (spec, health) = (&resource.spec, &resource.state.health);
         let is_push =
             spec.check.ttl().is_some() && self.head.rules_version >= model::health::PUSH_RULES;
         // A push check becomes overdue even if it is already UNKNOWN for another reason.
         let can_expire = health.can_fall_silent() || is_push && !health.is_overdue();
-        // What a source feeds falls silent with its feed.
+        // A discovered resource becomes stale when its feed times out.
         if !can_expire || spec.check.feed().is_some() {
             return None;
         }

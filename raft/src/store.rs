@@ -1,5 +1,4 @@
-//! How groups lie on the disk: keys, records, the log, snapshots, and the threads that write them; and whose the data
-//! directory is.
+//! On-disk storage of groups: keys, records, the log, snapshots, the writer threads, and the data directory's identity.
 
 pub(crate) mod disk;
 pub(crate) mod identity;

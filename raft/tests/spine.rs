@@ -1,4 +1,4 @@
-//! One node's groups from the outside: writes, reads, changes, restarts.
+//! Black-box tests of one node's groups: writes, reads, changes and restarts.
 
 use std::{path::Path, sync::Arc};
 
@@ -51,7 +51,7 @@ async fn declare(shards: &Shards, id: &str) -> (DeclareOutcome, Box<model::Resou
     }
 }
 
-/// Reports for the first slot that is open and due, and says which one that was.
+/// Reports a result for the first open, due slot, and returns that slot.
 async fn report(shards: &Shards, id: &str, outcome: Outcome) -> (u64, ReportReply) {
     let row = get(shards, id).await.unwrap();
     let ledger = &row.state.ledger;

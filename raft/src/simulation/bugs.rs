@@ -1,4 +1,4 @@
-//! Which seeded bug is in force on this thread: `make test` shows that histories catch each.
+//! The seeded bug that is enabled on this thread. `make test` verifies that the simulation catches each one.
 
 use std::cell::Cell;
 
@@ -6,7 +6,7 @@ thread_local! {
     static BUG: Cell<Option<&'static str>> = const { Cell::new(None) };
 }
 
-/// In force until it is dropped.
+/// Enables a bug until it is dropped.
 pub(super) struct Bug;
 
 impl Bug {
@@ -22,7 +22,7 @@ impl Drop for Bug {
     }
 }
 
-/// Whether this bug is in force.
+/// Returns true if this bug is enabled.
 pub(crate) fn in_force(name: &str) -> bool {
     BUG.get() == Some(name)
 }

@@ -1,4 +1,4 @@
-//! All that is random, from one seed for each thread. Where none was given, it is the system's.
+//! The per-thread seeded random generator. Without a seed, the system's generator is used.
 
 use std::{cell::RefCell, ops::Range};
 
@@ -8,7 +8,7 @@ thread_local! {
     static SEEDED: RefCell<Option<StdRng>> = const { RefCell::new(None) };
 }
 
-/// From here on everything on this thread follows from the seed.
+/// Seeds all randomness on this thread.
 pub(super) fn seed(seed: u64) {
     SEEDED.set(Some(StdRng::seed_from_u64(seed)));
 }
@@ -17,7 +17,7 @@ pub(super) fn forget() {
     SEEDED.set(None);
 }
 
-/// A number of a range.
+/// Returns a random number in a range.
 pub(crate) fn chance(range: Range<u64>) -> u64 {
     SEEDED.with_borrow_mut(|seeded| match seeded {
         Some(random) => random.random_range(range),

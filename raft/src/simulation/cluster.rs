@@ -1,4 +1,4 @@
-//! The cluster of a simulation: its nodes, their disks and clocks.
+//! The simulated cluster: its nodes, disks and clocks.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -31,10 +31,10 @@ use crate::{
 
 const PATIENCE: Duration = Duration::from_secs(60);
 const LOOK: Duration = Duration::from_millis(20);
-/// Soon enough that replicas which were away need a snapshot.
+/// Purges early enough that a replica that was down needs a snapshot.
 const SHORTENING: Shortening = Shortening { after: 12, kept: 4 };
 
-/// The clocks of one machine: since a boot of its own, and hours beside those of the others.
+/// One machine's clocks, with its own boot id and a wall clock that is hours off from the others'.
 struct OwnClock {
     node: NodeId,
     began: Instant,
@@ -61,14 +61,14 @@ impl Clock for OwnClock {
     }
 }
 
-/// A machine, whether its node runs or not.
+/// A machine, which outlives its node's process.
 struct Machine {
     disk: Arc<MemoryDisk>,
     power: Arc<CutDisk>,
     clock: Arc<OwnClock>,
 }
 
-/// See the module.
+/// A simulated cluster.
 pub(crate) struct Cluster {
     pub(crate) net: Arc<Net>,
     machines: Mutex<BTreeMap<NodeId, Machine>>,
@@ -77,7 +77,7 @@ pub(crate) struct Cluster {
 }
 
 impl Cluster {
-    /// The first node founds, the others join; all are voters of all groups, and the first leads.
+    /// Starts a cluster. The first node bootstraps it and leads all groups; all nodes are voters of all groups.
     pub(crate) async fn of(nodes: &[NodeId], shards: u32) -> Self {
         let net = Net::new();
         let mut machines = BTreeMap::new();
@@ -103,7 +103,7 @@ impl Cluster {
         self.net.node(node).expect("the node runs")
     }
 
-    /// Any node that runs.
+    /// Returns a random running node.
     pub(crate) fn any(&self) -> Shards {
         let mut running = self.net.running();
         assert!(!running.is_empty(), "all nodes are down");
@@ -115,7 +115,7 @@ impl Cluster {
         self.machines.lock().keys().copied().collect()
     }
 
-    /// A node that leads a shard and reaches another one both ways.
+    /// Returns a shard's leader, if it is connected to another node in both directions.
     pub(crate) fn leader(&self, shard: ShardId) -> Option<Shards> {
         self.leader_of(Shards::group_number(shard))
     }
@@ -131,9 +131,9 @@ impl Cluster {
         found.map(|(_, shards)| shards.clone())
     }
 
-    /// The shard's time as its leader has it now.
+    /// Returns the current shard time according to the leader.
     pub(crate) fn shard_time(&self, shard: ShardId) -> ShardTime {
-        let leader = self.leader(shard).expect("the shard is led");
+        let leader = self.leader(shard).expect("the shard has a leader");
         let role = *leader.role(shard).borrow();
         let Role::Leader(leadership) = role else { panic!("{role:?}") };
         leadership.shard_time(leader.clock().boot_millis())
@@ -147,7 +147,7 @@ impl Cluster {
         }
     }
 
-    /// Ends a node as a power cut does: what was not synced is gone, all of it or the end.
+    /// Kills a node like a power cut: all or a suffix of the unsynced writes are lost.
     pub(crate) async fn kill(&self, node: NodeId) {
         self.machines.lock()[&node].power.cut_with_luck(chance(0..4));
         if let Some(shards) = self.net.leave(node) {
@@ -155,7 +155,7 @@ impl Cluster {
         }
     }
 
-    /// Has a node's disk hang for so long: what is to be made durable meanwhile is so afterwards.
+    /// Stalls a node's disk. Pending syncs complete after `span`.
     pub(crate) fn hang_disk(&self, node: NodeId, span: Duration) {
         self.machines.lock()[&node].power.hang(span);
     }
@@ -172,18 +172,18 @@ impl Cluster {
         }
     }
 
-    /// Hands the leads to nodes by chance, as far as they can take them.
+    /// Tries to transfer each shard's leadership to a random node.
     pub(crate) async fn shuffle_leads(&self) {
         let all = self.all();
         for shard in (0..self.shards).map(ShardId) {
             let Some(leader) = self.leader(shard) else { continue };
             let to = all[usize::try_from(chance(0..all.len() as u64)).unwrap()];
-            // One that lags or leads already is refused, which is as good here.
+            // A transfer to a lagging node or to the leader fails, which is fine here.
             let _ = leader.transfer(Shards::group_number(shard), to).await;
         }
     }
 
-    /// Makes some of the nodes the voters of each group, two at least.
+    /// Sets the voters of each group to a random subset of at least two nodes.
     pub(crate) async fn shuffle_voters(&self) {
         let mut voters: BTreeSet<NodeId> = self.all().into_iter().collect();
         let out = usize::try_from(chance(0..voters.len() as u64 + 1)).unwrap();
@@ -194,17 +194,17 @@ impl Cluster {
         join_all((0..=u64::from(self.shards)).map(change)).await;
     }
 
-    /// Makes all nodes voters again, however long it takes.
+    /// Makes all nodes voters again, with retries.
     pub(crate) async fn all_vote(&self) {
         let voters: BTreeSet<NodeId> = self.all().into_iter().collect();
         for group in 0..=u64::from(self.shards) {
             let all_in = async { while !self.try_voters(group, &voters).await {} };
             let done = timeout(PATIENCE, all_in).await.is_ok();
-            assert!(done, "not all vote in group {group}\n{}", self.picture());
+            assert!(done, "not all nodes became voters of group {group}\n{}", self.picture());
         }
     }
 
-    /// What is refused or takes too long may still come about, or not.
+    /// Tries one membership change. After an error or a timeout it may still take effect.
     async fn try_voters(&self, group: u64, voters: &BTreeSet<NodeId>) -> bool {
         let Some(leader) = self.leader_of(group) else {
             sleep(LOOK).await;
@@ -236,7 +236,7 @@ impl Cluster {
         self.eventually(led, "others lead").await;
     }
 
-    /// Waits until every replica has applied the same.
+    /// Waits until all replicas have the same applied index.
     pub(crate) async fn settle(&self) {
         let level = || {
             let running = self.net.running();
@@ -250,7 +250,7 @@ impl Cluster {
                 }) && led
             })
         };
-        self.eventually(level, "all replicas are level").await;
+        self.eventually(level, "all replicas are caught up").await;
     }
 
     async fn eventually(&self, done: impl Fn() -> bool, what: &str) {
@@ -263,7 +263,7 @@ impl Cluster {
         assert!(done, "not within {PATIENCE:?}: {what}\n{}", self.picture());
     }
 
-    /// What each node says of each group, a line each.
+    /// Returns each node's metrics of each group, one per line.
     fn picture(&self) -> String {
         let running = self.net.running();
         let of_group = |group: u64| {
@@ -275,7 +275,7 @@ impl Cluster {
         (0..=u64::from(self.shards)).flat_map(of_group).collect()
     }
 
-    /// Compares what the replicas hold, byte by byte. Nothing may happen meanwhile.
+    /// Compares the replicas byte by byte. The cluster must be idle.
     pub(crate) fn assert_equal(&self) {
         let machines = self.machines.lock();
         for group in 0..=u64::from(self.shards) {
@@ -295,14 +295,14 @@ impl Cluster {
 }
 
 impl Shards {
-    /// How far a group has applied here, and whether this node leads it.
+    /// Returns a group's applied revision on this node, and whether this node leads it.
     fn progress(&self, group: u64) -> (Revision, bool) {
         let group = &self.groups().all[usize::try_from(group).unwrap()];
         (group.replica.revision(), group.role_now().is_leader())
     }
 }
 
-/// The machine with its power on; its disk is what it was.
+/// Powers a machine on, with its previous disk and clock if it has them.
 fn switched_on(node: NodeId, former: Option<&Machine>) -> Machine {
     let disk = former.map(|machine| Arc::clone(&machine.disk)).unwrap_or_default();
     let clock = former.map(|machine| Arc::clone(&machine.clock));
@@ -332,12 +332,12 @@ async fn start(
         .map(|group| written_committed(machine.disk.as_ref(), Keys::new(group)).unwrap())
         .collect();
     let opened = Shards::open(options).await.unwrap();
-    // Without anybody's help: nobody else may have come back yet.
+    // The node must recover its commit index by itself, since the others may still be down.
     for (group, committed) in (0..).zip(committed) {
         let (applied, upto) = (opened.progress(group).0.0, committed.map_or(0, |id| id.index));
         assert!(
             applied >= upto,
-            "node {node} knew that group {group} had {upto}, and has {applied}"
+            "node {node} had committed group {group} up to {upto}, but applied only {applied}"
         );
     }
     net.enter(node, opened.clone());

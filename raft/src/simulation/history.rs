@@ -1,4 +1,4 @@
-//! A history of three nodes, and everything that can happen to them.
+//! A random history of writes and faults on three nodes.
 
 use std::time::Duration;
 
@@ -20,10 +20,10 @@ use crate::{
 pub(super) const NODES: [NodeId; 3] = [NodeId(1), NodeId(2), NodeId(3)];
 pub(super) const SHARDS: u32 = 2;
 const PAUSE: Duration = Duration::from_millis(20);
-/// Beyond it a client gives up.
+/// Timeout after which a client gives up.
 const PATIENCE: Duration = Duration::from_secs(4);
 
-/// Declares over any nodes in turn. Returns whether it was acknowledged.
+/// Declares a resource, retrying on random nodes. Returns true if the write was acknowledged.
 pub(super) async fn declare(cluster: &Cluster, id: &str) -> bool {
     let id: ResourceId = id.parse().unwrap();
     let attempts = async {
@@ -31,10 +31,10 @@ pub(super) async fn declare(cluster: &Cluster, id: &str) -> bool {
             let request = Some(format!("declare-{id}"));
             let any = cluster.any();
             let attempt = any.declare(registration(spec(id.as_str())), request);
-            // A node that was cut off answers nobody.
+            // An isolated node never responds.
             if let Ok(Ok(answer)) = timeout(Duration::from_secs(1), attempt).await {
                 let Reply::Declared { outcome, .. } = answer.reply else { panic!("{answer:?}") };
-                assert_eq!(outcome, DeclareOutcome::Created, "a repeat is answered as the first");
+                assert_eq!(outcome, DeclareOutcome::Created, "a retry gets the first reply");
                 return;
             }
             sleep(PAUSE).await;
@@ -43,12 +43,12 @@ pub(super) async fn declare(cluster: &Cluster, id: &str) -> bool {
     if timeout(PATIENCE, attempts).await.is_err() {
         return false;
     }
-    // Whoever answers a linearizable read has seen it; one that was cut off does not answer.
+    // Any node that serves a linearizable read must have the write. An isolated node returns an error.
     read(cluster, &id).await;
     true
 }
 
-/// Reads what was acknowledged from any node. Returns whether it was answered.
+/// Reads an acknowledged resource from a random node. Returns true if the node served the read.
 pub(super) async fn read(cluster: &Cluster, id: &ResourceId) -> bool {
     let read = cluster.any().get(id, Consistency::Linearizable).await;
     if let Ok(read) = &read {
@@ -62,7 +62,7 @@ pub(super) async fn has(shards: &Shards, id: &str) -> bool {
     shards.get(&id, Consistency::Stale).await.unwrap().value.is_some()
 }
 
-/// What a history was: whatever differs between two runs of one seed is not simulated.
+/// The summary of a history. A difference between two runs of one seed reveals nondeterminism.
 #[derive(Debug, PartialEq)]
 pub(super) struct Told {
     acknowledged: Vec<String>,
@@ -92,9 +92,9 @@ async fn hurt(cluster: &Cluster) {
     }
 }
 
-/// Kills, power cuts, disks that hang, partitions both ways and one way, loss, repeats, delays, hand-overs and
-/// changes of the voters, with logs so short that who was away needs a snapshot: nothing that was
-/// acknowledged is lost, leaders probe by their terms, and the replicas are equal in the end.
+/// Injects kills, power cuts, disk stalls, symmetric and asymmetric partitions, loss, duplicates, delays, leadership
+/// transfers and membership changes, with logs so short that a returning node needs a snapshot. Checks that no
+/// acknowledged write is lost, that results are fenced by term, and that the replicas end up equal.
 pub(super) async fn history() -> Told {
     let began = Instant::now();
     let cluster = Cluster::of(&NODES, SHARDS).await;
@@ -102,7 +102,7 @@ pub(super) async fn history() -> Told {
     let leaders = Leaders::watch(&cluster.net, &seen);
     let mut acknowledged = Vec::new();
     for round in 0..6 {
-        // Writes are in flight while it happens.
+        // Writes are in flight during the fault.
         let writes = async {
             let mut told = Vec::new();
             for number in 0..4 {

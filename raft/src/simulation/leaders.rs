@@ -1,5 +1,5 @@
-//! What the leader of a shard does in a history: it probes a resource each slot, takes its time, and
-//! reports by the term that it led then. Whoever looks on notes what must never be seen.
+//! Simulates the leaders' work: each probes a resource per slot, with a delay, and reports under the term in which the
+//! probe started. An observer records invariant violations.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -23,20 +23,20 @@ use crate::{
 };
 
 const LOOK: Duration = Duration::from_millis(10);
-/// Each so many looks a leader sees whether a slot is due.
+/// Number of polls between checks for a due slot.
 const PROBES: u64 = 10;
-/// The longest that a probe takes, in milliseconds: beyond the end of a lead.
+/// Maximum probe duration in milliseconds, long enough to outlast a leadership.
 const PROBE: u64 = 1_500;
 const PATIENCE: Duration = Duration::from_secs(5);
 
-/// What clients and leaders saw so far. Clones share it.
+/// The observations of clients and leaders so far. Clones share it.
 #[derive(Clone, Default)]
 pub(super) struct Seen(Arc<Mutex<Sights>>);
 
 #[derive(Default)]
 struct Sights {
     acknowledged: Vec<ResourceId>,
-    /// Of each slot that took a result, its resource, life, epoch and number.
+    /// Resource, incarnation, epoch and number of each slot that accepted a result.
     taken: BTreeSet<(ResourceId, Incarnation, u32, u64)>,
     wrong: Vec<String>,
 }
@@ -59,7 +59,7 @@ impl Seen {
     }
 }
 
-/// Looks at all leaders until it is dropped.
+/// Polls all leaders until it is dropped.
 pub(super) struct Leaders(JoinHandle<()>);
 
 impl Drop for Leaders {
@@ -78,7 +78,7 @@ impl Leaders {
         };
         Self(tokio::spawn(async move {
             for look in 1.. {
-                // Who comes to lead from here on has all of these.
+                // Any leader elected from here on must have all of these.
                 let before = watch.seen.acknowledged();
                 sleep(LOOK).await;
                 watch.look(&before, look % PROBES == 0).await;
@@ -90,7 +90,7 @@ impl Leaders {
 struct Watch {
     net: Arc<Net>,
     seen: Seen,
-    /// The last lead of each node in each shard: in which of the node's lives, and its term.
+    /// Each node's last leadership of each shard: the node's start count and the term.
     led: BTreeMap<(NodeId, ShardId), (u64, Term)>,
     probed: BTreeMap<(ShardId, Term), u64>,
 }
@@ -110,8 +110,8 @@ impl Watch {
         }
     }
 
-    /// A lead is elected anew after a restart (SEMANTICS 25), and has everything when it begins
-    /// (SEMANTICS 1).
+    /// Checks that a restarted leader was elected in a new term (SEMANTICS 25), and that a new leader has all
+    /// acknowledged writes (SEMANTICS 1).
     async fn lead(
         &mut self,
         place: (NodeId, ShardId),
@@ -127,7 +127,7 @@ impl Watch {
         let (node, shard) = place;
         if former.is_some_and(|(_, led)| led >= term) {
             self.seen.note(format!(
-                "node {node} was restarted and leads shard {shard} in its term {term} of before"
+                "node {node} was restarted and leads shard {shard} in its old term {term}"
             ));
         }
         for id in before.iter().filter(|id| shards.shard_of(id) == shard) {
@@ -140,7 +140,7 @@ impl Watch {
         }
     }
 
-    /// Probes the first resource of a shard in its current slot, once in a term.
+    /// Probes the first resource of a shard, once per slot and term.
     async fn probe(&mut self, shards: &Shards, shard: ShardId, leadership: Leadership) {
         let known = self.seen.acknowledged();
         let Some(id) = known.iter().find(|id| shards.shard_of(id) == shard) else { return };
@@ -170,29 +170,29 @@ fn report(resource: &Resource, term: Term, slot: u64, shards: &Shards) -> Report
     }
 }
 
-/// Reports after the probe, wherever the leader is then. A result counts in the term that has asked
-/// for it, and once (SEMANTICS 6).
+/// Reports a result after the probe's delay, to the current leader. It must count at most once, and only in the term
+/// that scheduled it (SEMANTICS 6).
 async fn tell(shards: Shards, shard: ShardId, report: Report, seen: Seen) {
     sleep(Duration::from_millis(chance(1..PROBE))).await;
     let proposed = shards.propose(shard, Command::Observe(vec![report.clone()]));
     let Ok(Ok(answer)) = timeout(PATIENCE, proposed).await else { return };
     let Reply::Observed(replies) = answer.reply else {
-        return seen.note(format!("a report was answered by {:?}", answer.reply));
+        return seen.note(format!("unexpected reply to a report: {:?}", answer.reply));
     };
     match &replies[..] {
         [ReportReply::Accepted] => {}
         [ReportReply::Stale(why)] if why.contains("not due") => {
             return seen
-                .note(format!("{}: the leader's time is not the shard's: {why}", report.resource));
+                .note(format!("{}: the leader's time differs from the shard's: {why}", report.resource));
         }
         _ => return,
     }
     let Report { resource, incarnation, term, epoch, slot, .. } = report;
     if answer.term.0 != term {
-        seen.note(format!("{resource}: term {} takes a result of term {term}", answer.term));
+        seen.note(format!("{resource}: term {} accepted a result of term {term}", answer.term));
     }
     let taken = (resource.clone(), incarnation, epoch, slot);
     if !seen.0.lock().taken.insert(taken) {
-        seen.note(format!("{resource}: slot {slot} has taken two results"));
+        seen.note(format!("{resource}: slot {slot} accepted two results"));
     }
 }

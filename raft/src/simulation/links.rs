@@ -1,4 +1,4 @@
-//! The links between the nodes: they delay, lose, repeat and are cut.
+//! The simulated network, with delays, loss, duplicates and partitions.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -17,17 +17,17 @@ use crate::{
     shards::Shards,
 };
 
-/// A connection that carries nothing for so long has ended.
+/// A connection without traffic for this long counts as lost.
 const SILENCE: Duration = Duration::from_secs(3);
 
-/// What all links do to what they carry, one way.
+/// The faults of all links, per direction.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Weather {
-    /// At most so long.
+    /// The maximum delay.
     pub(crate) delay: Duration,
-    /// So many of a thousand are lost.
+    /// Lost packets per thousand.
     pub(crate) lost: u64,
-    /// So many of a thousand arrive twice.
+    /// Duplicated packets per thousand.
     pub(crate) repeated: u64,
 }
 
@@ -35,12 +35,12 @@ impl Weather {
     pub(crate) const FAIR: Self = Self { delay: Duration::from_millis(1), lost: 0, repeated: 0 };
 }
 
-/// Who can be reached, and how.
+/// The running nodes and the state of their links.
 pub(crate) struct Net {
     running: Mutex<BTreeMap<NodeId, Shards>>,
     /// How often each node was started.
     lives: Mutex<BTreeMap<NodeId, u64>>,
-    /// Links that carry nothing, by their direction.
+    /// The links that are cut, by direction.
     cut: Mutex<BTreeSet<(NodeId, NodeId)>>,
     weather: Mutex<Weather>,
 }
@@ -93,12 +93,12 @@ impl Net {
         !self.cut.lock().contains(&(from, to))
     }
 
-    /// Takes a packet from one node to another. Nobody tells that one was lost: it never ends then.
+    /// Delivers a packet. For a lost packet the future never completes.
     async fn carry(&self, from: NodeId, to: NodeId) {
         let Weather { delay, lost, .. } = *self.weather.lock();
         let most = u64::try_from(delay.as_micros()).unwrap_or(u64::MAX);
         sleep(Duration::from_micros(chance(50..most.max(51)))).await;
-        // One that has ended says nothing any more, whatever is still winding down.
+        // A killed node sends nothing, even while its tasks are still shutting down.
         let ended = self.node(from).is_none();
         if ended || !self.carries(from, to) || chance(0..1_000) < lost {
             pending::<()>().await;
@@ -124,14 +124,14 @@ impl PeerTransport for Links {
     fn call(&self, to: NodeId, call: Call) -> BoxFuture<'static, Result<Vec<u8>, PeerError>> {
         let (from, net, deadline) = (self.from, Arc::clone(&self.net), call.deadline);
         let passing = async move {
-            // A connection that was closed is known at once.
+            // A closed connection fails immediately.
             let Some(shards) = net.node(to) else {
-                let detail = "it does not run".to_owned();
+                let detail = "the node is not running".to_owned();
                 return Err(PeerError::Unreachable { node: to, detail });
             };
             net.carry(from, to).await;
             if net.repeats() {
-                // What the repeat is answered is lost.
+                // The response to the duplicate is dropped.
                 let _ = shards.answer_peer(from, call.group, &call.body).await;
             }
             let answer = shards.answer_peer(from, call.group, &call.body).await;

@@ -1,5 +1,4 @@
-//! Seeded bugs of the cluster: each is caught by a history that holds without it. A simulation that
-//! lets one through proves nothing.
+//! Verifies that the simulation catches each seeded bug, with a history that passes without the bug.
 
 use std::{
     any::Any,
@@ -22,12 +21,12 @@ use crate::{
     shards::Shards,
 };
 
-/// The most histories that a bug may take to show itself.
+/// Maximum number of histories within which a bug must be caught.
 const MOST: u64 = 200;
-/// From which seed on; `BELLWETHER_SEED` names another.
+/// The first seed. `BELLWETHER_SEED` overrides it.
 const FIRST: u64 = 1;
 
-#[expect(clippy::print_stderr, reason = "who catches it, and how, is worth knowing")]
+#[expect(clippy::print_stderr, reason = "prints which history caught the bug, and how")]
 fn is_caught<F: Future<Output = ()>>(bug: &'static str, story: fn() -> F) {
     let given = std::env::var("BELLWETHER_SEED").ok().and_then(|text| text.parse().ok());
     let first: u64 = given.unwrap_or(FIRST);
@@ -94,7 +93,7 @@ fn an_id_that_is_given_twice_is_caught() {
     is_caught("bug-reuse-node-id", one_that_lost_its_disk_asks_to_join);
 }
 
-/// Writes go on: longer than this they do not stand still.
+/// Maximum tolerated duration of a write.
 const STANDSTILL: Duration = Duration::from_millis(250);
 
 async fn a_lead_is_offered_to_one_that_is_behind() {
@@ -109,7 +108,7 @@ async fn a_lead_is_offered_to_one_that_is_behind() {
     };
     write("within").await;
     let group = Shards::group_number(ShardId::of(&"after".parse().unwrap(), SHARDS));
-    // Whether it is refused is one matter, that writes go on the one that counts.
+    // The transfer's result does not matter here, only that writes continue.
     let (_, ()) = tokio::join!(leader.transfer(group, NODES[2]), write("after"));
     cluster.close().await;
 }
@@ -123,7 +122,7 @@ async fn one_that_lost_its_disk_asks_to_join() {
     }
     cluster.kill(NODES[2]).await;
     let again = first.admit_node("another key".to_owned(), facts("n3"), shown("n3")).await.unwrap();
-    assert!(again.is_err(), "a name that a member holds is given to another: {again:?}");
+    assert!(again.is_err(), "a member's name was given to another node: {again:?}");
     let removed = first.set_standing(NODES[2], NodeStanding::Removed, first.nodes_left()).await;
     assert_eq!(removed, Ok(Ok(())));
     assert_eq!(first.allow_node(NODES[2]).await, Ok(Ok(())));

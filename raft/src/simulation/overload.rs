@@ -1,4 +1,4 @@
-//! Clusters whose nodes are slow: they keep their leaders, and start in the end.
+//! Tests that clusters of slow nodes retain their leaders and eventually start.
 
 use std::{
     sync::{

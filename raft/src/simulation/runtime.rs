@@ -1,4 +1,4 @@
-//! openraft's runtime: tokio's, with chance from where the simulation has it.
+//! The runtime for openraft in tests: tokio's, with the simulation's random generator.
 
 use std::time::Duration;
 
@@ -8,7 +8,7 @@ use rand::{SeedableRng, rngs::StdRng};
 
 use super::{chance, watch::InOrder};
 
-/// See the module.
+/// A deterministic wrapper of tokio's runtime.
 #[derive(Debug)]
 pub(crate) struct Runtime(TokioRuntime);
 

@@ -32,7 +32,7 @@ fn what_one_node_acknowledges_all_three_have() {
         for number in 0..20 {
             let id = format!("r{number}");
             assert!(declare(&cluster, &id).await);
-            assert!(read(&cluster, &id.parse().unwrap()).await, "all nodes answer in fair weather");
+            assert!(read(&cluster, &id.parse().unwrap()).await, "all nodes serve reads without faults");
         }
         cluster.settle().await;
         for node in NODES {
@@ -55,12 +55,12 @@ fn a_lead_is_handed_over_and_only_to_a_level_voter() {
         let itself = leader.transfer(group, NODES[0]).await.unwrap_err();
         assert!(matches!(itself, MembersError::NotLevel { .. }), "{itself}");
         let stranger = leader.transfer(group, NodeId(9)).await.unwrap_err();
-        assert!(stranger.to_string().contains("no voter"), "{stranger}");
+        assert!(stranger.to_string().contains("not a voter"), "{stranger}");
         let leaves = leader.set_voters(group, &NODES[1..].iter().copied().collect()).await;
         assert!(matches!(leaves, Err(MembersError::Leads { .. })), "{leaves:?}");
         cluster.settle().await;
         leader.transfer(group, NODES[1]).await.unwrap();
-        assert!(declare(&cluster, "r2").await, "the group goes on");
+        assert!(declare(&cluster, "r2").await, "the group still accepts writes");
         cluster.close().await;
     });
 }
@@ -72,13 +72,13 @@ fn a_lead_that_is_handed_over_costs_one_election() {
         let term = async |node: NodeId| {
             let mut role = cluster.node(node).role(ShardId(0));
             let led = timeout(Duration::from_secs(5), role.wait_for(Role::is_leader)).await;
-            let led = led.expect("the node that is meant leads").unwrap();
-            let Role::Leader(leadership) = *led else { unreachable!("it was waited for") };
+            let led = led.expect("the target node becomes the leader").unwrap();
+            let Role::Leader(leadership) = *led else { unreachable!("the wait ended with this role") };
             leadership.term.0
         };
         let mut former = term(NODES[0]).await;
         for (from, to) in (0..300).map(|n| (NODES[n % 3], NODES[(n + 1) % 3])) {
-            // It has heard of no other leader for longer than any would be silent.
+            // Wait until the leases of previous leaders have expired.
             sleep(Duration::from_millis(chance(1_000..1_300))).await;
             cluster.settle().await;
             cluster.node(from).transfer(Shards::group_number(ShardId(0)), to).await.unwrap();
@@ -126,7 +126,7 @@ fn a_minority_acknowledges_nothing_and_catches_up() {
     simulated(async {
         let cluster = Cluster::of(&NODES, SHARDS).await;
         assert!(declare(&cluster, "before").await);
-        // All leads are with the first node.
+        // The first node leads all groups.
         cluster.isolate(NODES[0]);
         let cut_off = cluster.node(NODES[0]);
         let lost = cut_off.declare(registration(spec("within")), None);
@@ -136,12 +136,12 @@ fn a_minority_acknowledges_nothing_and_catches_up() {
         let shard = ShardId::of(&"within".parse().unwrap(), SHARDS);
         sleep(Duration::from_millis(200)).await;
         let deposed = cut_off.role(shard).borrow().is_leader();
-        assert!(!deposed, "one that no majority answers does not lead");
-        assert!(declare(&cluster, "after").await, "the majority goes on");
+        assert!(!deposed, "a leader without a quorum steps down");
+        assert!(declare(&cluster, "after").await, "the majority still accepts writes");
         cluster.heal();
         cluster.settle().await;
         assert!(has(&cut_off, "after").await);
-        assert!(!has(&cut_off, "within").await, "what was not acknowledged is gone");
+        assert!(!has(&cut_off, "within").await, "the unacknowledged write is discarded");
         cluster.close().await;
     });
 }
@@ -170,10 +170,10 @@ fn a_leader_whose_disk_hangs_leaves_its_leads_to_others() {
         let cluster = Cluster::of(&NODES, SHARDS).await;
         assert!(declare(&cluster, "before").await);
         let began = Instant::now();
-        // All leads are with the first node.
+        // The first node leads all groups.
         cluster.hang_disk(NODES[0], Duration::from_secs(20));
         let other = cluster.node(NODES[1]);
-        // Without a write it has nothing to hang at.
+        // The stall is only detected during a write.
         let _ =
             timeout(Duration::from_secs(1), other.declare(registration(spec("r1")), None)).await;
         cluster.wait_for_other_leaders(NODES[0]).await;
@@ -182,9 +182,9 @@ fn a_leader_whose_disk_hangs_leaves_its_leads_to_others() {
         assert!(began.elapsed() < Duration::from_secs(6), "{:?}", began.elapsed());
         let hung = cluster.node(NODES[0]);
         let leads = |shard| hung.role(shard).borrow().is_leader();
-        assert!(!(0..SHARDS).map(ShardId).any(leads), "it takes itself for a leader no more");
+        assert!(!(0..SHARDS).map(ShardId).any(leads), "the node has stepped down");
         cluster.settle().await;
-        assert!(has(&hung, "within").await, "it catches up when its disk answers");
+        assert!(has(&hung, "within").await, "the node catches up when its disk recovers");
         cluster.close().await;
     });
 }
@@ -206,7 +206,7 @@ fn semantics_1_a_takeover_adds_and_loses_no_time_whatever_the_wall_clocks_say() 
     });
 }
 
-/// Waits until something holds, and says how long that took.
+/// Waits for a condition and returns how long that took.
 async fn until(holds: impl Fn() -> bool) -> Duration {
     let began = Instant::now();
     let waiting = async {
@@ -214,7 +214,7 @@ async fn until(holds: impl Fn() -> bool) -> Duration {
             sleep(Duration::from_millis(20)).await;
         }
     };
-    timeout(Duration::from_secs(20), waiting).await.expect("it comes to hold");
+    timeout(Duration::from_secs(20), waiting).await.expect("the condition becomes true");
     began.elapsed()
 }
 
@@ -228,7 +228,7 @@ fn semantics_16_a_node_that_was_just_started_is_not_ready_until_it_knows_all_lea
         cluster.settle().await;
         for heals in [true, false] {
             cluster.kill(third).await;
-            // It hears from one of the two leaders alone.
+            // The node can reach only one of the two leaders.
             cluster.net.cut(second, third);
             cluster.net.cut(third, second);
             cluster.restart_the_dead().await;
@@ -256,9 +256,9 @@ fn one_seed_gives_one_history() {
     }
 }
 
-/// 300, or as many as `BELLWETHER_HISTORIES` says.
+/// Runs 300 histories, or `BELLWETHER_HISTORIES`.
 #[test]
-#[expect(clippy::print_stderr, reason = "the seed repeats a failure")]
+#[expect(clippy::print_stderr, reason = "the seed reproduces a failure")]
 fn nothing_acknowledged_is_lost_in_any_history() {
     let given = std::env::var("BELLWETHER_HISTORIES").ok().and_then(|text| text.parse().ok());
     let (first, count): (u64, u64) = (seed(), given.unwrap_or(300));
@@ -266,7 +266,7 @@ fn nothing_acknowledged_is_lost_in_any_history() {
     let share = |thread: u64| {
         for seed in (thread..count).step_by(threads as usize).map(|n| first.wrapping_add(n)) {
             let held = catch_unwind(|| run(seed, history()));
-            assert!(held.is_ok(), "repeat it with BELLWETHER_SEED={seed} BELLWETHER_HISTORIES=1");
+            assert!(held.is_ok(), "reproduce with BELLWETHER_SEED={seed} BELLWETHER_HISTORIES=1");
         }
     };
     eprintln!("{count} histories from BELLWETHER_SEED={first} on");

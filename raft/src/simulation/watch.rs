@@ -1,5 +1,4 @@
-//! tokio's watch channel, whose receivers wake in the order in which they wait: tokio's own wakes
-//! them in an order of its own chance.
+//! A watch channel that wakes receivers in the order in which they started waiting. tokio's wakes them in random order.
 
 use std::sync::Arc;
 
@@ -9,10 +8,10 @@ use openraft::{
 };
 use tokio::sync::{Notify, watch};
 
-/// See the module.
+/// The deterministic watch implementation for openraft.
 pub(crate) struct InOrder;
 
-/// The sending side. The last to go wakes whoever waits.
+/// The sending side. Dropping it wakes all waiting receivers.
 pub(crate) struct Sender<T> {
     values: watch::Sender<T>,
     waiting: Arc<Notify>,
@@ -38,7 +37,7 @@ impl<T> Clone for Receiver<T> {
 
 impl<T> Drop for Sender<T> {
     fn drop(&mut self) {
-        // They look again only after this one is gone.
+        // The receivers run only after this sender has been dropped.
         self.waiting.notify_waiters();
     }
 }

@@ -1,6 +1,6 @@
-//! Who a node is by what it says and by its certificate: a member, one that was removed, or nobody.
+//! Classifies a peer by its claimed identity and its certificate: member, removed or unknown.
 //!
-//! Invariant: who was removed is not spoken to, whichever id or name it gives itself.
+//! Invariant: a removed node is rejected, whichever id or name it claims.
 
 use std::collections::BTreeMap;
 
@@ -9,8 +9,8 @@ use model::NodeId;
 use super::NodeRecord;
 use crate::command::{NodeStanding, Refusal, Shown};
 
-/// The removed node whose certificate this is, as far as its names and its key tell: who calls itself otherwise is
-/// known all the same. What a node holds that has not left is its own, where several share a certificate.
+/// Returns the removed node that a certificate belongs to, by name or by key, so a renamed node is still recognised.
+/// Names and keys that a current member also has do not count, since nodes may share a certificate.
 pub(crate) fn barred<'a>(
     nodes: &'a BTreeMap<NodeId, NodeRecord>,
     shown: &Shown,
@@ -29,40 +29,40 @@ pub(crate) fn barred<'a>(
     found.map(|(id, node)| (*id, node.facts.name.as_str()))
 }
 
-/// What is known here of a node that says who it is.
+/// The membership of a peer, according to the local replica of `meta`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Acquaintance {
-    /// It takes part.
+    /// The peer is a member.
     Member,
-    /// Its id is a later one than any that this replica of `meta` has heard of: it may have joined a moment ago.
+    /// Its id is higher than any known here, so it may have just joined.
     Unheard,
 }
 
-/// Why a node is none of the cluster's.
+/// The reason why a peer is not a member.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Stranger {
-    /// It has left.
+    /// The node was removed.
     #[error("{0}")]
     Removed(Refusal),
-    /// Ids are given in order, and this one is nobody's.
-    #[error("there is no node {0} in this cluster; with an empty data_dir it asks to join")]
+    /// The id was never assigned, although higher ones were.
+    #[error("there is no node {0} in this cluster; start it with an empty data_dir so that it joins")]
     Nobody(NodeId),
-    /// The id is another's.
+    /// The id belongs to a node with another name.
     #[error("node {node} is named {known} in this cluster, not {name}")]
     OtherName {
         /// The id.
         node: NodeId,
-        /// Whose it is.
+        /// The registered name.
         known: String,
-        /// Who says that it is.
+        /// The claimed name.
         name: String,
     },
 }
 
-/// Whether a node takes part that says who it is and has shown its certificate.
+/// Verifies a peer's claimed id and name and its certificate against the membership.
 ///
 /// # Errors
-/// Says why it does not.
+/// The peer is not a member.
 pub(crate) fn acquaintance(
     nodes: &BTreeMap<NodeId, NodeRecord>,
     node: NodeId,
@@ -124,7 +124,7 @@ mod tests {
     fn an_id_that_was_never_given_is_nobodys_and_a_later_one_is_to_be_asked_for() {
         let asked = |node, name, key| acquaintance(&nodes(), NodeId(node), name, &shown(name, key));
         assert_eq!(asked(1, "N1", 1), Ok(Acquaintance::Member));
-        assert_eq!(asked(1, "n1", 9), Ok(Acquaintance::Member), "it was renewed");
+        assert_eq!(asked(1, "n1", 9), Ok(Acquaintance::Member), "the certificate was renewed");
         assert_eq!(asked(4, "n3", 3), Err(Stranger::Nobody(NodeId(4))));
         assert_eq!(asked(77, "n3", 3), Ok(Acquaintance::Unheard));
         assert!(matches!(asked(3, "n3", 3), Err(Stranger::Removed(_))));

@@ -1,4 +1,4 @@
-//! The audit log of a group: a line for each change that somebody has asked for, chained by digests.
+//! A group's audit log: one line per audited change, in a hash chain.
 
 use serde::{Deserialize, Serialize};
 
@@ -9,7 +9,7 @@ use crate::{command::Token, store::record::Record};
 pub struct AuditLine {
     /// The SHA-256 digest of the entry.
     pub digest: [u8; 32],
-    /// A JSON object in one line. `previous` is the digest of the entry before.
+    /// A single-line JSON object. `previous` is the digest of the preceding entry.
     pub entry: String,
 }
 
@@ -25,11 +25,11 @@ impl Record for Token {
     const VERSION: u8 = 1;
 }
 
-/// Where the log of a group ends.
+/// The end of a group's audit log.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(crate) struct AuditHead {
-    /// The number of its last entry, which count from 1.
+    /// The number of the last entry. Numbers start at 1.
     pub(crate) number: u64,
-    /// And its digest.
+    /// The digest of the last entry.
     pub(crate) digest: [u8; 32],
 }

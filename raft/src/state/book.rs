@@ -1,4 +1,4 @@
-//! Records of alerting and of uptime.
+//! Records of the key-value store and of uptime.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -7,18 +7,18 @@ use serde::{Deserialize, Serialize};
 
 use crate::store::record::Record;
 
-/// The first rules that know these.
+/// First rules version that supports these records.
 pub(crate) const SIXTH: u32 = 6;
 
-/// The open pages of the book.
+/// The active records of the key-value store.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Book {
     pub(crate) pages: BTreeMap<String, Arc<[u8]>>,
-    /// The last entry that changed them since they were loaded.
+    /// The last entry that changed the store since it was loaded.
     pub(crate) changed: Revision,
 }
 
-/// The value of a page.
+/// The value of a record.
 #[derive(Serialize, Deserialize)]
 pub(crate) struct BookPage(pub(crate) Arc<[u8]>);
 
@@ -30,7 +30,7 @@ impl Record for Mark {
     const VERSION: u8 = 1;
 }
 
-/// From when to when a shard had no leader.
+/// The start and end of a period in which a shard had no leader.
 #[derive(Serialize, Deserialize)]
 pub(crate) struct Unled(pub(crate) WallTime, pub(crate) WallTime);
 

@@ -1,4 +1,4 @@
-//! What watchers are told: a change that is never coalesced, as it is stored (SEMANTICS 13).
+//! The stored form of the changes that watches never coalesce (SEMANTICS 13).
 
 use std::sync::Arc;
 
@@ -8,20 +8,20 @@ use serde::{Deserialize, Serialize};
 use super::FilterFields;
 use crate::store::record::Record;
 
-/// What kind of change a watcher is told.
+/// The kind of a change in a watch.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ChangeKind {
-    /// It is new, or declared anew. Never coalesced.
+    /// The resource was created or replaced. Never coalesced.
     Declared,
     /// Its health changed. Never coalesced.
     Transition,
-    /// It is gone. Never coalesced.
+    /// The resource was removed. Never coalesced.
     Removed,
-    /// Its measurements moved. Only the latest since the cursor is told.
+    /// Its metrics changed. Only the latest update since the cursor is delivered.
     Updated,
 }
 
-/// A change that is never coalesced, with the row as it was then.
+/// A change that is never coalesced, with the row at that time.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub(crate) struct ChangeRecord {
     pub(crate) at: ShardTime,

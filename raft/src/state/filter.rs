@@ -1,11 +1,11 @@
-//! Which resources a question is about.
+//! Resource filters for queries.
 
 use std::{borrow::Borrow, collections::BTreeSet};
 
 use model::{HealthStatus, Labels, Resource, ResourceType, selector::Selector};
 use serde::{Deserialize, Serialize};
 
-/// A conjunction of conditions; the empty one takes everything. Of a set, one value must be met, if it has any.
+/// A conjunction of conditions. An empty filter matches everything; a non-empty set matches any of its values.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Filter {
     /// The type.
@@ -14,19 +14,19 @@ pub struct Filter {
     pub namespace: BTreeSet<String>,
     /// The labels.
     pub labels: Selector,
-    /// The shown health.
+    /// The displayed health status.
     pub health_status: BTreeSet<HealthStatus>,
     /// The region.
     pub region: BTreeSet<String>,
     /// The cluster.
     pub cluster_id: BTreeSet<String>,
-    /// The owner, as shown.
+    /// The owner's display name.
     pub managed_by: BTreeSet<String>,
-    /// How the name begins.
+    /// The prefix of the name.
     pub name_prefix: Option<String>,
 }
 
-/// What filters look at, kept apart for rows that have changed since.
+/// The filterable fields of a row, stored with a change to match its previous state.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FilterFields {
     /// The type.
@@ -37,18 +37,18 @@ pub struct FilterFields {
     pub namespace: Option<String>,
     /// The labels.
     pub labels: Labels,
-    /// The shown health.
+    /// The displayed health status.
     pub health_status: HealthStatus,
     /// The region.
     pub region: Option<String>,
     /// The cluster.
     pub cluster_id: Option<String>,
-    /// The owner, as shown.
+    /// The owner's display name.
     pub managed_by: String,
 }
 
 impl FilterFields {
-    /// The fields of a resource as it is.
+    /// Extracts the fields from a resource.
     #[must_use]
     pub fn of(resource: &Resource) -> Self {
         let spec = &resource.spec;
@@ -66,7 +66,7 @@ impl FilterFields {
 }
 
 impl Filter {
-    /// Whether a resource meets every condition.
+    /// Returns true if a resource meets every condition.
     #[must_use]
     pub fn matches(&self, resource: &Resource) -> bool {
         let spec = &resource.spec;
@@ -81,7 +81,7 @@ impl Filter {
             && self.labels.matches(&spec.labels)
     }
 
-    /// Whether a row as it was met every condition.
+    /// Returns true if a row's previous fields meet every condition.
     #[must_use]
     pub fn matched(&self, former: &FilterFields) -> bool {
         among(&self.resource_type, Some(&former.resource_type))

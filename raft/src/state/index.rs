@@ -1,4 +1,4 @@
-//! Secondary indexes over the rows: rebuilt when a group is loaded, kept with every change.
+//! Secondary indexes over the rows, rebuilt on load and updated with every change.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -38,20 +38,20 @@ impl Index {
         }
     }
 
-    /// Moves a resource whose health changed; nothing else of it did.
+    /// Updates the index for a resource of which only the health has changed.
     pub(crate) fn move_status(&mut self, id: &ResourceId, from: HealthStatus, to: HealthStatus) {
         self.drop_one(&Property::Status(from), id);
         self.ids.entry(Property::Status(to)).or_default().insert(id.clone());
     }
 
-    /// The fewest ids that hold everything a filter can match, in sets that share none; `None` means all.
+    /// Returns the smallest disjoint sets that contain all matches of a filter. `None` means all resources.
     pub(crate) fn candidates(&self, filter: &Filter) -> Option<Vec<&BTreeSet<ResourceId>>> {
         let conditions = wanted(filter).into_iter().filter(|any| !any.is_empty());
         let sets = conditions.map(|any| any.iter().filter_map(|one| self.ids.get(one)).collect());
         sets.min_by_key(|sets: &Vec<_>| sets.iter().copied().map(BTreeSet::len).sum::<usize>())
     }
 
-    /// What one owner has declared, by the name that is shown of it.
+    /// Returns the resources of an owner, by its display name.
     pub(crate) fn of_owner(&self, owner: &str) -> impl Iterator<Item = &ResourceId> {
         self.ids.get(&Property::Owner(owner.to_owned())).into_iter().flatten()
     }
@@ -75,9 +75,9 @@ impl Index {
         children.into_iter().flatten().cloned().collect()
     }
 
-    /// What resources depend on.
+    /// Returns all parents of the shard's resources.
     pub(crate) fn parents(&self) -> impl Iterator<Item = &ResourceId> {
-        // The last kind of property.
+        // `Parent` is the last variant, so it sorts after every status.
         let least = Property::Status(HealthStatus::Maintenance);
         self.ids.range(least..).filter_map(|(property, _)| match property {
             Property::Parent(parent) => Some(parent),

@@ -1,7 +1,7 @@
-//! What apply hands to the history of this node.
+//! The journal, through which apply passes data to this node's TSDB.
 //!
-//! The journal is written with the state, so that a crash loses both or neither. It is this node's own: no snapshot or
-//! backup has it, and the node deletes what its history has made durable.
+//! It is written atomically with the state, so a crash loses both or neither. It is local to this node: snapshots and
+//! backups do not contain it, and entries are deleted once the TSDB has made them durable.
 
 use std::sync::Arc;
 
@@ -10,14 +10,14 @@ use serde::{Deserialize, Serialize};
 
 use crate::store::record::Record;
 
-/// What one entry of a log means for the history.
+/// The TSDB data that results from one log entry.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub struct JournalEntry {
     /// The group's wall clock.
     pub at: WallTime,
     /// Batches of samples, as they were proposed.
     pub batches: Vec<Arc<[u8]>>,
-    /// What became of resources, in order.
+    /// The resource updates, in order.
     pub readings: Vec<Reading>,
 }
 
@@ -30,18 +30,18 @@ impl Record for JournalEntry {
     }
 }
 
-/// A resource was observed or has changed, or is simply still there.
+/// A resource that was observed, has changed, or is refreshed while idle.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Reading {
-    /// How it was, if some of its series may end here.
+    /// Its previous state, if some of its series may end here.
     pub before: Option<Box<Shot>>,
-    /// How it is; none if it was removed.
+    /// Its current state, or `None` if it was removed.
     pub now: Option<Shot>,
-    /// When its metrics were measured; none if they are not to be noted.
+    /// The measurement time of its metrics, or `None` if they must not be recorded.
     pub measured: Option<WallTime>,
 }
 
-/// What names the series of a resource, and their values.
+/// The labels and values of a resource's time series.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[expect(missing_docs, reason = "these are the fields of a resource")]
 pub struct Shot {
@@ -70,17 +70,17 @@ impl Shot {
     }
 }
 
-/// Entries of a group that this node never applied, because it was sent a snapshot instead.
+/// The entries of a group that this node never applied, because it received a snapshot instead.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Gap {
-    /// Those after one index and up to another, in order.
+    /// The missing ranges `(after, upto]`, in order.
     pub holes: Vec<(u64, u64)>,
-    /// The group's wall clock before the first; none once the history has their samples from a peer.
+    /// The group's wall clock before the first range. `None` once the TSDB has fetched the samples from a peer.
     pub since: Option<WallTime>,
 }
 
 impl Gap {
-    /// So many holes are told apart; older ones become one.
+    /// Maximum number of separate ranges. Beyond it the oldest are merged.
     const MOST: usize = 32;
 
     pub(crate) fn widen(&mut self, hole: (u64, u64), wall: WallTime) {
@@ -96,7 +96,7 @@ impl Record for Gap {
     const VERSION: u8 = 1;
 }
 
-/// Up to which entry of each group a receiver has the samples.
+/// A remote-write receiver's last forwarded index of each group.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Forwarded(pub(crate) Vec<u64>);
 

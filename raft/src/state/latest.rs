@@ -1,8 +1,7 @@
-//! Where each row changed last: what a watcher is told of rows between the changes that are
-//! never coalesced (SEMANTICS 13).
+//! The position of each row's last change, from which watches derive coalesced updates (SEMANTICS 13).
 //!
-//! Invariant: a row is in here unless its last change is told by a record of its own, or lies
-//! before everything that is kept. It follows from rows and records, and is not stored.
+//! Invariant: a row is listed unless its last change has its own change record or has expired. This index is derived
+//! from rows and records, and is not stored.
 
 use std::{collections::BTreeMap, ops::Bound};
 
@@ -13,18 +12,18 @@ use model::{ResourceId, cursor::Position};
 pub(crate) struct Latest(BTreeMap<Position, ResourceId>);
 
 impl Latest {
-    /// A row changed again.
+    /// Records a new change of a row.
     pub(crate) fn moved(&mut self, from: Position, to: Position, id: ResourceId) {
         self.0.remove(&from);
         self.0.insert(to, id);
     }
 
-    /// The change at a position is told otherwise, or its row is gone.
+    /// Removes a position that has its own change record, or whose row was removed.
     pub(crate) fn remove(&mut self, at: Position) {
         self.0.remove(&at);
     }
 
-    /// Forgets what lies at or before a position: nobody may ask for it any more.
+    /// Removes the positions up to `upto`, which have expired.
     pub(crate) fn forget(&mut self, upto: Position) {
         while self.0.first_key_value().is_some_and(|(at, _)| *at <= upto) {
             self.0.pop_first();
@@ -44,7 +43,7 @@ impl Latest {
     }
 }
 
-/// Where a row changed last.
+/// Returns the position of a row's last change.
 pub(crate) fn place_of(resource: &model::Resource) -> Position {
     let (revision, place) = resource.state.changed;
     Position { index: revision.0, place }

@@ -46,7 +46,7 @@ impl Record for Vec<ResourceSpec> {
     const VERSION: u8 = 1;
 }
 
-/// Loads everything that is held in memory, and rebuilds what follows from it.
+/// Loads the in-memory state and rebuilds the derived indexes.
 pub(crate) fn load(view: &dyn View, keys: Keys) -> io::Result<State> {
     let mut state = State::default();
     let head = keys.single(Kind::Head);
@@ -56,7 +56,7 @@ pub(crate) fn load(view: &dyn View, keys: Keys) -> io::Result<State> {
     load_resources(view, keys, &mut state)?;
     load_latest(view, keys, &mut state)?;
     each(view, keys, Kind::Maintenance, |name, bytes_key, bytes| {
-        // The same kind holds the windows of a shard and those of `meta`.
+        // Shards and `meta` store their windows under the same key kind.
         if keys.group() == 0 {
             let stored: MetaMaintenance = decode(bytes_key, bytes)?;
             state.meta_maintenance.insert(name, stored);
@@ -69,7 +69,7 @@ pub(crate) fn load(view: &dyn View, keys: Keys) -> io::Result<State> {
         state.sinks.insert(name, cursor);
     })?;
     records(view, keys, Kind::Source, |id, record: SourceRecord| {
-        // Written from an id.
+        // The key was written from a valid id.
         state.sources.extend(ResourceId::new(id).ok().map(|id| (id, record)));
     })?;
     records(view, keys, Kind::Parent, |id, down: Revision| {
@@ -100,13 +100,13 @@ pub(crate) fn load(view: &dyn View, keys: Keys) -> io::Result<State> {
     Ok(state)
 }
 
-/// Whether a group could be loaded from a snapshot once it is installed. One whose records have right
-/// checksums and are not understood would keep the node from ever starting again. It may unpack to `most` bytes.
+/// Checks that a snapshot can be loaded after installation. Undecodable records with valid checksums would prevent the
+/// node from ever starting again. `most` limits the uncompressed size.
 pub(crate) fn check(keys: Keys, packed: &SnapshotBytes, most: u64) -> io::Result<()> {
     load(&snapshot::held(keys, packed, most)?, keys).map(drop)
 }
 
-/// Verifies every record of a group, also those that only reads touch.
+/// Verifies the checksum of every record of a group, including those that are not loaded into memory.
 pub(crate) fn verify(view: &dyn View, keys: Keys) -> io::Result<()> {
     let (from, to) = keys.everything();
     let mut outcome = Ok(());
@@ -118,7 +118,7 @@ pub(crate) fn verify(view: &dyn View, keys: Keys) -> io::Result<()> {
 }
 
 impl State {
-    /// Sets every timer anew from the rows and windows.
+    /// Rebuilds all timers from the rows and windows.
     pub(crate) fn rebuild_timers(&mut self) {
         self.timers = super::Timers::default();
         self.set_windows();
@@ -139,8 +139,7 @@ impl State {
         }
     }
 
-    /// Sets when each resource falls silent. Windows that began or ended in a leaderless gap
-    /// stay due.
+    /// Recomputes the staleness deadlines. Windows that started or ended in a leaderless gap stay due.
     pub(crate) fn set_silences(&mut self) {
         let deadlines: Vec<_> = self
             .resources
@@ -171,7 +170,7 @@ fn last_audited(view: &dyn View, keys: Keys) -> io::Result<AuditHead> {
 fn load_resources(view: &dyn View, keys: Keys, state: &mut State) -> io::Result<()> {
     let mut specs = Vec::new();
     records(view, keys, Kind::Spec, |_, stored: StoredSpec| specs.push(stored))?;
-    // Both kinds are in the order of the ids, so one pass over each joins them.
+    // Both kinds are sorted by id, so one pass over each joins them.
     let mut specs = specs.into_iter().peekable();
     each(view, keys, Kind::State, |id, key, bytes| {
         let declared = |stored: &StoredSpec| id.strip_suffix('\0') == Some(stored.spec.id.as_str());
@@ -197,7 +196,7 @@ fn take_in(state: &mut State, resource: Resource) {
     state.resources.insert(resource.id().clone(), Arc::new(resource));
 }
 
-/// A row's last change is told by the record that follows it at once, or by the row itself.
+/// Rebuilds the index of latest changes. A row is omitted if a change record immediately follows its last change.
 fn load_latest(view: &dyn View, keys: Keys, state: &mut State) -> io::Result<()> {
     let floor = state.head.change_floor;
     for resource in state.resources.values() {
@@ -277,7 +276,7 @@ fn records<R: Record + DeserializeOwned>(
     })
 }
 
-/// Visits all keys of a kind whose rest is a text.
+/// Visits all keys of a kind whose suffix is a string.
 fn each(
     view: &dyn View,
     keys: Keys,

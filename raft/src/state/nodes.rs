@@ -1,6 +1,6 @@
-//! The nodes of the cluster, as `meta` knows them.
+//! The node records in `meta`.
 //!
-//! Invariant: an id is given once. Who has left keeps its record, so that no other gets its id.
+//! Invariant: an id is never reused. Removed nodes retain their record for that reason.
 
 use serde::{Deserialize, Serialize};
 
@@ -9,30 +9,30 @@ use crate::{
     store::record::Record,
 };
 
-/// A node, as `meta` keeps it.
+/// A node as stored in `meta`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NodeRecord {
-    /// What it says of itself.
+    /// Its self-reported information.
     pub facts: NodeFacts,
-    /// Made by it once: a repeated request to join gets the same id.
+    /// The join key, which the node generates once, so that a retried join gets the same id.
     pub key: String,
-    /// What is to become of its replicas.
+    /// Its membership state.
     pub standing: NodeStanding,
-    /// Of the public keys in its certificates, the latest last.
+    /// The digests of its certificates' public keys, oldest first.
     pub keys: Vec<KeyDigest>,
-    /// It was removed, and a node with its certificate may join as a new one.
+    /// True if it was removed and a node with its certificate may join under a new id.
     pub may_return: bool,
 }
 
 impl NodeRecord {
-    /// One that takes part.
+    /// Creates the record of an active node.
     #[must_use]
     pub fn new(facts: NodeFacts, key: String) -> Self {
         let (standing, keys) = (NodeStanding::Active, Vec::new());
         Self { facts, key, standing, keys, may_return: false }
     }
 
-    /// Whether what is shown is, or could be, a certificate of this node.
+    /// Returns true if the certificate has this node's name or one of its keys.
     pub(crate) fn could_show(&self, shown: &Shown) -> bool {
         shown.carries(&self.facts.name) || self.keys.contains(&shown.key)
     }
@@ -42,7 +42,7 @@ impl Record for NodeRecord {
     const VERSION: u8 = 1;
 }
 
-/// How many nodes have left.
+/// Counts the removed nodes.
 pub(crate) fn left<'a>(nodes: impl Iterator<Item = &'a NodeRecord>) -> usize {
     nodes.filter(|node| node.standing == NodeStanding::Removed).count()
 }
@@ -52,7 +52,7 @@ mod tests {
     use super::*;
     use crate::store::record::{decode, encode};
 
-    /// As version 0.1.0 has stored it.
+    /// The record format of version 0.1.0.
     #[derive(Serialize, Deserialize)]
     struct Released {
         facts: NodeFacts,

@@ -1,10 +1,10 @@
-//! Outcomes of writes, kept for callers that repeat them (SEMANTICS 17).
+//! The idempotency cache: replies to writes, stored for callers that retry (SEMANTICS 17).
 //!
-//! A request's id is its name and, behind a line break, the digest of what it asks: the same name with another digest
-//! is another request under a key that was used already.
+//! A request id consists of the idempotency key, a line break and the digest of the request. The same key with another
+//! digest is a different request that reuses the key.
 //!
-//! Invariant: each is held as the bytes that are stored of it. There may be hundreds of thousands,
-//! hardly any is asked for again, and a reply holds whole resources.
+//! Invariant: replies are held in encoded form. There can be very many, few are ever read again, and a reply can
+//! contain a whole resource.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -20,7 +20,7 @@ use crate::{
     store::record::{Damaged, Record, decode},
 };
 
-/// What stands before the digest in a request's id.
+/// The separator before the digest in a request id.
 const DIGEST: char = '\n';
 
 /// The outcome of a write.
@@ -34,32 +34,31 @@ impl Record for StoredRequest {
     const VERSION: u8 = 3;
 }
 
-/// Outcomes by request id, and in the order in which they expire: one that does not depend on
-/// whether a replica was restarted.
+/// Replies by request id, and in an expiry order that is the same on restarted replicas.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Requests {
     by_id: BTreeMap<Arc<str>, Box<[u8]>>,
     order: BTreeSet<(ShardTime, Arc<str>)>,
-    /// Of all that is held; the same on every replica, because it is what is stored.
+    /// The total encoded size, which is the same on every replica.
     bytes: usize,
 }
 
 impl Requests {
-    /// How long an outcome is kept.
+    /// The retention of a reply.
     pub(crate) const KEPT: Millis = Millis::from_secs(600);
-    /// The most outcomes that are kept.
+    /// Maximum number of replies.
     pub(crate) const MOST: usize = 100_000;
-    /// The most that they may take together: large declarations that are repeated all the time
-    /// would fill the memory within the ten minutes.
+    /// Maximum total size. Large declarations that are constantly repeated would otherwise fill the memory within the
+    /// retention.
     pub(crate) const MOST_BYTES: usize = 32 << 20;
 
-    /// Under which id the outcome of a request is held. Ids of the first release had no digest.
+    /// Returns the id under which a request's reply is stored. Ids from the first release had no digest.
     pub(crate) fn held_as<'a>(&self, id: &'a str) -> Option<&'a str> {
         let name = id.split_once(DIGEST).map(|(name, _)| name);
         [Some(id), name].into_iter().flatten().find(|id| self.by_id.contains_key(*id))
     }
 
-    /// Whether the same name is held with another digest.
+    /// Returns true if the same key is stored with another digest.
     pub(crate) fn holds_another(&self, id: &str) -> bool {
         let Some((name, _)) = id.split_once(DIGEST) else { return false };
         let begin = &id[..=name.len()];
@@ -68,16 +67,16 @@ impl Requests {
         held.is_some_and(|(held, _)| held.starts_with(begin) && **held != *id)
     }
 
-    /// What a request was answered.
+    /// Returns the stored reply. `key` is its key in the store.
     ///
     /// # Errors
-    /// What is held under `key`, the key in the store, is damaged.
+    /// The record is damaged.
     pub(crate) fn get(&self, id: &str, key: &[u8]) -> Result<Option<Reply>, Damaged> {
         let stored = self.by_id.get(id).map(|bytes| decode::<StoredRequest>(key, bytes));
         Ok(stored.transpose()?.map(|stored| stored.reply))
     }
 
-    /// Takes in what is stored of the outcome of a request at `at`.
+    /// Adds the encoded reply of a request applied at `at`.
     pub(crate) fn insert(&mut self, id: &str, at: ShardTime, stored: &[u8]) {
         let id = Arc::<str>::from(id);
         self.bytes += stored.len();
@@ -85,7 +84,7 @@ impl Requests {
         self.by_id.insert(id, stored.into());
     }
 
-    /// Removes one outcome that has expired or is too many.
+    /// Removes one reply that has expired or exceeds a limit.
     pub(crate) fn expire(&mut self, now: ShardTime) -> Option<Arc<str>> {
         let (at, _) = self.order.first()?;
         let too_many = self.by_id.len() > Self::MOST || self.bytes > Self::MOST_BYTES;

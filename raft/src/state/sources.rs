@@ -1,4 +1,4 @@
-//! The sources that feed resources of a shard: which start of each counts, and what its feeds see.
+//! The sources that write to a shard: the current epoch of each, and the status of its feeds.
 
 use std::collections::BTreeMap;
 
@@ -8,12 +8,12 @@ use serde::{Deserialize, Serialize};
 use super::State;
 use crate::store::record::Record;
 
-/// One source, as a shard knows it.
+/// A shard's record of one source.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct SourceRecord {
-    /// The start whose batches are taken in.
+    /// The epoch whose batches are accepted.
     pub(crate) epoch: u64,
-    /// Its last batch.
+    /// The number of its last batch.
     pub(crate) number: u64,
     pub(crate) feeds: BTreeMap<String, FeedRecord>,
 }
@@ -21,9 +21,9 @@ pub(crate) struct SourceRecord {
 /// One feed of a source.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct FeedRecord {
-    /// When it was last said to see its resources, or not to.
+    /// The time of its last status report.
     pub(crate) heard: ShardTime,
-    /// Whether its resources were told to be UNKNOWN on its account.
+    /// True if its resources were marked UNKNOWN because it is failing.
     pub(crate) blind: bool,
 }
 
@@ -32,12 +32,12 @@ impl Record for SourceRecord {
 }
 
 impl State {
-    /// When a feed counts as blind if nothing is heard of it. A new term gives its source time to begin again.
+    /// Returns the time at which a feed without reports times out. A new term gives its source time to restart.
     pub(crate) fn feed_silent_at(&self, feed: &FeedRecord) -> Option<ShardTime> {
         (!feed.blind).then(|| feed.heard.max(self.head.term_began).plus(FEED_SILENCE))
     }
 
-    /// Sets when each feed falls silent.
+    /// Recomputes the timeouts of all feeds.
     pub(super) fn set_feeds(&mut self) {
         let all = self.sources.iter().flat_map(|(source, record)| {
             record.feeds.iter().map(move |(name, feed)| (source, name, feed))
@@ -50,7 +50,7 @@ impl State {
         }
     }
 
-    /// The resources that a source feeds, all or those of one feed.
+    /// Returns the resources of a source, or of one of its feeds.
     pub(crate) fn fed_by(&self, source: &ResourceId, feed: Option<&str>) -> Vec<ResourceId> {
         let of_feed = |id: &&ResourceId| {
             let row = self.resources.get(*id);
@@ -60,7 +60,7 @@ impl State {
     }
 }
 
-/// Whether a source feeds this resource.
+/// Returns true if the source owns this resource.
 pub(crate) fn is_fed_by(resource: &Resource, source: &ResourceId) -> bool {
     matches!(&resource.identity.owner, Owner::Source(owner) if owner == source.as_str())
 }

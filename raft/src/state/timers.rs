@@ -1,24 +1,24 @@
-//! What is due when: rebuilt from the rows, so nothing of it is stored.
+//! Deadlines in shard time. They are rebuilt from the rows and never stored.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use model::{ResourceId, ShardTime};
 
-/// What a deadline is about. Windows come before resources at the same moment, so that a
-/// resource that falls silent as its maintenance begins pages nobody.
+/// The subject of a deadline. At equal times windows fire first, so a resource that becomes stale as its maintenance
+/// starts does not page.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum TimerKey {
     /// A maintenance window begins or ends.
     Window(String),
-    /// A resource has been silent for too long.
+    /// A resource becomes stale.
     Silence(ResourceId),
-    /// A feed of a source has been silent for too long.
+    /// A feed of a source times out.
     Feed(ResourceId, String),
-    /// A resource has not recovered with the one that it followed from.
+    /// The grace period of a resource that has not recovered with its parent ends.
     Alone(ResourceId),
 }
 
-/// Deadlines in the order (moment, key).
+/// Deadlines, ordered by time and key.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct Timers {
     due: BTreeSet<(ShardTime, TimerKey)>,
@@ -27,8 +27,8 @@ pub(crate) struct Timers {
     steps: Steps,
 }
 
-/// When faults that sources see may count for more. That is decided once the source has spoken again, so that no step
-/// is due by itself.
+/// The times at which faults reported by sources may escalate. They never fire by themselves; they are evaluated on the
+/// source's next report.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 struct Steps {
     due: BTreeSet<(ShardTime, ResourceId)>,
@@ -36,7 +36,7 @@ struct Steps {
 }
 
 impl Timers {
-    /// Sets or clears the deadline of a resource's silence.
+    /// Sets or clears a resource's staleness deadline.
     pub(crate) fn set_silence(&mut self, id: &ResourceId, at: Option<ShardTime>) {
         if let Some(former) = self.silence.remove(id) {
             self.due.remove(&(former, TimerKey::Silence(id.clone())));
@@ -47,7 +47,7 @@ impl Timers {
         }
     }
 
-    /// Sets or clears the deadline of a feed's silence.
+    /// Sets or clears a feed's timeout.
     pub(crate) fn set_feed(&mut self, source: &ResourceId, feed: &str, at: Option<ShardTime>) {
         let key = (source.clone(), feed.to_owned());
         let timer = TimerKey::Feed(source.clone(), feed.to_owned());
@@ -60,7 +60,7 @@ impl Timers {
         }
     }
 
-    /// Sets or clears when a resource is told for itself, instead of at a former moment.
+    /// Replaces the end of a resource's grace period.
     pub(crate) fn set_alone(
         &mut self,
         id: &ResourceId,
@@ -73,7 +73,7 @@ impl Timers {
         self.due.extend(at.map(|at| (at, TimerKey::Alone(id.clone()))));
     }
 
-    /// Sets or clears when a fault of a resource may count for more.
+    /// Sets or clears the time at which a resource's fault may escalate.
     pub(crate) fn set_step(&mut self, id: &ResourceId, at: Option<ShardTime>) {
         if let Some(former) = self.steps.at.remove(id) {
             self.steps.due.remove(&(former, id.clone()));
@@ -84,18 +84,18 @@ impl Timers {
         }
     }
 
-    /// The resources with a fault that may count for more by now.
+    /// Returns the resources whose faults are due to escalate.
     pub(crate) fn steps_due(&self, now: ShardTime) -> Vec<ResourceId> {
         let due = self.steps.due.iter().take_while(|(at, _)| *at <= now);
         due.map(|(_, id)| id.clone()).collect()
     }
 
-    /// Adds a moment at which a window begins or ends.
+    /// Adds the start or end of a window.
     pub(crate) fn add_window(&mut self, name: &str, at: ShardTime) {
         self.due.insert((at, TimerKey::Window(name.to_owned())));
     }
 
-    /// Forgets a moment at which a window would have begun or ended.
+    /// Removes the start or end of a window.
     pub(crate) fn remove_window(&mut self, name: &str, at: ShardTime) {
         self.due.remove(&(at, TimerKey::Window(name.to_owned())));
     }

@@ -1,39 +1,39 @@
-//! Who may be away for a restart, and who waits for that.
+//! The restart lock's holder and queue.
 //!
-//! Invariant: no two nodes have the turn.
+//! Invariant: at most one node holds the lock.
 
 use model::{NodeId, ShardTime, WallTime};
 use serde::{Deserialize, Serialize};
 
 use crate::{command::NodeRun, store::record::Record};
 
-/// See the module.
+/// The state of the restart lock.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Turns {
-    /// Who has the turn.
+    /// The holder.
     pub held: Option<Turn>,
-    /// Who waits, the first one first. A node is there once.
+    /// The queue, first in line first. A node appears at most once.
     pub waiting: Vec<Turn>,
 }
 
-/// A turn that a node has, or waits for.
+/// A node's hold on the restart lock, or its request for it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Turn {
-    /// The node, as it ran when it asked.
+    /// The run of the node that made the request.
     pub run: NodeRun,
-    /// When it got the turn, or asked last, by the time of `meta`.
+    /// The time of the grant or of the last renewal, in the shard time of `meta`.
     pub since: ShardTime,
-    /// The same, for people.
+    /// The same time by the wall clock, for display.
     pub at: WallTime,
 }
 
 impl Turns {
-    /// Whether this run of a node has the turn.
+    /// Returns true if this run of a node holds the lock.
     pub(crate) fn has(&self, run: NodeRun) -> bool {
         self.held.is_some_and(|turn| turn.run == run)
     }
 
-    /// Whether a node has the turn or waits for it.
+    /// Returns true if a node holds the lock or waits for it.
     #[must_use]
     pub fn names(&self, node: NodeId) -> bool {
         self.held.iter().chain(&self.waiting).any(|turn| turn.run.node == node)

@@ -1,15 +1,15 @@
-//! Versions that a shard takes over from `meta`: of the configuration, and of maintenance windows.
+//! The versions of configurations and maintenance windows that a shard adopts from `meta`.
 //!
-//! The highest that is held counts, and refuses those below it. One that `meta` has never given, because a faulty
-//! node has named it, would refuse all that follow: it counts as none.
+//! The highest stored version wins and rejects lower ones. An impossible version from a faulty node would block all
+//! later ones, so it counts as 0.
 
 use super::State;
 
-/// `meta` counts its documents, and gives windows its log index: neither ever comes so far.
+/// An impossible version. `meta` numbers documents sequentially and windows by log index, and neither gets this high.
 pub(crate) const NEVER: u64 = 1 << 48;
 
 impl State {
-    /// The version of the configuration that is in force here; 0 where there is none.
+    /// Returns the shard's current configuration version, or 0 if there is none.
     pub(crate) fn config_version(&self) -> u64 {
         self.given(self.head.config_version)
     }
@@ -19,8 +19,8 @@ impl State {
         self.maintenance.get(name).map(|held| self.given(held.version))
     }
 
-    /// Whether `meta` can have given a version, as the rules of the group have it: the first ones took any but the
-    /// highest, which ended the process.
+    /// Returns true if `meta` could have assigned this version. Rules version 1 accepted every number except the
+    /// maximum, which crashed the process.
     pub(crate) fn can_have(&self, version: u64) -> bool {
         version < if self.head.rules_version >= 2 { NEVER } else { u64::MAX }
     }

@@ -1,7 +1,7 @@
-//! The small surface through which everything is stored.
+//! The storage interface.
 //!
-//! Two implementations: RocksDB, and a memory that keeps only what was synced when it
-//! "crashes", for tests and for simulation.
+//! It has two implementations: RocksDB, and an in-memory disk for tests and simulation that loses unsynced writes in a
+//! simulated crash.
 
 mod cause;
 mod current;
@@ -21,7 +21,7 @@ pub use memory::MemoryDisk;
 pub(crate) use memory::Rows;
 pub use rocks::RocksDisk;
 
-/// The two halves of the store, which are written and compacted differently.
+/// The two key spaces of the store, which are written and compacted differently.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Space {
     /// Raft logs and votes: written in order, read rarely, deleted from the front.
@@ -41,7 +41,7 @@ pub enum Write {
     DeleteRange(Space, Vec<u8>, Vec<u8>),
 }
 
-/// Changes that happen together or not at all.
+/// An atomic batch of changes.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Batch(pub Vec<Write>);
 
@@ -61,92 +61,91 @@ impl Batch {
         self.0.push(Write::DeleteRange(space, from, to));
     }
 
-    /// Whether there is nothing to do.
+    /// Returns true if the batch has no changes.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
 }
 
-/// Called with each key and value of a scan; may end it.
+/// Called with each key and value of a scan; may stop it.
 pub type Visit<'a> = &'a mut dyn FnMut(&[u8], &[u8]) -> ControlFlow<()>;
 
-/// A store that can be read.
+/// Read access to a store.
 pub trait View: Send + Sync {
-    /// The value of a key.
+    /// Returns the value of a key.
     ///
     /// # Errors
-    /// What the device says; a damaged block is an error and never data.
+    /// An I/O error. A corrupt block is an error and is never returned as data.
     fn get(&self, space: Space, key: &[u8]) -> io::Result<Option<Vec<u8>>>;
 
     /// Visits `from <= key < to` in order.
     ///
     /// # Errors
-    /// What the device says.
+    /// An I/O error.
     fn scan(&self, space: Space, from: &[u8], to: &[u8], visit: Visit<'_>) -> io::Result<()>;
 
-    /// The last key and value in `from <= key < to`.
+    /// Returns the last key and value in `from <= key < to`.
     ///
     /// # Errors
-    /// What the device says.
+    /// An I/O error.
     fn last(&self, space: Space, from: &[u8], to: &[u8]) -> io::Result<Option<(Vec<u8>, Vec<u8>)>>;
 }
 
-/// A store that survives the process, and what was synced, the machine.
+/// A persistent store. Synced writes survive a power cut.
 pub trait Disk: View + 'static {
-    /// Applies a batch atomically. Readable at once, durable after [`Disk::sync`].
+    /// Applies a batch atomically. It is readable immediately and durable after [`Disk::sync`].
     ///
     /// # Errors
-    /// What the device says; the batch has not been applied.
+    /// An I/O error. The batch has not been applied.
     fn write(&self, batch: &Batch) -> io::Result<()>;
 
-    /// Applies a batch of [`Space::State`] atomically, all of which comes of committed entries.
-    /// Readable at once, durable after [`Disk::flush_applied`] or at a moment before it, but not
-    /// before what [`Disk::write`] had written by then. A crash loses the latest of such batches,
-    /// which are applied again from the log.
+    /// Atomically applies a batch of [`Space::State`] that results from committed entries. It is readable immediately,
+    /// and durable after [`Disk::flush_applied`] at the latest, but never before earlier calls of [`Disk::write`]. A
+    /// crash loses the latest such batches, which are then replayed from the log.
     ///
     /// # Errors
-    /// What the device says; the batch has not been applied.
+    /// An I/O error. The batch has not been applied.
     fn write_applied(&self, batch: &Batch) -> io::Result<()> {
         self.write(batch)
     }
 
-    /// Makes what was written by [`Disk::write_applied`] durable. Takes as long as writing a table.
+    /// Makes the writes of [`Disk::write_applied`] durable. Takes as long as a memtable flush.
     ///
     /// # Errors
-    /// What the device says; nothing is lost, and nothing more is durable.
+    /// An I/O error. Nothing is lost, and nothing more is durable.
     fn flush_applied(&self) -> io::Result<()> {
         self.sync()
     }
 
-    /// Makes everything that [`Disk::write`] has written so far durable.
+    /// Makes all previous calls of [`Disk::write`] durable.
     ///
     /// # Errors
-    /// What the device says. What was written may be lost or not: the caller must stop.
+    /// An I/O error. The writes may or may not be lost, so the caller must stop.
     fn sync(&self) -> io::Result<()>;
 
-    /// How many bytes are held in memory and still to be written out as tables.
+    /// Returns the size of the unflushed memtables in bytes.
     fn unflushed(&self) -> u64 {
         0
     }
 
-    /// About how much of the device the keys `from <= key < to` take.
+    /// Estimates the disk space of the keys `from <= key < to`.
     fn size(&self, _space: Space, _from: &[u8], _to: &[u8]) -> u64 {
         0
     }
 
-    /// Writes out what is held in memory, so that the room is freed that RocksDB's log takes for it.
+    /// Flushes the memtables, which frees the space of RocksDB's write-ahead log.
     ///
     /// # Errors
-    /// What the device says; nothing is lost.
+    /// An I/O error. Nothing is lost.
     fn flush(&self) -> io::Result<()> {
         Ok(())
     }
 
-    /// The store as it is now, whatever is written later.
+    /// Returns a point-in-time view of the store.
     fn view(&self) -> Box<dyn View + '_>;
 }
 
-/// What happens when the store can no longer be trusted: it must not return to its caller's
-/// normal path. The binary exits; a simulation crashes the node.
+/// The handler for errors after which the store cannot be trusted. It must not resume normal operation: the binary
+/// exits, and a simulation crashes the node.
 pub type Fatal = Arc<dyn Fn(&str) + Send + Sync>;

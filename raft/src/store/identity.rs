@@ -1,4 +1,4 @@
-//! Whose data directory this is: the file `CLUSTER`, and the lock that keeps others out.
+//! The identity of a data directory (the file `CLUSTER`), and the lock that excludes other processes.
 
 use std::{
     fs::{self, File, TryLockError},
@@ -14,14 +14,14 @@ use uuid::Uuid;
 use super::privacy;
 use crate::{base::error::OpenError, command::FOUNDER};
 
-/// The format of the data directory that this version writes. It reads the first, of version 0.1.0, and makes it its
-/// own at the first start: that version could not read it any more.
+/// The data directory format that this version writes. Format 1, from version 0.1.0, is upgraded on the first start,
+/// after which that version can no longer read it.
 const FORMAT: u32 = 2;
 const NAME: &str = "CLUSTER";
-/// Held by the node that runs on the directory.
+/// The lock file, held by the running node.
 pub(crate) const LOCK: &str = "LOCK";
 
-/// What the file holds.
+/// The contents of the identity file.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Identity {
     format: u32,
@@ -30,17 +30,17 @@ pub(crate) struct Identity {
     pub(crate) cluster_incarnation: u64,
     pub(crate) node_id: NodeId,
     pub(crate) shards: u32,
-    /// Whether its groups were founded: they never are again, whatever becomes of the store.
+    /// True once the groups are bootstrapped. They never are again, even if the store is lost.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) founded: bool,
 }
 
-/// The identity and what shows that none of its bits has changed.
+/// The identity with its checksum.
 #[derive(Serialize, Deserialize)]
 struct Sealed {
     #[serde(flatten)]
     identity: Identity,
-    /// Absent in what versions without it have written.
+    /// Absent in files written by older versions.
     #[serde(default)]
     checksum: Option<u32>,
 }
@@ -51,7 +51,7 @@ struct Format {
     format: u32,
 }
 
-/// Whether a data directory belongs to no node yet.
+/// Returns true if a data directory belongs to no node yet.
 #[must_use]
 pub fn is_fresh(directory: &Path) -> bool {
     !directory.join(NAME).exists() && !directory.join(privacy::STORE).exists()
@@ -70,7 +70,7 @@ impl Identity {
         }
     }
 
-    /// Of a node that joins a cluster which others founded.
+    /// Creates the identity of a node that joins an existing cluster.
     pub(crate) fn joined(cluster: &ClusterIdentity, shards: u32, node_id: NodeId) -> Self {
         Self {
             cluster_incarnation: cluster.incarnation,
@@ -79,26 +79,26 @@ impl Identity {
         }
     }
 
-    /// The same in the format that this version writes; `None` where it is.
+    /// Returns the identity in the current format, or `None` if it already is.
     pub(crate) fn upgraded(&self) -> Option<Self> {
         (self.format < FORMAT).then(|| Self { format: FORMAT, ..self.clone() })
     }
 
-    /// The same once its groups were founded.
+    /// Returns the identity marked as bootstrapped.
     pub(crate) fn once_founded(&self) -> Self {
         Self { founded: true, ..self.clone() }
     }
 
-    /// The next life of the cluster: what was decided and lost is not told apart from what is decided in its
-    /// place by anything else (SEMANTICS 12). It is numbered by the clock, in seconds: a copy that is put back twice
-    /// is given two lives.
+    /// Returns the identity with a new cluster incarnation, the only thing that distinguishes lost events from those
+    /// that replace them (SEMANTICS 12). The number is the clock in seconds, so restoring one backup twice gives two
+    /// incarnations.
     pub(crate) fn anew(&self, now: WallTime) -> Self {
         let seconds = u64::try_from(now.0 / 1_000).unwrap_or_default();
         let cluster_incarnation = seconds.max(self.cluster_incarnation + 1);
         Self { cluster_incarnation, ..self.clone() }
     }
 
-    /// Whether this node founded its cluster: ids are never used again.
+    /// Returns true if this node bootstrapped its cluster. Ids are never reused.
     pub(crate) fn is_founder(&self) -> bool {
         self.node_id == FOUNDER
     }
@@ -111,7 +111,7 @@ impl Identity {
         }
     }
 
-    /// Reads the file of a directory; `None` in a fresh one.
+    /// Reads a directory's identity file. Returns `None` if there is none.
     pub(crate) fn read(directory: &Path) -> Result<Option<Self>, OpenError> {
         let path = directory.join(NAME);
         let text = match fs::read_to_string(&path) {
@@ -133,12 +133,12 @@ impl Identity {
         Ok(Some(identity))
     }
 
-    /// Covers what was read rather than its spelling.
+    /// Computes the checksum over the parsed values, independent of formatting.
     fn checksum(&self) -> u32 {
         crc32c::crc32c(&serde_json::to_vec(self).expect("an identity is plain data"))
     }
 
-    /// Writes the file so that a crash leaves all of it or none.
+    /// Writes the file atomically.
     pub(crate) fn write(&self, directory: &Path) -> Result<(), OpenError> {
         let path = directory.join(NAME);
         let sealed = Sealed { identity: self.clone(), checksum: Some(self.checksum()) };
@@ -147,7 +147,7 @@ impl Identity {
         written.map(drop).map_err(|source| OpenError::Io { path, source })
     }
 
-    /// Refuses a directory of another cluster, or one with another number of shards.
+    /// Rejects a directory with another cluster name or number of shards.
     pub(crate) fn check(&self, directory: &Path, name: &str, shards: u32) -> Result<(), OpenError> {
         let path = directory.to_owned();
         if self.cluster_name != name {
@@ -162,7 +162,7 @@ impl Identity {
 }
 
 impl Identity {
-    /// Refuses the disk of another node, or of another cluster with the same name.
+    /// Rejects the directory of another node, or of another cluster with the same name.
     pub(crate) fn check_node(
         &self,
         directory: &Path,
@@ -180,14 +180,14 @@ impl Identity {
     }
 }
 
-/// Holds a data directory for this process; the system lets go of it when the process ends.
+/// An exclusive lock on a data directory. The system releases it when the process exits.
 #[derive(Debug)]
 pub(crate) struct DirectoryLock {
     _file: File,
 }
 
 impl DirectoryLock {
-    /// Makes the directory where it is missing, and closes it to other users once it is held.
+    /// Creates the directory if necessary, locks it, and restricts it to its owner.
     pub(crate) fn take(directory: &Path) -> Result<Self, OpenError> {
         let io = |path: PathBuf| move |source| OpenError::Io { path, source };
         privacy::make_private(directory).map_err(io(directory.to_owned()))?;

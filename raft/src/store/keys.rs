@@ -1,11 +1,11 @@
-//! The closed list of key kinds. A byte that was used once is never used again.
+//! The complete list of key kinds. A kind's byte is never reused.
 //!
-//! Every key is `[group: u64 big-endian][kind: u8][rest]`. Numbers are big-endian, so that
-//! byte order is their order; a resource id within a key ends in a zero byte, which no id holds.
+//! Every key is `[group: u64 big-endian][kind: u8][rest]`. Numbers are big-endian, so that they sort correctly. A
+//! resource id in a key is terminated by a zero byte, which no id contains.
 
 use model::{Incarnation, ResourceId, WallTime, cursor::Position};
 
-/// What a key holds. The value's record type stands in parentheses.
+/// The kind of a key. The value's record type is given in parentheses.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[repr(u8)]
 pub(crate) enum Kind {
@@ -19,17 +19,17 @@ pub(crate) enum Kind {
     /// The committed log id (`StoredLogId`).
     Committed = 0x04,
     // Space::State
-    /// What was applied and by which membership (`Applied`).
+    /// The last applied log id and the membership.
     Applied = 0x10,
     /// Time, term, counters and floors of the group (`Head`).
     Head = 0x11,
     /// `[id]` a declaration and its identity (`StoredSpec`).
     Spec = 0x20,
-    /// `[id]` what changes with each observation (`ResourceState`).
+    /// `[id]` a resource's mutable state (`ResourceState`).
     State = 0x21,
-    /// `[id][epoch][to]` slots that ended alike, up to and without `to` (`Run`).
+    /// `[id][epoch][to]` consecutive slots with the same outcome, up to but excluding `to` (`Run`).
     Run = 0x22,
-    /// `[id][epoch]` a schedule that is over (`ClosedEpoch`).
+    /// `[id][epoch]` an ended schedule (`ClosedEpoch`).
     Epoch = 0x23,
     /// `[id][wall time]` a change of health (`Mark`).
     Mark = 0x24,
@@ -41,7 +41,7 @@ pub(crate) enum Kind {
     Sink = 0x32,
     /// `[index][place]` a change that is never coalesced (`ChangeRecord`).
     Change = 0x40,
-    // 0x41 was where rows changed last.
+    // 0x41 is retired: it held the position of each row's last change.
     /// `[request id]` the outcome of a write (`StoredRequest`).
     Request = 0x50,
     /// `[name]` a maintenance window in a shard (`ShardMaintenance`), in `meta` (`MetaMaintenance`).
@@ -54,31 +54,31 @@ pub(crate) enum Kind {
     Node = 0x54,
     /// `[id]` a source that feeds resources of the shard (`SourceRecord`).
     Source = 0x55,
-    /// `[id]` a parent that is down, of resources of the shard (`Revision`).
+    /// `[id]` a parent of the shard's resources that is down (`Revision`).
     Parent = 0x56,
-    /// `[id]` somebody who is known by a token, in `meta` (`Token`).
+    /// `[id]` an API token, in `meta` (`Token`).
     Token = 0x57,
-    /// `[number]` who has changed something, and what (`AuditLine`).
+    /// `[number]` an audit entry (`AuditLine`).
     Audit = 0x58,
-    /// `[id]` a resource that nobody was paged for, because it followed from another (`Unpaged`).
+    /// `[id]` a resource whose paging was suppressed by a parent (`Unpaged`).
     Unpaged = 0x59,
-    /// Which node may be away for a restart, and which wait for that, in `meta` (`Turns`).
+    /// The restart lock, in `meta` (`Turns`).
     Turns = 0x5a,
-    /// `[receiver]` how far samples were sent on, in `meta` (`Forwarded`).
+    /// `[receiver]` remote-write progress, in `meta` (`Forwarded`).
     Forwarded = 0x5b,
-    /// `[key]` what alerting works with, in `meta` (`BookPage`).
+    /// `[key]` an active record of the key-value store, in `meta` (`BookPage`).
     OpenPage = 0x5c,
-    /// `[key]` what it is done with, in `meta` (`BookPage`).
+    /// `[key]` an archived record of the key-value store, in `meta` (`BookPage`).
     FiledPage = 0x5d,
-    /// `[end]` a long time in which the shard had no leader (`Unled`).
+    /// `[end]` a long period in which the shard had no leader (`Unled`).
     Unled = 0x5e,
-    /// `[group][index]` what an entry means for the history, in [`OWN`] (`JournalEntry`).
+    /// `[group][index]` an entry's data for the TSDB, under [`OWN`] (`JournalEntry`).
     Journal = 0x60,
-    /// `[group]` which entries the journal lacks, in [`OWN`] (`Gap`).
+    /// `[group]` the entries missing from the journal, under [`OWN`] (`Gap`).
     Gap = 0x61,
 }
 
-/// Stands in place of a group before what belongs to this node alone.
+/// The pseudo-group for keys that are local to this node.
 const OWN: Keys = Keys { group: u64::MAX - 1 };
 
 /// Builds the keys of one group.
@@ -169,12 +169,12 @@ impl Keys {
         OWN.number(Kind::Gap, group)
     }
 
-    /// The whole group, in either space.
+    /// Returns the key range of the whole group, in either space.
     pub(crate) fn everything(self) -> (Vec<u8>, Vec<u8>) {
         (self.group.to_be_bytes().to_vec(), (self.group + 1).to_be_bytes().to_vec())
     }
 
-    /// All keys of a kind.
+    /// Returns the key range of a kind.
     pub(crate) fn all(self, kind: Kind) -> (Vec<u8>, Vec<u8>) {
         let from = self.single(kind);
         let to = after(&from);
@@ -194,7 +194,7 @@ pub(crate) fn after(prefix: &[u8]) -> Vec<u8> {
     end
 }
 
-/// The position at the end of a `Change` or `Updated` key.
+/// Parses the position at the end of a `Change` key.
 pub(crate) fn position_of(key: &[u8]) -> Option<Position> {
     let (rest, place) = key.split_last_chunk::<4>()?;
     let index = rest.last_chunk::<8>()?;

@@ -1,7 +1,7 @@
-//! A group's log and vote, as openraft wants them.
+//! openraft's log storage: a group's log and vote.
 //!
-//! Invariant: entries can be read as soon as `append` returns; they are acknowledged only after
-//! the fsync that covers them.
+//! Invariant: entries are readable as soon as `append` returns, but are acknowledged only after the fsync that covers
+//! them.
 
 #[cfg(test)]
 mod suite;
@@ -29,7 +29,7 @@ use super::{
 use crate::{base::clock::Clock, bug, failpoint};
 use tail::{Tail, bounds};
 
-/// See the module. Clones share the same log.
+/// A group's log store. Clones share the same log.
 #[derive(Clone)]
 pub(crate) struct LogStore {
     keys: Keys,
@@ -39,20 +39,20 @@ pub(crate) struct LogStore {
     gone: Gone,
     clock: Arc<dyn Clock>,
     tail: Arc<Mutex<Tail>>,
-    /// The last vote that was given since the start.
+    /// The last vote since the start.
     vote: Arc<Mutex<Option<Vote<LeaderId>>>>,
-    /// What is known to be committed and is not written yet.
+    /// The commit index that has not been written yet.
     committed: Arc<Mutex<Option<LogId>>>,
-    /// The side file that tells how far the log was synced (SEMANTICS 26).
+    /// The side file that records how far the log was synced (SEMANTICS 26).
     marks: Option<Marks>,
 }
 
 impl LogStore {
-    /// Opens the log of a group. Its vote, its ends and its last entry are verified; the
-    /// others, when they are read.
+    /// Opens a group's log. Verifies the vote, the purged and committed ids and the last entry; other entries are
+    /// verified when read.
     ///
     /// # Errors
-    /// What the device says, or which record is damaged.
+    /// An I/O error, or a damaged record.
     pub(crate) fn open(
         group: u64,
         disk: Arc<dyn Disk>,
@@ -96,14 +96,13 @@ impl LogStore {
         self.tail.lock().durable
     }
 
-    /// What the boot clock showed when the last command at or before an index came here; none
-    /// where that was before this start.
+    /// Returns the boot clock at which the last command up to an index was received, or `None` if that was before this
+    /// start.
     pub(crate) fn received(&self, upto: u64) -> Option<u64> {
         self.tail.lock().received(upto)
     }
 
-    /// The members that the last entry from an index on names which names any: they count from the moment that it is
-    /// in the log.
+    /// Returns the latest membership in the log from an index on. A membership takes effect as soon as it is appended.
     pub(crate) fn members_from(&self, index: u64) -> io::Result<Option<Members>> {
         let end = self.last().map_or(0, |last| last.index + 1);
         let entries = if index < end { self.stored(index, end, usize::MAX)? } else { Vec::new() };
@@ -120,7 +119,7 @@ impl LogStore {
         tokio::task::spawn_blocking(lowering).await.map_err(io::Error::other)?
     }
 
-    /// It ends with the entry that makes them `most_bytes`.
+    /// Reads entries from disk, stopping with the one that reaches `most_bytes`.
     fn stored(&self, from: u64, to: u64, mut most_bytes: usize) -> io::Result<Vec<Entry>> {
         let mut found = Vec::new();
         let mut problem = None;
@@ -146,19 +145,19 @@ impl LogStore {
     }
 }
 
-/// About the bytes that one message to a replica takes.
+/// Approximate size of one replication message.
 const MESSAGE: usize = 512 << 10;
 
-/// Whoever applies or sends entries would pass over one that is missing in silence.
+/// Rejects entries with a gap, which the code that applies or sends them would silently skip.
 fn without_holes(entries: Vec<Entry>) -> io::Result<Vec<Entry>> {
     let index = |entry: &Entry| entry.log_id.index;
     let hole = entries.windows(2).find(|pair| index(&pair[1]) != index(&pair[0]) + 1);
     let Some([before, after]) = hole else { return Ok(entries) };
-    let detail = format!("the log has nothing between {} and {}", index(before), index(after));
+    let detail = format!("log entries are missing between {} and {}", index(before), index(after));
     Err(io::Error::new(io::ErrorKind::InvalidData, detail))
 }
 
-/// Up to where a group's disk says that its log is committed.
+/// Returns the commit index stored on disk.
 pub(crate) fn written_committed(disk: &dyn Disk, keys: Keys) -> io::Result<Option<LogId>> {
     read_log_id(disk, &keys.single(Kind::Committed))
 }
@@ -184,13 +183,14 @@ impl RaftLogReader<TypeConfig> for LogStore {
         if from >= first {
             return Ok(held);
         }
-        // What is held may not have reached the disk yet, so it is never looked for there.
+        // Cached entries may not be on disk yet, so they are never read from there.
         let mut entries = self.stored(from, first, usize::MAX)?;
         entries.append(&mut held);
         without_holes(entries)
     }
 
-    /// For a replica that lags: hundreds of entries with samples would be read for the few that one message takes.
+    /// Limits the read for a lagging replica. Otherwise hundreds of entries with samples would be read for the few that
+    /// fit into a message.
     async fn limited_get_log_entries(
         &mut self,
         from: u64,
@@ -227,8 +227,8 @@ impl RaftLogStorage<TypeConfig> for LogStore {
         batch.put(Space::Log, key, value);
         let former = self.vote.lock().replace(*vote);
         if vote.committed && former.is_some_and(|former| former.leader_id == vote.leader_id) {
-            // What was promised is durable. That a majority has promised the same is written before
-            // the entries that follow from it, and means nothing after a restart.
+            // The vote itself is already durable. Its `committed` flag need not be awaited: it is written before the
+            // term's entries and is irrelevant after a restart.
             self.sync.submit(batch, None);
             return Ok(());
         }
@@ -236,8 +236,8 @@ impl RaftLogStorage<TypeConfig> for LogStore {
     }
 
     async fn save_committed(&mut self, committed: Option<LogId>) -> Result<(), io::Error> {
-        // It only spares work after a restart, so it rides along with the next entries. Written
-        // at once it could become durable before the entry that it names, which waits its turn.
+        // The commit index only saves work after a restart, so it is written with the next entries. Written
+        // immediately, it could become durable before the queued entry that it refers to.
         *self.committed.lock() = committed;
         Ok(())
     }
@@ -311,8 +311,8 @@ impl RaftLogStorage<TypeConfig> for LogStore {
         if within {
             self.shortener.shorten(job);
         } else {
-            // They came from elsewhere, by a snapshot that is durable; what is appended next would
-            // leave a hole behind it.
+            // The purge is for a received snapshot, which is already durable. Delaying it would leave a gap before the
+            // next appended entry.
             self.shortener.shorten_now(job);
         }
         Ok(())

@@ -1,4 +1,4 @@
-//! Keeps the side file of synced log positions, and checks logs against it (SEMANTICS 26).
+//! Maintains the side file of synced log positions, and checks the logs against it (SEMANTICS 26).
 
 use std::{
     collections::BTreeMap,
@@ -43,8 +43,8 @@ pub(crate) fn read(
     }
 }
 
-/// A log that ends before what was synced has lost acknowledged entries, unless what is `applied`
-/// goes as far: a snapshot that came is durable before the log says that it begins there.
+/// Fails if a log ends before its synced position, unless the `applied` state reaches that far: a received snapshot is
+/// durable before the log is purged to match it.
 pub(crate) fn check(
     marks: &Watermarks,
     group: u64,
@@ -61,7 +61,7 @@ pub(crate) fn check(
     }
 }
 
-/// The file and what it says. Clones share it.
+/// The watermark file and its last written contents. Clones share it.
 #[derive(Clone)]
 pub(crate) struct Marks(Arc<Shared>);
 
@@ -70,23 +70,23 @@ struct Shared {
     written: Mutex<Written>,
 }
 
-/// What the file says.
+/// The last written contents.
 struct Written {
     marks: Watermarks,
-    /// A write has failed, and may have been done all the same.
+    /// True after a failed write, which may still have taken effect.
     unsure: bool,
 }
 
 impl Marks {
-    /// Begins with what the file says of a former run. One that is damaged is written anew.
+    /// Starts from the file of the previous run. A damaged file is rewritten.
     pub(crate) fn new(file: WatermarkFile) -> Self {
         let read = file.read();
         let (marks, unsure) = read.map_or_else(|_| (Watermarks::default(), true), |m| (m, false));
         Self(Arc::new(Shared { file, written: Mutex::new(Written { marks, unsure }) }))
     }
 
-    /// Takes back what the file says of a group beyond a place, before entries after it are cut
-    /// off: a crash in between must not look like a loss. Blocks until it is durable.
+    /// Lowers a group's watermark before its log is truncated, so that a crash in between does not look like data loss.
+    /// Blocks until the file is durable.
     pub(crate) fn lower(&self, group: u64, end: Option<StoredLogId>) -> io::Result<()> {
         let mut written = self.0.written.lock();
         let says_more = written.marks.0.get(&group).is_some_and(|mark| mark.is_beyond(end));
@@ -105,7 +105,7 @@ impl Marks {
         Ok(())
     }
 
-    /// Writes how far the logs are durable now.
+    /// Writes the current durable position of each log.
     fn keep(&self, logs: &[LogStore], fatal: &Fatal) {
         let mut written = self.0.written.lock();
         let marks = Watermarks(durable(logs));
@@ -114,10 +114,10 @@ impl Marks {
         }
         match self.0.file.write(&marks) {
             Ok(()) => *written = Written { marks, unsure: false },
-            // What the file says still holds, whichever it is.
+            // Both the old and the new contents are valid.
             Err(error) if is_passing(&error) => {
                 written.unsure = true;
-                warn!(%error, "the file SYNCED could not be written yet; trying again");
+                warn!(%error, "cannot write the file SYNCED; retrying");
             }
             Err(error) => {
                 fatal(&format!("cannot write the file SYNCED: {error}"));
@@ -145,7 +145,7 @@ impl Keeper {
         let (stop, stopped) = mpsc::channel();
         let thread = marks.map(|marks| {
             thread::spawn(move || {
-                // At once, too: what was accepted as lost is not asked for again after a crash.
+                // Write immediately too, so that an accepted loss is not reported again after a crash.
                 let mut ended = false;
                 while !ended {
                     marks.keep(&logs, &fatal);
@@ -157,18 +157,18 @@ impl Keeper {
         Self { stop: Arc::new(Mutex::new(Some(stop))), thread: Arc::new(Mutex::new(thread)) }
     }
 
-    /// Writes the file a last time and ends the thread.
+    /// Writes the file one last time and joins the thread.
     pub(crate) fn close(&self) {
         self.stop.lock().take();
         let thread = self.thread.lock().take();
         if let Some(thread) = thread {
-            // A panic of the thread was reported where it happened.
+            // A panic in the thread has already been reported.
             let _ = thread.join();
         }
     }
 }
 
-/// Whether the system has run out of something that comes back.
+/// Returns true for errors caused by temporary resource exhaustion.
 fn is_passing(error: &io::Error) -> bool {
     use rustix::io::Errno;
     let passing =

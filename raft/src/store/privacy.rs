@@ -1,10 +1,10 @@
-//! Keeps the data directory to its owner: declarations in it have passwords and tokens.
+//! Restricts the data directory to its owner, because resource specs contain passwords and tokens.
 //!
-//! Invariant: the directory and the store in it are entered by their owner alone, and so are the files, because
-//! backups keep a file's mode and leave that of the directory behind.
+//! Invariant: only the owner can access the directory, the store and the files. Files are restricted too, because
+//! backups preserve a file's mode but not its directory's.
 //!
-//! RocksDB makes its files readable for everybody, and cannot be told otherwise. The process's umask would hold for
-//! event files, too, which others may be meant to read. So the directory says it, by its default access list.
+//! RocksDB creates world-readable files and has no option to change that. A umask would also affect event files, which
+//! other users may need to read. The directory's default ACL is used instead.
 
 use std::{
     fs::{self, DirBuilder, File, OpenOptions, Permissions},
@@ -22,26 +22,26 @@ use rustix::{
 use tracing::{info, warn};
 use uuid::Uuid;
 
-/// What group and others may do.
+/// The permission bits of group and others.
 const OTHERS: u32 = 0o077;
-/// Of a directory in which everybody has files.
+/// The sticky bit, which marks a shared directory.
 const STICKY: u32 = 0o1000;
-/// The files of a data directory that are the node's, whoever else has some there.
+/// The node's own files, which are restricted even in a shared directory.
 const OURS: [&str; 4] = ["CLUSTER", "JOIN", "LOCK", "SYNCED"];
-/// Below it: logs and state.
+/// The subdirectory for logs and state.
 pub(crate) const STORE: &str = "raft";
-/// Below it, too: samples.
+/// The subdirectory for the TSDB.
 pub const HISTORY: &str = "history";
 
-/// For files that are opened where others could have put a link or a pipe.
+/// Returns the open flags for a path where another user could have placed a symlink or a FIFO.
 pub(crate) fn as_it_is() -> i32 {
     (OFlags::NOFOLLOW | OFlags::NONBLOCK).bits().cast_signed()
 }
 
-/// Makes a directory for its owner alone. One that is there is left as it is.
+/// Creates a directory that only its owner can access. An existing directory is left unchanged.
 ///
 /// # Errors
-/// It cannot be made, or something else is there.
+/// The directory cannot be created, or the path is not a directory.
 pub fn make_private(directory: &Path) -> io::Result<()> {
     fs::create_dir_all(directory.parent().unwrap_or(directory))?;
     match DirBuilder::new().mode(0o700).create(directory) {
@@ -50,12 +50,12 @@ pub fn make_private(directory: &Path) -> io::Result<()> {
     }
 }
 
-/// Puts a file in the place of another: a crash leaves that one or this.
+/// Replaces a file atomically: a crash leaves the old or the new contents.
 ///
 /// # Errors
-/// It cannot be written.
+/// The file cannot be written.
 pub fn replace(path: &Path, bytes: &[u8]) -> io::Result<File> {
-    // A name of its own: what stands beside the file may be somebody else's.
+    // Use a unique name, because a neighbouring file may belong to another user.
     let fresh = path.with_extension(format!("{}.new", Uuid::new_v4().simple()));
     let mut file = OpenOptions::new().write(true).create_new(true).mode(0o600).open(&fresh)?;
     let written = file.write_all(bytes).and_then(|()| file.sync_all());
@@ -67,8 +67,8 @@ pub fn replace(path: &Path, bytes: &[u8]) -> io::Result<File> {
     Ok(file)
 }
 
-/// Closes a data directory that other users of the machine can read, and says so. Where that is refused, as on a
-/// volume that belongs to somebody else, what is secret in it is closed all the same.
+/// Restricts a data directory that other users can read, and logs that. If it cannot be restricted, as on a volume
+/// owned by another user, the sensitive files in it still are.
 pub(crate) fn close(directory: &Path) {
     let place = directory.display();
     let whole = refuse_shared(directory).and_then(|()| narrow_directory(directory));
@@ -84,17 +84,17 @@ pub(crate) fn close(directory: &Path) {
     if let Some(error) = parts.iter().find_map(|part| part.as_ref().err()) {
         warn!(%place, %error, "other users of this machine may be able to read data_dir; make the node's user its owner");
     } else if let Err(error) = whole {
-        warn!(%place, %error, "data_dir stays open to other users of this machine; its store is closed to them");
+        warn!(%place, %error, "cannot restrict data_dir to the node's user; only the store inside it is restricted");
     } else if changed {
         info!(
             %place,
-            "data_dir was open to other users of this machine, and is closed now; event files that others read \
-             belong elsewhere: set `path` of the file sink"
+            "data_dir was accessible to other users of this machine and is now restricted; if they need to read \
+             event files, set `path` of the file sink to another directory"
         );
     }
 }
 
-/// Closing a directory that others live in, such as /tmp, would lock them out.
+/// Fails for a shared directory such as /tmp, since restricting it would lock other users out.
 fn refuse_shared(directory: &Path) -> io::Result<()> {
     let found = fs::metadata(directory)?;
     let known = [0, found.uid(), geteuid().as_raw()];
@@ -111,7 +111,7 @@ fn refuse_shared(directory: &Path) -> io::Result<()> {
     Ok(())
 }
 
-/// Takes group and others their rights. Says whether they had any.
+/// Removes the permissions of group and others. Returns true if they had any.
 fn narrow_directory(directory: &Path) -> io::Result<bool> {
     let mode = fs::metadata(directory)?.mode();
     if mode & OTHERS != 0 {
@@ -121,7 +121,7 @@ fn narrow_directory(directory: &Path) -> io::Result<bool> {
     Ok(mode & OTHERS != 0)
 }
 
-/// The same of the files in a directory.
+/// Does the same for the files in a directory.
 fn narrow_files(directory: &Path, is_ours: impl Fn(&str) -> bool) -> io::Result<bool> {
     let mut changed = false;
     for entry in fs::read_dir(directory)? {
@@ -138,7 +138,7 @@ fn narrow_file(entry: &fs::DirEntry) -> io::Result<bool> {
     if !is_open(&entry.metadata()?) {
         return Ok(false);
     }
-    // By what was opened: a name can be made to mean another file meanwhile.
+    // Use the file descriptor, because the name could be swapped in the meantime.
     let file = OpenOptions::new().read(true).custom_flags(as_it_is()).open(entry.path())?;
     let found = file.metadata()?;
     if is_open(&found) {
@@ -147,8 +147,8 @@ fn narrow_file(entry: &fs::DirEntry) -> io::Result<bool> {
     Ok(true)
 }
 
-/// Has what is made in a directory from now on be its owner's alone, whatever mode it is made with: acl(5). A file
-/// system without such lists leaves it at the directory's own mode.
+/// Sets a default ACL that restricts new files to their owner, whatever mode they are created with; see acl(5). Without
+/// ACL support, only the directory's own mode protects them.
 fn pass_on(directory: &Path) {
     const VERSION: u32 = 2;
     const OWNER: (u16, u16) = (0x01, 7);
@@ -177,7 +177,7 @@ mod tests {
         fs::set_permissions(path, Permissions::from_mode(mode)).unwrap();
     }
 
-    /// A data directory as the release made it: everybody can read it.
+    /// Creates a world-readable data directory, as earlier releases did.
     fn released(parent: &Path) -> PathBuf {
         let directory = parent.join("data");
         fs::create_dir_all(directory.join(STORE)).unwrap();
@@ -226,7 +226,7 @@ mod tests {
         let directory = parent.path().join("a/b");
         make_private(&directory).unwrap();
         assert_eq!(mode(&directory), 0o700);
-        assert_ne!(mode(&parent.path().join("a")), 0o700, "only what was asked for");
+        assert_ne!(mode(&parent.path().join("a")), 0o700, "parent directories are not restricted");
         let disk = RocksDisk::open(&directory).unwrap();
         disk.write(&Batch(vec![Write::Put(Space::State, b"key".to_vec(), b"value".to_vec())]))
             .unwrap();
@@ -234,7 +234,7 @@ mod tests {
         let probe = directory.join("probe");
         fs::write(&probe, "").unwrap();
         if mode(&probe) != 0o600 {
-            let _ = writeln!(io::stderr(), "skipped: what_the_store_writes: no access lists here");
+            let _ = writeln!(io::stderr(), "skipped: new_store_files_are_restricted_to_the_owner: the file system has no ACLs");
             return;
         }
         for entry in fs::read_dir(&directory).unwrap() {
@@ -247,12 +247,12 @@ mod tests {
     fn a_file_is_replaced_without_touching_what_stands_beside_it() {
         let directory = tempfile::tempdir().unwrap();
         let [path, beside] = ["CLUSTER", "CLUSTER.new"].map(|name| directory.path().join(name));
-        fs::write(&beside, "somebody else's").unwrap();
+        fs::write(&beside, "another user's file").unwrap();
         for text in ["one", "two"] {
             replace(&path, text.as_bytes()).unwrap();
             assert_eq!(fs::read_to_string(&path).unwrap(), text);
         }
-        assert_eq!(fs::read_to_string(&beside).unwrap(), "somebody else's");
+        assert_eq!(fs::read_to_string(&beside).unwrap(), "another user's file");
         assert_eq!(fs::read_dir(directory.path()).unwrap().count(), 2);
         assert_eq!(mode(&path), 0o600);
     }

@@ -1,7 +1,7 @@
-//! How a value is stored: a version, the record, and a checksum over key and value.
+//! The encoding of stored values: a version, the record, and a checksum over key and value.
 //!
-//! Invariant: bytes whose checksum or shape is wrong are an error that names the key; they
-//! are never returned as data.
+//! Invariant: bytes with a wrong checksum or structure produce an error that names the key, and are never returned as
+//! data.
 
 use std::io;
 
@@ -12,18 +12,18 @@ use crate::bug;
 
 const CHECKSUM: usize = 4;
 
-/// Something that is stored. It gains fields at its end without a new version ([`model::grow`]); any other new shape
-/// is a new version, and [`Record::migrate`] chains from each former one to the next.
+/// A stored record type. Trailing fields can be added without a new version ([`model::grow`]). Any other change needs a
+/// new version, and [`Record::migrate`] converts from each older version to the next.
 pub(crate) trait Record: Serialize + DeserializeOwned {
     /// The version that is written.
     const VERSION: u8;
 
-    /// About how many bytes the record takes, so that they are allocated once.
+    /// Estimates the encoded size, so that the buffer is allocated once.
     fn size_hint(&self) -> usize {
         123
     }
 
-    /// Reads a former version; `None` where it is not known.
+    /// Decodes an older version. Returns `None` for an unknown one.
     fn migrate(version: u8, bytes: &[u8]) -> Option<Self> {
         let _ = (version, bytes);
         None
@@ -37,7 +37,7 @@ pub(crate) enum Damaged {
     Checksum { key: String },
     #[error("record version {version} at key {key} is not known to this version")]
     Version { key: String, version: u8 },
-    #[error("record at key {key} has the wrong shape")]
+    #[error("record at key {key} is malformed")]
     Shape { key: String },
 }
 
@@ -53,7 +53,7 @@ pub(crate) fn encode<R: Record>(key: &[u8], record: &R) -> Vec<u8> {
     seal(key, postcard::to_extend(record, start).expect("records are plain data of known length"))
 }
 
-/// Puts the checksum behind a version and its body.
+/// Appends the checksum to a version and its body.
 pub(crate) fn seal(key: &[u8], mut bytes: Vec<u8>) -> Vec<u8> {
     bytes.extend(checksum(key, &bytes).to_le_bytes());
     bytes
@@ -69,7 +69,7 @@ pub(crate) fn decode<R: Record>(key: &[u8], bytes: &[u8]) -> Result<R, Damaged> 
     R::migrate(*version, body).ok_or(Damaged::Version { key: show(key), version: *version })
 }
 
-/// Checks a stored value whose type does not matter.
+/// Verifies a value's checksum without decoding it.
 pub(crate) fn verify(key: &[u8], bytes: &[u8]) -> Result<(), Damaged> {
     verified(key, bytes).map(|_| ())
 }
@@ -84,12 +84,12 @@ fn verified<'a>(key: &[u8], bytes: &'a [u8]) -> Result<&'a [u8], Damaged> {
         .ok_or_else(|| Damaged::Checksum { key: show(key) })
 }
 
-/// Covers the key, so that a value that was written to the wrong place is found, too.
+/// Includes the key, so that a value written to the wrong key is detected too.
 fn checksum(key: &[u8], payload: &[u8]) -> u32 {
     crc32c::crc32c_append(crc32c::crc32c(key), payload)
 }
 
-/// A key for people: `group 3 kind 0x20 "host:n1"`.
+/// Formats a key for messages: `group 3 kind 0x20 "host:n1"`.
 pub(crate) fn show(key: &[u8]) -> String {
     let Some((group, rest)) = key.split_first_chunk::<8>() else {
         return format!("{key:02x?}");

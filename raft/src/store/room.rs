@@ -1,7 +1,7 @@
-//! Watches the room that is left on the data directory's file system.
+//! Monitors the free space on the data directory's file system.
 //!
-//! Invariant: below the reserve nothing is proposed that a node does not need to stay leader, so
-//! that flushes and compactions never run out of room; writes come back by themselves.
+//! Invariant: below the reserve, only the entries needed to stay leader are proposed, so that flushes and compactions
+//! never run out of space. Writes resume automatically.
 
 mod watch;
 
@@ -17,68 +17,67 @@ use std::{
 use crate::base::error::{OpenError, ProposeError};
 pub(crate) use watch::Watch;
 
-/// The usual reserve is this or a twentieth of the file system, whichever is less.
+/// The default reserve is this or 5% of the file system, whichever is less.
 const USUAL: u64 = 256 << 20;
-/// What opening a database writes beside what its log holds.
+/// Space needed to open a database, in addition to the size of its write-ahead log.
 const OPENING: u64 = 8 << 20;
 
-/// Measurements that must find room before writes are taken again: a new log of the database
-/// frees what the former had set aside, and takes it again with its first write.
+/// Consecutive measurements with enough space before writes resume. A new write-ahead log releases the old one's
+/// preallocated space and claims it again on its first write.
 const SETTLED: u32 = 10;
 
-/// A file system's size and what unprivileged users may still write, in bytes.
+/// A file system's size and the space available to unprivileged users, in bytes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Extent {
-    /// What may still be written.
+    /// The available space.
     pub free: u64,
-    /// How large it is.
+    /// The total size.
     pub total: u64,
 }
 
 /// Measures a file system.
 pub type Gauge = Arc<dyn Fn() -> io::Result<Extent> + Send + Sync>;
 
-/// The room of a data directory.
+/// The disk space of a data directory.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct DiskRoom {
     /// The data directory.
     pub path: PathBuf,
-    /// What may still be written, in bytes.
+    /// Free space in bytes.
     pub free: u64,
-    /// What is kept free, in bytes.
+    /// Reserved space in bytes.
     pub reserve: u64,
-    /// Whether writes are refused.
+    /// True if writes are rejected.
     pub full: bool,
 }
 
-/// What the watch has found. A node in memory has none.
+/// The result of the latest measurements. An in-memory node has none.
 #[derive(Debug)]
 pub(crate) struct Room {
     path: PathBuf,
     reserve: u64,
     free: AtomicU64,
     full: AtomicBool,
-    /// Measurements in a row that found room while writes are refused.
+    /// Consecutive measurements with enough space while writes are rejected.
     roomy: AtomicU32,
     /// Less than half of the reserve is left.
     critical: AtomicBool,
-    /// Less than a quarter of it is left, once memory is written out.
+    /// Less than a quarter of the reserve would be left after a flush.
     exhausted: AtomicBool,
 }
 
-/// What to do after a measurement.
+/// The action to take after a measurement.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Verdict {
-    /// There is room.
+    /// There is enough space.
     Ample,
-    /// Write out what memory holds, as long as there is room for it.
+    /// Flush the memtables while there is still space for them.
     Flush,
-    /// Take no writes.
+    /// Reject writes.
     Full,
 }
 
-/// Decides by what is free, what the store has yet to write out, and whether writes are refused
-/// already: they come back only with a quarter more than the reserve.
+/// Classifies a measurement. If writes are already rejected, they resume only at 125% of the reserve.
 fn judge(free: u64, unflushed: u64, reserve: u64, full: bool) -> Verdict {
     let after_flush = free.saturating_sub(unflushed);
     let wanted = if full { reserve.saturating_add(reserve / 4) } else { reserve };
@@ -91,16 +90,16 @@ fn judge(free: u64, unflushed: u64, reserve: u64, full: bool) -> Verdict {
     }
 }
 
-/// The reserve that is used where none is configured.
+/// Returns the default reserve.
 fn usual_reserve(total: u64) -> u64 {
     USUAL.min(total / 20)
 }
 
 impl Room {
-    /// Looks at a file system before anything is opened on it.
+    /// Measures a file system before the store is opened.
     ///
     /// # Errors
-    /// There is not even room to open what is there.
+    /// There is not enough space to open the store.
     pub(crate) fn find(
         directory: &Path,
         reserve: Option<u64>,
@@ -122,7 +121,7 @@ impl Room {
         Ok(room)
     }
 
-    /// Takes in a measurement.
+    /// Records a measurement.
     pub(crate) fn take_in(&self, free: u64, unflushed: u64) -> Verdict {
         let was_full = self.full.load(Relaxed);
         let mut verdict = judge(free, unflushed, self.reserve, was_full);
@@ -138,7 +137,7 @@ impl Room {
         verdict
     }
 
-    /// Why a proposal is refused now, if it is.
+    /// Returns the error for proposals if the disk is full.
     pub(crate) fn refusal(&self) -> Option<ProposeError> {
         self.is_full().then(|| {
             let DiskRoom { path, free, reserve, .. } = self.now();
@@ -150,12 +149,13 @@ impl Room {
         self.full.load(Relaxed)
     }
 
-    /// Whether even the group's own small entries must wait.
+    /// Returns true if even the group's own small entries must wait.
     pub(crate) fn is_critical(&self) -> bool {
         self.critical.load(Relaxed)
     }
 
-    /// Whether what a leader sends must wait, too: it has room, and this node would end for want of it.
+    /// Returns true if replicated entries must be rejected too, because this node would otherwise run out of space and
+    /// exit.
     pub(crate) fn is_exhausted(&self) -> bool {
         self.exhausted.load(Relaxed)
     }
@@ -166,7 +166,7 @@ impl Room {
     }
 }
 
-/// Asks the file system that holds a directory, or will.
+/// Returns a gauge for the file system that holds a directory.
 pub(crate) fn gauge_of(directory: &Path) -> Gauge {
     let directory = directory.to_owned();
     Arc::new(move || {
@@ -176,7 +176,7 @@ pub(crate) fn gauge_of(directory: &Path) -> Gauge {
     })
 }
 
-/// What the database writes again as tables when it is opened: the length of its log.
+/// Returns the size of the write-ahead log, which the database rewrites as tables when it is opened.
 fn unwritten(directory: &Path) -> u64 {
     let Ok(files) = std::fs::read_dir(directory.join("raft")) else { return 0 };
     let logs = files.flatten().filter(|file| file.path().extension().is_some_and(|e| e == "log"));
@@ -209,9 +209,9 @@ mod tests {
         assert_eq!(room.take_in(99 * MIB, 0), Verdict::Full);
         let refusal = room.refusal().unwrap().to_string();
         assert!(refusal.contains("/nowhere") && refusal.contains("99 MiB"), "{refusal}");
-        assert_eq!(room.take_in(124 * MIB, 0), Verdict::Full, "not for the first byte");
+        assert_eq!(room.take_in(124 * MIB, 0), Verdict::Full, "the margin is not reached");
         for _ in 1..SETTLED {
-            assert_eq!(room.take_in(125 * MIB, 0), Verdict::Full, "not at once");
+            assert_eq!(room.take_in(125 * MIB, 0), Verdict::Full, "too few good measurements");
         }
         assert_eq!(room.take_in(125 * MIB, 0), Verdict::Ample);
         assert!(room.refusal().is_none() && !room.is_critical());

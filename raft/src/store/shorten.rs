@@ -1,7 +1,7 @@
-//! The thread that shortens logs. What was applied is not logged a second time, so that after a
-//! crash it is applied again from the entries.
+//! The thread that purges logs. Applied state bypasses the write-ahead log, so after a crash it is replayed from the
+//! Raft log.
 //!
-//! Invariant: an entry leaves the disk only after what came of it is durable.
+//! Invariant: an entry is deleted from disk only after the state that results from it is durable.
 
 use std::{
     io,
@@ -18,13 +18,13 @@ use super::{
 };
 use crate::bug;
 
-/// Up to which index the disk is told that a group's entries are gone. Clones share it.
+/// The index up to which a group's log has been purged on disk. Clones share it.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Gone(Arc<Mutex<Option<u64>>>);
 
 impl Gone {
-    /// Never goes back, in whichever order entries may go: a log that says that it begins before
-    /// its first entry cannot be read.
+    /// Runs `take` only if the index increases. Jobs can complete out of order, and a log whose purged id precedes its
+    /// first entry is unreadable.
     fn advance(&self, upto: u64, take: impl FnOnce()) {
         let mut gone = self.0.lock();
         if Some(upto) > *gone {
@@ -34,19 +34,19 @@ impl Gone {
     }
 }
 
-/// Entries of one group that may go.
+/// A purge of one group's log.
 pub(crate) struct Job {
     pub(crate) upto: u64,
-    /// What takes them from the disk.
+    /// The batch that deletes the entries.
     pub(crate) batch: Batch,
     pub(crate) gone: Gone,
 }
 
-/// Takes jobs on their way.
+/// Queues a job.
 type Submit = Box<dyn Fn(Job) + Send>;
 
-/// The way to the thread. Clones share it. What is queued is bounded by the number of groups: each
-/// shortens its log after thousands of entries.
+/// Handle of the purge thread. Clones share it. The queue is bounded by the number of groups, since each purges only
+/// after thousands of entries.
 #[derive(Clone)]
 pub(crate) struct Shortener {
     sync: SyncQueue,
@@ -58,23 +58,23 @@ impl Shortener {
     /// Starts the thread.
     ///
     /// # Errors
-    /// The system has no thread for it.
+    /// The thread cannot be spawned.
     pub(crate) fn start(disk: Arc<dyn Disk>, sync: SyncQueue) -> io::Result<Self> {
         let (sender, receiver) = channel::<Job>();
         let after = sync.clone();
-        let thread = thread::Builder::new().name("shorten".to_owned()).spawn(move || {
+        let thread = thread::Builder::new().name("log-purge".to_owned()).spawn(move || {
             while let Ok(first) = receiver.recv() {
                 shorten(disk.as_ref(), &after, std::iter::once(first).chain(receiver.try_iter()));
             }
         })?;
         let submit: Submit = Box::new(move |job| {
-            // It has ended: the entries stay.
+            // If the thread has stopped, the entries stay.
             let _ = sender.send(job);
         });
         Ok(Self::with(sync, submit, Some(thread)))
     }
 
-    /// One without a thread, for a simulation: writing out takes as long as `span` says.
+    /// Creates a purger without a thread, for a simulation. `span` returns the duration of a flush.
     #[cfg(test)]
     pub(crate) fn simulated(
         disk: Arc<dyn Disk>,
@@ -100,7 +100,7 @@ impl Shortener {
         Self { sync, jobs, thread: Arc::new(Mutex::new(thread)) }
     }
 
-    /// Takes entries from the disk, once what came of them is durable.
+    /// Deletes entries from disk once the applied state is durable.
     pub(crate) fn shorten(&self, job: Job) {
         if bug!("bug-shorten-before-written") {
             return self.shorten_now(job);
@@ -110,18 +110,18 @@ impl Shortener {
         }
     }
 
-    /// Takes entries from the disk that nothing durable comes of any more, in the order of the
-    /// group's other writes.
+    /// Deletes entries without a flush, in order with the group's other writes. The state that covers them must already
+    /// be durable.
     pub(crate) fn shorten_now(&self, job: Job) {
         take(&self.sync, job);
     }
 
-    /// Does what is queued and ends the thread.
+    /// Finishes the queued jobs and joins the thread.
     pub(crate) fn close(&self) {
         self.jobs.lock().take();
         let thread = self.thread.lock().take();
         if let Some(thread) = thread {
-            // A panic of the thread was reported where it happened.
+            // A panic in the thread has already been reported.
             let _ = thread.join();
         }
     }
@@ -130,7 +130,7 @@ impl Shortener {
 fn shorten(disk: &dyn Disk, sync: &SyncQueue, jobs: impl Iterator<Item = Job>) {
     let jobs: Vec<Job> = jobs.collect();
     if let Err(error) = disk.flush_applied() {
-        warn!(%error, "logs cannot be shortened yet: the state could not be flushed to disk");
+        warn!(%error, "cannot purge the Raft logs yet: the state could not be flushed to disk");
         return;
     }
     for job in jobs {
@@ -149,7 +149,7 @@ mod tests {
     use super::*;
     use crate::store::disk::{MemoryDisk, Space, View, Visit};
 
-    /// A disk that may have no room for a table.
+    /// A disk whose flush can fail because it is full.
     #[derive(Default)]
     struct Full {
         memory: MemoryDisk,
@@ -225,7 +225,7 @@ mod tests {
         shortener.shorten(job(2, &gone));
         shortener.close();
         sync.persist(Batch::default()).await.unwrap();
-        assert_eq!(entries(disk.as_ref()), 4, "nothing was written out");
+        assert_eq!(entries(disk.as_ref()), 4, "the flush failed");
         disk.full.store(false, Ordering::SeqCst);
         let shortener = Shortener::start(disk.clone(), sync.clone()).unwrap();
         shortener.shorten(job(3, &gone));
@@ -233,7 +233,7 @@ mod tests {
         sync.persist(Batch::default()).await.unwrap();
         assert_eq!(entries(disk.as_ref()), 1);
         disk.memory.crash();
-        assert_eq!(disk.get(Space::State, &[3]).unwrap(), Some(vec![3]), "what is left can go on");
+        assert_eq!(disk.get(Space::State, &[3]).unwrap(), Some(vec![3]), "the state of the purged entries survives a crash");
         sync.close();
     }
 

@@ -1,7 +1,7 @@
-//! A group's state as one compressed stream: a version, then frames of keys and values.
+//! Snapshots: a group's state as one compressed stream of a version, keys and values.
 //!
-//! Built from a consistent view while the group goes on; installed as one batch, so that a crash
-//! leaves the former state or this one. Keys are stored without their group.
+//! A snapshot is built from a consistent view while the group keeps running. It is installed as one batch, so a crash
+//! leaves the old or the new state. Keys are stored without their group prefix.
 
 use std::{
     io::{self, Read},
@@ -19,12 +19,12 @@ use super::{
 
 const NAME: &[u8] = b"snapshot";
 const LEVEL: i32 = 1;
-/// A snapshot that unpacks to more than this is refused.
+/// Maximum uncompressed size of a snapshot.
 pub(crate) const MOST: u64 = 8 << 30;
 
-/// The packed bytes.
+/// The compressed data.
 pub(crate) type SnapshotBytes = Vec<u8>;
-/// openraft's snapshot of ours.
+/// openraft's snapshot type with our data.
 pub(crate) type Snapshot =
     openraft::storage::Snapshot<CommittedLeaderId, u64, openraft::impls::BasicNode, SnapshotBytes>;
 
@@ -38,7 +38,7 @@ impl Record for Content {
 #[cfg(test)]
 mod tests;
 
-/// Packs everything that a group has applied. A damaged record does not travel: it is an error.
+/// Serialises a group's applied state. A damaged record is an error and is never sent.
 pub(crate) fn build(view: &dyn View, keys: Keys) -> io::Result<Snapshot> {
     let applied = read_applied(view, keys)?;
     let (from, to) = keys.everything();
@@ -49,13 +49,13 @@ pub(crate) fn build(view: &dyn View, keys: Keys) -> io::Result<Snapshot> {
         if outcome.is_ok() { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
     })?;
     outcome?;
-    // What was applied travels in openraft's own description of the snapshot.
+    // The applied id is carried in openraft's snapshot metadata.
     rows.retain(|(key, _)| key.first() != Some(&(Kind::Applied as u8)));
     let packed = zstd::bulk::compress(&encode(NAME, &Content(rows)), LEVEL)?;
     Ok(Snapshot { snapshot: packed, ..described(&applied) })
 }
 
-/// How far a snapshot of what is applied goes, without its content: it cannot be installed.
+/// Returns a snapshot with metadata only. It cannot be installed.
 pub(crate) fn described(applied: &Applied) -> Snapshot {
     Snapshot { meta: applied.described(), snapshot: SnapshotBytes::new() }
 }
@@ -71,21 +71,20 @@ pub(crate) fn replacing(keys: Keys, packed: &SnapshotBytes) -> io::Result<Batch>
     Ok(batch)
 }
 
-/// What a snapshot holds, by whole keys, in their order.
+/// Returns a snapshot's rows with their full keys, in order.
 pub(crate) fn unpacked(keys: Keys, packed: &SnapshotBytes) -> io::Result<Vec<(Vec<u8>, Vec<u8>)>> {
     rows(keys, packed, MOST)
 }
 
-/// What a snapshot holds, as a store of its own. It may unpack to `most` bytes.
+/// Returns a snapshot's rows as an in-memory store. `most` limits the uncompressed size.
 pub(crate) fn held(keys: Keys, packed: &SnapshotBytes, most: u64) -> io::Result<Rows> {
     let rows = rows(keys, packed, most)?.into_iter();
     Ok(rows.map(|(key, value)| ((Space::State, key), value)).collect())
 }
 
-/// What a snapshot holds, by whole keys.
+/// Decodes and verifies a snapshot's rows.
 ///
-/// Values carry the checksum of their key, which names the group: a snapshot belongs to its
-/// group and cannot be installed in another.
+/// Each value's checksum covers its key, including the group, so a snapshot cannot be installed in another group.
 fn rows(keys: Keys, packed: &SnapshotBytes, most: u64) -> io::Result<Vec<(Vec<u8>, Vec<u8>)>> {
     let Content(rows) = decode(NAME, &unpack(packed, most)?)?;
     let (from, _) = keys.everything();
@@ -104,7 +103,7 @@ fn unpack(packed: &[u8], most: u64) -> io::Result<Vec<u8>> {
         .read_to_end(&mut unpacked)?;
     if unpacked.len() as u64 > most {
         let detail = format!(
-            "a snapshot unpacks to more than the {} MiB of this node: raise node.memory_limit",
+            "the uncompressed snapshot exceeds this node's limit of {} MiB: raise node.memory_limit",
             most >> 20
         );
         return Err(io::Error::new(io::ErrorKind::InvalidData, detail));

@@ -1,7 +1,7 @@
-//! The one thread that makes writes durable: a single fsync completes all groups' appends.
+//! Group commit: one thread makes the appends of all groups durable with a single fsync.
 //!
-//! Invariant: a callback runs only after the fsync that covers its batch. After a failed write
-//! or fsync nothing is acknowledged any more, and the process ends.
+//! Invariant: a callback runs only after the fsync that covers its batch. After a failed write or fsync nothing more is
+//! acknowledged, and the process exits.
 
 use std::{
     io,
@@ -15,7 +15,7 @@ use std::{
 };
 
 use parking_lot::Mutex;
-// Whose clock a simulation sets.
+// tokio's `Instant`, so that a simulation controls the clock.
 use tokio::time::Instant;
 
 use super::disk::{Batch, Disk, Fatal};
@@ -24,13 +24,13 @@ use crate::{bug, failpoint};
 /// Called once, with the result of the fsync.
 pub(crate) type Done = Box<dyn FnOnce(io::Result<()>) + Send>;
 
-/// A disk that has not made a round durable by then hangs. Slow ones take less, and a node that gives
-/// its leads away costs an election.
+/// A disk that has not completed a round within this time is stalled. Merely slow disks take less, and giving up
+/// leadership costs an election.
 const HANGS: Duration = Duration::from_secs(2);
 
-/// The same while a snapshot is installed.
+/// The same threshold while a snapshot is being installed.
 const INSTALLS: Duration = Duration::from_secs(30);
-/// So long after a disk has hung it may do so again.
+/// Time after a stall during which the disk is still considered unreliable.
 const LATELY: Duration = Duration::from_secs(10);
 
 /// See [`SyncQueue::installing`].
@@ -38,7 +38,7 @@ pub(crate) struct Installing(Arc<SyncStats>);
 
 impl Drop for Installing {
     fn drop(&mut self) {
-        // What waited for it has only now begun.
+        // A round that waited for the installation effectively starts now.
         if let Some(since) = &mut *self.0.round.lock() {
             *since = Instant::now();
         }
@@ -51,32 +51,32 @@ struct Job {
     done: Option<Done>,
 }
 
-/// What the sync thread has done so far.
+/// Statistics of the sync thread.
 #[derive(Debug, Default)]
 pub(crate) struct SyncStats {
     syncs: AtomicU64,
     micros: AtomicU64,
-    /// Since when the round that is under way is written.
+    /// The start of the current round.
     round: Mutex<Option<Instant>>,
-    /// When the last round ended that took as long as one of a disk that hangs.
+    /// The end of the last round that counted as a stall.
     hung: Mutex<Option<Instant>>,
-    /// Snapshots that are being installed.
+    /// The number of snapshots being installed.
     installing: AtomicU32,
 }
 
 impl SyncStats {
-    /// How many fsyncs, and how long they took together.
+    /// Returns the number of fsyncs and their total duration.
     pub(crate) fn read(&self) -> (u64, Duration) {
         let micros = self.micros.load(Ordering::Relaxed);
         (self.syncs.load(Ordering::Relaxed), Duration::from_micros(micros))
     }
 
-    /// How long the round that is under way takes by now.
+    /// Returns the duration of the current round so far.
     fn under_way(&self) -> Duration {
         self.round.lock().map_or(Duration::ZERO, |since| since.elapsed())
     }
 
-    /// How long a round may take on a disk that does not hang.
+    /// Returns the duration after which a round counts as a stall.
     fn patience(&self) -> Duration {
         let installs = self.installing.load(Ordering::Relaxed) > 0;
         if installs { INSTALLS } else { HANGS }
@@ -100,10 +100,10 @@ struct Round {
     waiting: Vec<Option<Done>>,
 }
 
-/// Takes jobs on their way.
+/// Queues a job.
 type Submit = Box<dyn Fn(Job) -> Result<(), Job> + Send>;
 
-/// The way to the sync thread. What is queued is bounded by what the groups have in flight.
+/// Handle of the sync thread. The queue is bounded by the groups' in-flight entries.
 #[derive(Clone)]
 pub(crate) struct SyncQueue {
     jobs: Arc<Mutex<Option<Submit>>>,
@@ -125,7 +125,7 @@ impl SyncQueue {
         Ok(Self { jobs, thread, stats })
     }
 
-    /// One without a thread, for a simulation: each fsync takes as long as `span` says.
+    /// Creates a queue without a thread, for a simulation. `span` returns the duration of each fsync.
     #[cfg(test)]
     pub(crate) fn simulated(
         disk: Arc<dyn Disk>,
@@ -179,29 +179,29 @@ impl SyncQueue {
         &self.stats
     }
 
-    /// Whether the disk has not answered for so long that nobody should wait for this node.
+    /// Returns true if the disk is stalled, so other nodes should not wait for this one.
     pub(crate) fn hangs(&self) -> bool {
         self.stats.under_way() >= self.stats.patience()
     }
 
-    /// Whether it hangs, or did a short while ago: one that hangs at times is no place for leads.
+    /// Returns true if the disk is stalled or recently was. A node with intermittent stalls should not lead.
     pub(crate) fn hung_lately(&self) -> bool {
         let ended = *self.stats.hung.lock();
         self.hangs() || ended.is_some_and(|at| at.elapsed() < LATELY)
     }
 
-    /// To be held while a snapshot is installed, which others' rounds wait for on a good disk, too.
+    /// Returns a guard to hold during a snapshot installation, which delays other rounds even on a healthy disk.
     pub(crate) fn installing(&self) -> Installing {
         self.stats.installing.fetch_add(1, Ordering::Relaxed);
         Installing(Arc::clone(&self.stats))
     }
 
-    /// Makes everything that is queued durable and ends the thread.
+    /// Makes all queued writes durable and joins the thread.
     pub(crate) fn close(&self) {
         self.jobs.lock().take();
         let thread = self.thread.lock().take();
         if let Some(thread) = thread {
-            // A panic of the thread was reported where it happened.
+            // A panic in the thread has already been reported.
             let _ = thread.join();
         }
     }
@@ -217,7 +217,7 @@ impl Round {
         round
     }
 
-    /// Tells all who wait. `false` once nothing may be acknowledged any more.
+    /// Runs all callbacks. Returns false if nothing may be acknowledged any more.
     fn end(self, result: &io::Result<()>, fatal: &Fatal) -> bool {
         if let Err(error) = result {
             fatal(&format!("cannot make writes durable: {error}"));
@@ -244,7 +244,7 @@ fn run(disk: &dyn Disk, jobs: &Receiver<Job>, fatal: &Fatal, stats: &SyncStats) 
             return;
         }
     }
-    // What was installed or written without waiting becomes durable, too.
+    // Also sync the writes that bypassed the queue.
     if let Err(error) = disk.sync() {
         fatal(&format!("cannot make writes durable: {error}"));
     }

@@ -1,4 +1,4 @@
-//! openraft's types, fixed once, and our own stored forms of them.
+//! The openraft type configuration, and our stable stored forms of its types.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -24,7 +24,7 @@ pub(crate) use crate::simulation::Runtime;
 pub(crate) use openraft_rt_tokio::TokioRuntime as Runtime;
 
 openraft::declare_raft_types!(
-    /// Our choice of openraft's types. A term names its leader, so it is a clean epoch.
+    /// The openraft type configuration. Each term has at most one leader, so a term can serve as a fencing epoch.
     pub(crate) TypeConfig:
         D = Proposal,
         R = Replies,
@@ -41,11 +41,11 @@ pub(crate) type LogId = openraft::LogId<CommittedLeaderId>;
 pub(crate) type Entry = openraft::alias::EntryOf<TypeConfig>;
 pub(crate) type StoredMembershipOf = StoredMembership<CommittedLeaderId, u64, BasicNode>;
 pub(crate) type SnapshotMeta = openraft::alias::SnapshotMetaOf<TypeConfig>;
-/// What consensus says of this replica, and a wake-up for each change.
+/// A subscription to this replica's server state in openraft.
 pub(crate) type ServerMetrics =
     openraft::alias::WatchReceiverOf<TypeConfig, openraft::metrics::RaftServerMetrics<TypeConfig>>;
 
-/// The answers to one entry's commands, in order.
+/// The replies to one entry's commands, in order.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Replies(pub(crate) Vec<Reply>);
 
@@ -76,8 +76,8 @@ impl Record for StoredLogId {
     const VERSION: u8 = 1;
 }
 
-/// The most terms that a candidate may be ahead: one election after the other takes a lifetime for as many. A leader
-/// may be ahead by twice as many, so that nobody is left behind where one node was led to the very edge.
+/// Maximum number of terms that a candidate may be ahead; back-to-back elections would need a lifetime for as many. A
+/// leader may be twice as far ahead, so that all replicas can follow after one jump to the limit.
 pub(crate) const LEAP: u64 = 1 << 32;
 
 /// A vote as stored.
@@ -106,7 +106,7 @@ impl Record for StoredVote {
     const VERSION: u8 = 1;
 }
 
-/// A membership as stored: the voters of one or, while it changes, two configurations.
+/// A membership as stored: one voter set, or two during joint consensus.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Members {
     voters: Vec<BTreeSet<u64>>,
@@ -114,7 +114,7 @@ pub(crate) struct Members {
 }
 
 impl Members {
-    /// Whether openraft takes it.
+    /// Returns true if openraft accepts this membership.
     pub(crate) fn are_valid(&self) -> bool {
         self.clone().checked().is_some()
     }
@@ -124,18 +124,18 @@ impl Members {
         Membership::new(self.voters, nodes.collect::<BTreeMap<u64, BasicNode>>()).ok()
     }
 
-    /// One voter, and nobody else.
+    /// Creates a membership with a single voter.
     pub(crate) fn alone(node: u64) -> Self {
         let addresses = BTreeMap::from([(node, String::new())]);
         Self { voters: vec![BTreeSet::from([node])], addresses }
     }
 
-    /// Who votes, in either configuration.
+    /// Returns the voters of both sets.
     pub(crate) fn voters(&self) -> BTreeSet<u64> {
         self.voters.iter().flatten().copied().collect()
     }
 
-    /// Whether it is what a group has before anything.
+    /// Returns true for the empty membership of an uninitialised group.
     pub(crate) fn are_none(&self) -> bool {
         *self == Self::default()
     }
@@ -153,8 +153,7 @@ impl From<&Membership<u64, BasicNode>> for Members {
 
 impl From<Members> for Membership<u64, BasicNode> {
     fn from(members: Members) -> Self {
-        // What is stored was valid, and what came from elsewhere was looked at; an empty one
-        // stands for none yet.
+        // Stored and received memberships were validated. The empty one means uninitialised.
         members.checked().unwrap_or_default()
     }
 }
@@ -166,7 +165,7 @@ pub(crate) struct LogEntry {
     pub(crate) payload: Payload,
 }
 
-/// What an entry holds.
+/// The payload of an entry.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub(crate) enum Payload {
     Blank,
@@ -175,12 +174,12 @@ pub(crate) enum Payload {
 }
 
 impl LogEntry {
-    /// How many bytes it takes on its way to another node.
+    /// Returns the encoded size in bytes.
     pub(crate) fn size(&self) -> usize {
         serialized_size(self)
     }
 
-    /// Whether it may be one of a log: one from elsewhere may hold anything.
+    /// Returns true if the entry is valid. An entry from another node may contain anything.
     pub(crate) fn is_sound(&self) -> bool {
         match &self.payload {
             Payload::Members(members) => members.are_valid(),
@@ -222,7 +221,7 @@ impl From<LogEntry> for Entry {
     }
 }
 
-/// What a group has applied, and the membership in force.
+/// A group's last applied log id and its membership.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Applied {
     pub(crate) last: Option<StoredLogId>,
@@ -235,7 +234,7 @@ impl Record for Applied {
 }
 
 impl Applied {
-    /// What a snapshot holds.
+    /// Converts from snapshot metadata.
     pub(crate) fn of(meta: &SnapshotMeta) -> Self {
         Self {
             last: meta.last_log_id.map(Into::into),
@@ -244,7 +243,7 @@ impl Applied {
         }
     }
 
-    /// The description of a snapshot of it.
+    /// Converts to snapshot metadata.
     pub(crate) fn described(&self) -> SnapshotMeta {
         let last_log_id = self.last.map(Into::into);
         SnapshotMeta { last_log_id, last_membership: self.membership() }
@@ -255,7 +254,7 @@ impl Applied {
     }
 }
 
-/// What was applied, from the store: the truth after a restart and between chunks.
+/// Reads the applied id and membership from the store, which is authoritative after a restart and between chunks.
 pub(crate) fn read_applied(view: &dyn View, keys: Keys) -> io::Result<Applied> {
     let key = keys.single(Kind::Applied);
     match view.get(Space::State, &key)? {

@@ -1,12 +1,11 @@
-//! A side file that tells how far each group's log was synced (SEMANTICS 26).
+//! A side file that records how far each group's log was synced (SEMANTICS 26).
 //!
-//! It is written once a second, apart from the database, so that a database that went
-//! backwards is noticed: a node must not vote with a log that has lost acknowledged entries.
+//! It is written once a second, outside the database, to detect a database that was rolled back: a node must not vote
+//! with a log that has lost acknowledged entries.
 //!
-//! It has two halves, which are overwritten in turn: a crash spoils the one that is being written,
-//! and the other tells what was true a second ago. Nothing but bytes of the file changes, so that
-//! its sync does not wait for the file system's journal, nor hold up the log's syncs on the same
-//! disk.
+//! The file has two halves that are overwritten alternately. A crash can corrupt only the half being written, and the
+//! other is a second older. No file metadata changes, so its sync neither waits for the file system's journal nor
+//! delays the log's syncs on the same disk.
 
 use std::{
     collections::BTreeMap,
@@ -27,26 +26,25 @@ use super::{
 };
 
 const NAME: &str = "SYNCED";
-/// A half has a multiple of this.
+/// The size of a half is a multiple of this.
 const PAGE: usize = 4_096;
-/// Before the record in a half: its length, little-endian.
+/// Size of the little-endian length prefix of a half's record.
 const LENGTH: usize = 4;
 
-/// The last synced place of each group's log.
+/// The last synced position of each group's log.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Watermarks(pub(crate) BTreeMap<u64, Mark>);
 
-/// A place in a log. A new leader may cut entries of a former term off, so that indexes alone
-/// say nothing.
+/// A log position. It needs the term, because a new leader may truncate entries of older terms.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Mark {
-    /// Not known of marks that former versions have written, which ran alone.
+    /// `None` in files written by older, single-node versions.
     pub(crate) term: Option<u64>,
     pub(crate) index: u64,
 }
 
 impl Mark {
-    /// Whether a log that ends there, or is empty, has lost what was synced.
+    /// Returns true if a log that ends at `end` (`None` if empty) has lost synced entries.
     pub(crate) fn is_beyond(self, end: Option<StoredLogId>) -> bool {
         let (term, index) = end.map_or((0, 0), |end| (end.term, end.index));
         match self.term {
@@ -75,7 +73,7 @@ impl Record for Watermarks {
     }
 }
 
-/// What one half says; the higher number is the later one.
+/// The contents of one half. The higher number is newer.
 #[derive(Debug, Serialize, Deserialize)]
 struct Half {
     number: u64,
@@ -93,13 +91,13 @@ pub(crate) struct WatermarkFile {
     open: Arc<Mutex<Option<Halves>>>,
 }
 
-/// The file while it is written.
+/// The open file.
 #[derive(Debug)]
 struct Halves {
     file: File,
-    /// Bytes of a half.
+    /// The size of a half in bytes.
     size: usize,
-    /// Of the half that was written last.
+    /// The number of the last written half.
     number: u64,
 }
 
@@ -118,12 +116,12 @@ impl WatermarkFile {
         let halves = [first, second].into_iter().filter_map(half);
         match halves.max_by_key(|half| half.number) {
             Some(latest) => Ok(latest.marks),
-            // Former versions wrote the marks alone.
+            // Older versions wrote the marks without halves.
             None => Ok(decode(NAME.as_bytes(), &bytes)?),
         }
     }
 
-    /// Says so durably; a crash leaves what was said before, or this.
+    /// Writes the marks durably. A crash leaves the old or the new marks.
     pub(crate) fn write(&self, marks: &Watermarks) -> io::Result<()> {
         let mut open = self.open.lock();
         let number = open.as_ref().map_or(1, |halves| halves.number + 1);
@@ -131,7 +129,7 @@ impl WatermarkFile {
         match open.as_mut().filter(|halves| said.len() <= halves.size) {
             Some(halves) => halves.overwrite(number, &said),
             None => {
-                // Until it stands, the next attempt begins anew, too.
+                // If this fails, the next attempt must create the file again.
                 *open = None;
                 *open = Some(Halves::create(&self.path, number, &said)?);
                 Ok(())
@@ -141,9 +139,9 @@ impl WatermarkFile {
 }
 
 impl Halves {
-    /// Replaces the file; a crash leaves the former one or this one.
+    /// Replaces the file atomically.
     fn create(path: &Path, number: u64, said: &[u8]) -> io::Result<Self> {
-        // Marks grow by some bytes as their numbers do.
+        // Leave space for the marks to grow, since their numbers are varint-encoded.
         let size = (2 * said.len()).next_multiple_of(PAGE);
         let mut halves = vec![0; 2 * size];
         let place = place(number, size);
@@ -159,18 +157,18 @@ impl Halves {
     }
 }
 
-/// Where the half of a number begins.
+/// Returns the offset of the half with this number.
 fn place(number: u64, size: usize) -> usize {
     if number.is_multiple_of(2) { 0 } else { size }
 }
 
 fn said(half: &Half) -> Vec<u8> {
     let record = encode(NAME.as_bytes(), half);
-    let length = u32::try_from(record.len()).expect("marks of some thousand groups");
+    let length = u32::try_from(record.len()).expect("the marks are far smaller than 4 GiB");
     [&length.to_le_bytes(), record.as_slice()].concat()
 }
 
-/// What a half says; `None` where a crash has spoilt it, or nothing was written yet.
+/// Decodes a half. Returns `None` if it is torn or was never written.
 fn half(bytes: &[u8]) -> Option<Half> {
     let (length, rest) = bytes.split_first_chunk::<LENGTH>()?;
     let length = usize::try_from(u32::from_le_bytes(*length)).ok()?;
@@ -210,7 +208,7 @@ mod tests {
         let path = directory.path().join(NAME);
         let whole = fs::read(&path).unwrap();
         let half = whole.len() / 2;
-        // The fifth is in the second half.
+        // The fifth write is in the second half.
         for cut in [0, 2, 4, 30, 60] {
             let mut torn = whole.clone();
             torn[half + cut..].fill(0);
@@ -218,7 +216,7 @@ mod tests {
             assert_eq!(file.read().unwrap(), marks(4), "cut after {cut} bytes");
         }
         fs::write(&path, vec![0; whole.len()]).unwrap();
-        assert!(file.read().is_err(), "nothing is left to go by");
+        assert!(file.read().is_err(), "both halves are invalid");
     }
 
     #[test]

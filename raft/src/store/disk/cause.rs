@@ -1,8 +1,8 @@
-//! Why a store takes no more writes.
+//! Preserves the root cause of write failures.
 //!
-//! Once a write or sync of its log has failed, RocksDB answers every other write by "Seen error.
-//! Skip writing buffer.", which names neither the device nor what it said. Whoever meets that
-//! first ends the process, so it has to know the cause.
+//! After a failed write or sync of its log, RocksDB fails every write with "Seen error. Skip writing buffer.", which
+//! names neither the device nor the error. The first caller to get that exits the process, so its error must include
+//! the cause.
 
 use std::io;
 
@@ -13,7 +13,7 @@ use parking_lot::Mutex;
 pub(super) struct Cause(Mutex<Option<String>>);
 
 impl Cause {
-    /// Syncs. The failure is known before anybody can explain another by it.
+    /// Runs a sync and records its error before any write can fail because of it.
     pub(super) fn of_sync(&self, sync: impl FnOnce() -> io::Result<()>) -> io::Result<()> {
         let mut first = self.0.lock();
         sync().inspect_err(|error| {
@@ -21,12 +21,11 @@ impl Cause {
         })
     }
 
-    /// The failure of a write, and what came before it. Waits for a sync that is under way, which
-    /// may be what it follows from.
+    /// Appends the first sync error to a write error. Waits for a sync in progress, which may be the cause.
     pub(super) fn explain(&self, error: io::Error) -> io::Error {
         match &*self.0.lock() {
             Some(first) => {
-                io::Error::new(error.kind(), format!("{error} It follows from: {first}"))
+                io::Error::new(error.kind(), format!("{error} Caused by: {first}"))
             }
             None => error,
         }
@@ -48,14 +47,14 @@ mod tests {
         thread::scope(|scope| {
             scope.spawn(|| {
                 cause.of_sync(|| {
-                    // The store has failed already; the sync has not returned.
+                    // The store has already failed, but the sync has not returned yet.
                     failing.send(()).unwrap();
                     Err(io::Error::other("Input/output error"))
                 })
             });
             seen.recv().unwrap();
             let explained = cause.explain(io::Error::other("Seen error.")).to_string();
-            assert_eq!(explained, "Seen error. It follows from: Input/output error");
+            assert_eq!(explained, "Seen error. Caused by: Input/output error");
         });
         assert!(cause.of_sync(|| Err(io::Error::other("another"))).is_err());
         let first = cause.explain(io::Error::other("later")).to_string();

@@ -1,13 +1,13 @@
-//! Reads which manifest a database goes by, before it is opened.
+//! Validates RocksDB's `CURRENT` file before the database is opened.
 //!
-//! Invariant: a `CURRENT` that names no manifest of the database is damage, and named as such.
-//! RocksDB would report a file that is missing, for which the remedy is another one.
+//! Invariant: a `CURRENT` that names no existing manifest is reported as corruption. RocksDB would report a missing
+//! file, which suggests the wrong remedy.
 
 use std::{fs, io, path::Path};
 
 const CURRENT: &str = "CURRENT";
 
-/// Checks the pointer of a database that is not open; a fresh directory has none.
+/// Checks the `CURRENT` file of a closed database. A new directory has none.
 pub(super) fn check(directory: &Path) -> io::Result<()> {
     let current = directory.join(CURRENT);
     let named = match fs::read(&current) {
@@ -19,7 +19,7 @@ pub(super) fn check(directory: &Path) -> io::Result<()> {
     if manifest.is_some_and(|manifest| directory.join(manifest).is_file()) {
         return Ok(());
     }
-    let what = format!("{} names {:?}, which is no manifest", current.display(), name.trim_end());
+    let what = format!("{} names {:?}, which is not an existing manifest", current.display(), name.trim_end());
     Err(io::Error::new(io::ErrorKind::InvalidData, what))
 }
 

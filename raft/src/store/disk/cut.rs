@@ -1,6 +1,6 @@
-//! A disk whose power is cut: nothing that its former users do reaches it any more.
+//! A disk that simulates power cuts.
 //!
-//! Invariant: what was acknowledged before the cut was synced; after it every write fails.
+//! Invariant: everything acknowledged before the cut was synced, and every write after it fails.
 
 use std::{
     io,
@@ -20,9 +20,9 @@ use super::{Batch, Disk, MemoryDisk, Space, View, Visit};
 pub(crate) struct CutDisk {
     memory: Arc<MemoryDisk>,
     off: watch::Sender<bool>,
-    /// Writes and syncs until the power is cut.
+    /// The number of writes and syncs until the power is cut.
     left: AtomicU64,
-    /// Until when nothing becomes durable.
+    /// The end of the current stall.
     hangs: Mutex<Option<Instant>>,
 }
 
@@ -32,17 +32,17 @@ impl CutDisk {
         Arc::new(Self { memory, off: watch::Sender::new(false), left, hangs: Mutex::default() })
     }
 
-    /// From now on syncs take so long.
+    /// Stalls all syncs for `span`.
     pub(crate) fn hang(&self, span: Duration) {
         *self.hangs.lock() = Some(Instant::now() + span);
     }
 
-    /// How long a sync takes because the disk hangs.
+    /// Returns the remaining duration of the stall.
     pub(crate) fn hangs_for(&self) -> Duration {
         self.hangs.lock().map_or(Duration::ZERO, |until| until - Instant::now())
     }
 
-    /// Cuts the power in the middle of things: before the `operations`-th write or sync.
+    /// Schedules a power cut before the `operations`-th write or sync.
     pub(crate) fn cut_after(&self, operations: u64) {
         self.left.store(operations, Ordering::SeqCst);
     }
@@ -51,9 +51,9 @@ impl CutDisk {
         self.cut_with_luck(0);
     }
 
-    /// The first so many batches that were not synced have reached the device all the same.
+    /// Cuts the power. The first `batches` unsynced batches survive anyway.
     pub(crate) fn cut_with_luck(&self, batches: u64) {
-        // Excludes whoever is working: a cut comes before an operation or after it.
+        // The lock excludes running operations, so a cut happens before or after each.
         self.off.send_if_modified(|off| {
             let first = !std::mem::replace(off, true);
             if first {

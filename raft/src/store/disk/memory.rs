@@ -1,4 +1,4 @@
-//! A disk in memory that forgets what was not synced when it crashes.
+//! An in-memory disk that loses unsynced writes in a simulated crash.
 
 use std::{
     collections::BTreeMap,
@@ -13,32 +13,32 @@ use super::{Batch, Disk, Space, View, Visit, Write};
 /// Rows and values in memory.
 pub(crate) type Rows = BTreeMap<(Space, Vec<u8>), Vec<u8>>;
 
-/// See the module.
+/// An in-memory disk for tests and simulation.
 #[derive(Debug, Default)]
 pub struct MemoryDisk {
     content: RwLock<Content>,
 }
 
-/// So many batches that are applied are written out by themselves, as a full memory table is.
+/// Number of batches after which a flush happens automatically, as with a full memtable.
 const TABLE: usize = 300;
 
 #[derive(Debug, Default)]
 struct Content {
     keys: Rows,
-    /// What is not written out, in order.
+    /// The unflushed batches, in order.
     recent: Vec<(Fate, Batch)>,
-    /// What is.
+    /// The flushed rows.
     durable: Rows,
 }
 
-/// What a crash does to a batch.
+/// The durability of an unflushed batch.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Fate {
-    /// It is lost.
+    /// Logged but not synced: a crash may lose it.
     Unsynced,
-    /// It is in the log of writes.
+    /// Synced to the write-ahead log: it survives a crash.
     Synced,
-    /// It is lost: it was never logged.
+    /// Not logged: a crash loses it.
     Unlogged,
 }
 
@@ -56,14 +56,14 @@ impl Content {
         }
     }
 
-    /// Everything becomes durable: what is logged is synced before what comes of it is written out.
+    /// Makes everything durable. As in RocksDB, a flush also syncs the write-ahead log.
     fn flush(&mut self) {
         for (_, batch) in self.recent.drain(..) {
             apply(&mut self.durable, &batch);
         }
     }
 
-    /// Of what was not synced, so many batches have reached the device all the same.
+    /// Simulates a crash in which the first `luck` unsynced batches survive anyway.
     fn crash(&mut self, mut luck: u64) {
         for (fate, batch) in self.recent.drain(..) {
             let there = match fate {
@@ -90,18 +90,18 @@ impl MemoryDisk {
         Self::default()
     }
 
-    /// Loses everything that was not synced or written out, as a power cut does.
+    /// Loses everything that was not synced or flushed, like a power cut.
     pub fn crash(&self) {
         self.content.write().crash(0);
     }
 
-    /// The same, but the first so many batches that were not synced are there: what was written is
-    /// durable after a sync, and at any moment before it.
+    /// Like `crash`, but the first `batches` unsynced batches survive: a write may become durable at any time before
+    /// its sync.
     pub fn crash_with_luck(&self, batches: u64) {
         self.content.write().crash(batches);
     }
 
-    /// Flips one bit of a stored value, as a failing device does. `false` where the key is absent.
+    /// Flips one bit of a stored value, like a failing device. Returns false if the key does not exist.
     pub fn flip_bit(&self, space: Space, key: &[u8], bit: usize) -> bool {
         let mut content = self.content.write();
         let place = (space, key.to_vec());
@@ -112,7 +112,7 @@ impl MemoryDisk {
                 true
             })
         };
-        // What was synced is not all in `durable` yet.
+        // Flush first, because synced batches may not be in `durable` yet.
         content.flush();
         let content = &mut *content;
         flip(&mut content.durable) | flip(&mut content.keys)

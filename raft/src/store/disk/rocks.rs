@@ -1,4 +1,4 @@
-//! RocksDB, opened so that damage is found rather than served.
+//! RocksDB, configured to detect corruption instead of serving it.
 
 use std::{io, ops::ControlFlow, path::Path};
 
@@ -16,17 +16,17 @@ const STATE: &str = "state";
 const BLOCK_CACHE: usize = 64 << 20;
 const WRITE_BUFFER: usize = 32 << 20;
 
-/// See the module. The write-ahead log is flushed by [`Disk::sync`] alone.
+/// The RocksDB store. Only [`Disk::sync`] flushes the write-ahead log.
 pub struct RocksDisk {
     db: DB,
     cause: Cause,
 }
 
 impl RocksDisk {
-    /// Opens or creates the database below `path`.
+    /// Opens or creates the database at `path`.
     ///
     /// # Errors
-    /// What RocksDB says: locked, damaged, no space, no permission.
+    /// The database is locked or corrupt, the disk is full, or access is denied.
     pub fn open(path: &Path) -> io::Result<Self> {
         let cache = Cache::new_lru_cache(BLOCK_CACHE);
         let families = [LOG, STATE]
@@ -61,9 +61,8 @@ impl RocksDisk {
     }
 }
 
-/// Without the write-ahead log. Before RocksDB finishes a table of one family it syncs the logs of
-/// that time for the others, so that what was applied is not there without the entries that had
-/// been written by then.
+/// Disables the write-ahead log. RocksDB syncs the log for the other column families before it finishes a flush, so
+/// applied state never becomes durable before its log entries.
 fn unlogged() -> WriteOptions {
     let mut options = WriteOptions::default();
     options.disable_wal(true);
@@ -76,7 +75,7 @@ fn database_options() -> Options {
     options.create_missing_column_families(true);
     options.set_paranoid_checks(true);
     options.set_manual_wal_flush(true);
-    // A torn tail is what a crash leaves; anything damaged before it is an error.
+    // A crash leaves a torn tail. Any corruption before the tail is an error.
     options.set_wal_recovery_mode(DBRecoveryMode::TolerateCorruptedTailRecords);
     options.set_max_background_jobs(2);
     options.set_max_total_wal_size(256 << 20);
@@ -92,14 +91,14 @@ fn family_options(name: &str, cache: &Cache) -> Options {
     options.set_block_based_table_factory(&blocks);
     options.set_write_buffer_size(WRITE_BUFFER);
     options.set_compression_type(match name {
-        // The log lives for minutes; compressing it would cost more than it saves.
+        // Log entries live for minutes, so compression would cost more than it saves.
         LOG => DBCompressionType::None,
         _ => DBCompressionType::Lz4,
     });
     options
 }
 
-/// Damage is told apart, because it wants another remedy than a device that fails.
+/// Converts a RocksDB error. Corruption gets its own kind, because its remedy differs from that of an I/O error.
 fn other(error: rocksdb::Error) -> io::Error {
     match error.kind() {
         rocksdb::ErrorKind::Corruption => {
@@ -123,7 +122,7 @@ fn scan_rows<'a>(
     Ok(())
 }
 
-/// The fail point of a disk that returns other bytes than were written.
+/// Fail point: simulates a disk that returns corrupted data.
 fn corrupt(value: &mut [u8]) {
     let middle = value.len() / 2;
     if failpoint!("corrupt-record").is_some()
@@ -185,7 +184,7 @@ impl View for RocksView<'_> {
         Ok(found)
     }
 
-    /// What a start or a snapshot reads, it reads whole and once: it leaves the cache to others.
+    /// Bypasses the block cache, because startup and snapshots read everything exactly once.
     fn scan(&self, space: Space, from: &[u8], to: &[u8], visit: Visit<'_>) -> io::Result<()> {
         let start = IteratorMode::From(from, Direction::Forward);
         let family = self.disk.family(space);

@@ -1,4 +1,4 @@
-//! What a crash leaves of what was logged and of what was applied, on both disks.
+//! Tests which logged and applied writes survive a crash, on both disk implementations.
 
 use std::{fs, path::Path, sync::Arc};
 
@@ -14,7 +14,7 @@ fn has(disk: &dyn Disk, space: Space, key: u8) -> bool {
     disk.get(space, &[key]).unwrap() == Some(vec![key])
 }
 
-/// A disk, and what it would be after `kill -9` at this moment.
+/// A disk that can produce its state after a `kill -9`.
 trait Killed {
     fn disk(&self) -> &dyn Disk;
     fn after_a_kill(&self) -> Box<dyn Disk>;
@@ -60,7 +60,7 @@ impl Killed for OnRocks {
         &self.disk
     }
 
-    /// Files as they are while the process still runs: what it holds in memory is not in them.
+    /// Copies the files while the database is open, so that in-memory data is missing.
     fn after_a_kill(&self) -> Box<dyn Disk> {
         let copy = self.directory.path().join("copy");
         let _ = fs::remove_dir_all(&copy);
@@ -82,7 +82,7 @@ fn what_is_applied_is_lost_and_the_log_is_not(killed: &dyn Killed) {
     killed.disk().write(&put(Space::Log, 1)).unwrap();
     killed.disk().sync().unwrap();
     killed.disk().write_applied(&put(Space::State, 1)).unwrap();
-    assert!(has(killed.disk(), Space::State, 1), "it can be read at once");
+    assert!(has(killed.disk(), Space::State, 1), "the write is readable immediately");
     let after = killed.after_a_kill();
     assert!(has(after.as_ref(), Space::Log, 1));
     assert!(!has(after.as_ref(), Space::State, 1));
@@ -95,11 +95,11 @@ fn what_is_written_out_is_there_with_the_log_it_came_of(killed: &dyn Killed) {
     killed.disk().write_applied(&put(Space::State, 2)).unwrap();
     let after = killed.after_a_kill();
     assert!(has(after.as_ref(), Space::State, 1));
-    assert!(has(after.as_ref(), Space::Log, 1), "although nobody has synced it");
+    assert!(has(after.as_ref(), Space::Log, 1), "the flush also synced the log");
     assert!(!has(after.as_ref(), Space::State, 2));
 }
 
-/// As a snapshot is installed, between what is applied before and after it.
+/// Mimics a snapshot installation between two applied writes.
 fn what_is_logged_of_the_state_survives_between_what_is_not(killed: &dyn Killed) {
     killed.disk().write_applied(&put(Space::State, 1)).unwrap();
     let mut replaced = put(Space::State, 2);

@@ -1,15 +1,12 @@
-//! Reads a database's logs before it is opened, for what RocksDB does not take well.
+//! Repairs torn writes in RocksDB's log files before the database is opened.
 //!
-//! A power cut may leave blocks behind the last sync that the file system had given to the file
-//! and not written yet. They read as zeros. RocksDB takes a log that ends within a record, but
-//! not one whose last record goes on in zeros: it would not open. And a damaged byte that says
-//! what kind a record is can let RocksDB 11.8 read that record for ever.
+//! After a power cut, a file may end in blocks that were allocated but never written, which read as zeros. RocksDB
+//! tolerates a log that ends within a record, but fails to open one whose last record continues in zeros. A corrupt
+//! record type can make RocksDB 11.8 loop forever. A device may also have written later blocks before earlier ones.
 //!
-//! A device may also have written later blocks before earlier ones.
-//!
-//! Invariant: what is cut lies behind the last whole record, and either is nothing but zeros or begins with a
-//! record of the newest log that lacks whole sectors: it was never synced. A file that ends within a record is
-//! left as it is. Any other damage is an error that names file and place.
+//! Invariant: only data after the last complete record is truncated, and only if it was never synced: it is all zeros,
+//! or starts with a record of the newest log that is missing whole sectors. A file that ends within a record is left
+//! unchanged. Any other corruption is an error that names the file and the offset.
 
 use std::{
     fs::{self, File},
@@ -25,20 +22,20 @@ use tracing::warn;
 /// length and its type (RocksDB, `db/log_format.h`). The same holds for the manifest.
 const BLOCK: u64 = 32 << 10;
 const HEADER: u64 = 7;
-/// Whole, first, middle, last. Others need options that this store does not set.
+/// Record types: full, first, middle, last. The others need options that this store does not set.
 const KINDS: RangeInclusive<u8> = 1..=4;
 /// Devices write whole sectors.
 const SECTOR: u64 = 512;
 
-/// Mends the logs and manifests of a database that is not open.
+/// Repairs the logs and manifests of a closed database.
 pub(super) fn mend(directory: &Path) -> io::Result<()> {
     let files = match fs::read_dir(directory) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
         files => files?,
     };
     let paths = files.map(|file| file.map(|file| file.path())).collect::<io::Result<Vec<_>>>()?;
-    // Their names are numbers of six digits, or of more. One that is empty may have been begun while the one before it
-    // was written.
+    // File names are numbers with six or more digits. An empty log may have been created while the previous one was
+    // still being written.
     let holds =
         |path: &&PathBuf| is_log(path) && fs::metadata(path).is_ok_and(|file| file.len() > 0);
     let newest = paths.iter().filter(holds).max_by_key(|path| (path.as_os_str().len(), *path));
@@ -65,7 +62,7 @@ fn mend_file(path: &Path, is_newest: bool) -> io::Result<()> {
             end => end,
         }
     {
-        warn!(path = %path.display(), bytes = len - end, "removed the end of a file that a crash has left unwritten");
+        warn!(path = %path.display(), bytes = len - end, "truncated the end of a file that a crash left unwritten");
         let file = File::options().write(true).open(path)?;
         file.set_len(end)?;
         file.sync_all()?;
@@ -81,15 +78,15 @@ fn mend_file(path: &Path, is_newest: bool) -> io::Result<()> {
     }
 }
 
-/// Where zeros begin that were never written, given where the whole records end. They begin
-/// there, or with one of the sectors behind it.
+/// Returns the offset at which never-written zeros start: at `whole`, the end of the complete records, or in a later
+/// sector.
 fn written_until(path: &Path, whole: u64, len: u64) -> io::Result<Option<u64>> {
     let zeros = zeros_from(&File::open(path)?, len)?;
     let explained = zeros <= whole || zeros.next_multiple_of(SECTOR) < len;
     Ok((explained && whole.max(zeros) < len).then_some(whole.max(zeros)))
 }
 
-/// Whether a sector of the record at a place was never written, whatever lies behind it.
+/// Returns true if a sector of the record at `at` was never written, regardless of what follows.
 fn lacks_sectors(path: &Path, at: u64) -> io::Result<bool> {
     let mut file = File::open(path)?;
     file.seek(SeekFrom::Start(at))?;
@@ -97,7 +94,7 @@ fn lacks_sectors(path: &Path, at: u64) -> io::Result<bool> {
     file.take(BLOCK - at % BLOCK).read_to_end(&mut block)?;
     let length =
         block.get(4..6).map_or(0, |length| usize::from(u16::from_le_bytes([length[0], length[1]])));
-    // The first sector has been written before, up to this record.
+    // The first sector was already written up to the start of this record.
     let (first, rest) = block.split_at(block.len().min((SECTOR - at % SECTOR) as usize));
     let of_record =
         (HEADER as usize + length).saturating_sub(first.len()).div_ceil(SECTOR as usize);
@@ -105,7 +102,7 @@ fn lacks_sectors(path: &Path, at: u64) -> io::Result<bool> {
     Ok(sectors.any(|sector| sector.iter().all(|byte| *byte == 0)))
 }
 
-/// Where the zeros at the end begin.
+/// Returns the offset of the trailing zeros.
 fn zeros_from(mut file: &File, len: u64) -> io::Result<u64> {
     let mut end = len;
     while end > 0 {
@@ -121,14 +118,14 @@ fn zeros_from(mut file: &File, len: u64) -> io::Result<u64> {
     Ok(0)
 }
 
-/// How a log ends: the place is where its whole records do.
+/// How a log ends. The offset is the end of its complete records.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Ending {
-    /// With a whole record.
+    /// With a complete record.
     Whole,
-    /// Within one.
+    /// Within a record.
     Torn(u64),
-    /// One that is none, whatever comes behind it.
+    /// With an invalid record, regardless of what follows.
     Damaged(u64),
 }
 
@@ -138,7 +135,7 @@ fn read_through(path: &Path, len: u64) -> io::Result<Ending> {
     while at < len {
         let left = BLOCK - at % BLOCK;
         if left < HEADER {
-            // What is left of a block is filled up with zeros.
+            // The rest of the block is padding.
             io::copy(&mut reader.by_ref().take(left), &mut io::sink())?;
             at += left;
             continue;
@@ -153,13 +150,13 @@ fn read_through(path: &Path, len: u64) -> io::Result<Ending> {
 }
 
 enum Found {
-    /// With its header it is so long.
+    /// A valid record of this length, including its header.
     Whole(u64),
     Torn,
     Damaged,
 }
 
-/// The next record, which has a body of at most `room` bytes.
+/// Reads the next record, whose body has at most `room` bytes.
 fn record(reader: &mut impl Read, room: u64) -> io::Result<Found> {
     let mut header = Vec::new();
     reader.take(HEADER).read_to_end(&mut header)?;
@@ -173,7 +170,7 @@ fn record(reader: &mut impl Read, room: u64) -> io::Result<Found> {
     let stored = u32::from_le_bytes([c0, c1, c2, c3]);
     let sound = |body| stored == masked(crc32c::crc32c_append(crc32c::crc32c(&[kind]), body));
     if (body.len() as u64) < length {
-        // A whole record that seems to go on beyond the end: a bit of its length has changed.
+        // A complete record with a flipped bit in its length can appear to extend past the end of the file.
         let mut lengths = (0..16).filter_map(|bit| usize::try_from(length ^ (1 << bit)).ok());
         let damaged = lengths.any(|length| body.get(..length).is_some_and(sound));
         return Ok(if damaged { Found::Damaged } else { Found::Torn });
@@ -181,7 +178,7 @@ fn record(reader: &mut impl Read, room: u64) -> io::Result<Found> {
     Ok(if sound(&body) { Found::Whole(HEADER + length) } else { Found::Damaged })
 }
 
-/// A checksum as it is stored beside what it covers (RocksDB, `util/crc32c.h`).
+/// Masks a checksum as RocksDB stores it (`util/crc32c.h`).
 fn masked(sum: u32) -> u32 {
     sum.rotate_right(15).wrapping_add(0xa282_ead8)
 }
@@ -195,8 +192,7 @@ mod tests {
 
     const LARGE: usize = 20_000;
 
-    /// A database with a small record, then a large one, each synced; and the log's length
-    /// before the large one.
+    /// Creates a database with a small and a large synced record. Also returns the log's length before the large one.
     fn written() -> (TempDir, PathBuf, u64) {
         let directory = tempfile::tempdir().unwrap();
         let disk = RocksDisk::open(directory.path()).unwrap();
@@ -220,7 +216,7 @@ mod tests {
         files.filter(|path| path.extension().is_some_and(|end| end == "log")).max().unwrap()
     }
 
-    /// As the file system shows blocks that were assigned and not written.
+    /// Zeroes the end of a file, like blocks that were allocated but not written.
     fn unwritten_from(log: &Path, at: u64) {
         let file = File::options().write(true).open(log).unwrap();
         let len = file.metadata().unwrap().len();

@@ -1,4 +1,4 @@
-//! openraft's own suite for storage, over both disks, and what it does not ask.
+//! Runs openraft's storage test suite on both disks, plus cases that it does not cover.
 
 use std::sync::Arc;
 
@@ -23,7 +23,7 @@ use crate::{
     },
 };
 
-/// What must live as long as a store.
+/// Resources that must outlive the store.
 struct Guard {
     sync: SyncQueue,
     shortener: Shortener,
@@ -137,7 +137,7 @@ async fn entries_that_wait_for_their_sync_are_read_behind_those_on_the_disk() {
     let disk = Arc::new(MemoryDisk::new());
     let (guard, mut log, _) = built(Arc::<MemoryDisk>::clone(&disk), None);
     log.blocking_append((1..=3).map(|index| blank(1, index))).await.unwrap();
-    // Nothing is decoded yet after a restart, and nothing that is appended reaches the disk.
+    // After a restart the cache is empty. With the sync queue closed, appends never reach the disk.
     let mut log = opened(&(disk as Arc<dyn Disk>), &guard);
     guard.sync.close();
     assert!(log.blocking_append([blank(1, 4)]).await.is_err());

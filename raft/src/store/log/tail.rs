@@ -1,4 +1,4 @@
-//! The end of a log, decoded: apply reads every entry once more right after it was written.
+//! A cache of the decoded end of the log, because apply reads every entry right after it is written.
 
 use std::{
     collections::BTreeMap,
@@ -12,13 +12,13 @@ use crate::{
     store::types::{Entry, LogId},
 };
 
-/// Entries that are durable are kept up to this number.
+/// Maximum number of cached entries. Entries that are not durable yet are never evicted.
 const KEPT: usize = 256;
-/// And up to this weight, about as many commands: entries differ by a factor of a thousand.
+/// Maximum total weight, roughly in commands. Entry sizes differ by a factor of a thousand.
 const KEPT_WEIGHT: usize = 1_024;
-/// Moments of receipt are kept of so many commands: of all that may be cut off again, and one.
+/// Number of receive times retained: enough for all entries that can still be truncated, plus one.
 const RECEIPTS: usize = 1_024;
-/// A document weighs one for so many bytes.
+/// Bytes of a document that count as a weight of one.
 const DOCUMENT_UNIT: usize = 512;
 
 /// Invariant: `entries` has no hole, and holds at least everything after `durable`.
@@ -28,9 +28,9 @@ pub(super) struct Tail {
     pub(super) last: Option<LogId>,
     pub(super) durable: Option<LogId>,
     entries: BTreeMap<u64, Entry>,
-    /// Of all entries together.
+    /// The total weight of the cached entries.
     weight: usize,
-    /// When the latest commands came, by their index.
+    /// The receive times of the latest commands, by index.
     received: BTreeMap<u64, u64>,
 }
 
@@ -40,7 +40,7 @@ impl Tail {
         Self { purged, last, durable: last, entries, weight: 0, received }
     }
 
-    /// Adds an entry that came when the boot clock showed `now`.
+    /// Adds an entry received at the boot clock time `now`.
     pub(super) fn push(&mut self, entry: Entry, now: u64) {
         if matches!(entry.payload, EntryPayload::Normal(_)) {
             self.received.insert(entry.log_id.index, now);
@@ -62,7 +62,7 @@ impl Tail {
         self.evict();
     }
 
-    /// When the last command at or before an index came; none where that was before this start.
+    /// Returns the receive time of the last command up to an index, or `None` if that was before this start.
     pub(super) fn received(&self, upto: u64) -> Option<u64> {
         self.received.range(..=upto).next_back().map(|(_, at)| *at)
     }
@@ -75,8 +75,8 @@ impl Tail {
         self.durable = self.durable.min(self.last);
     }
 
-    /// Forgets entries that a snapshot stands for, one of this replica's own or, where it goes
-    /// beyond the end, one that came when the boot clock showed `now` and is durable.
+    /// Drops the entries that a snapshot covers. A snapshot beyond the end of the log was received at the boot clock
+    /// time `now` and is durable.
     pub(super) fn purge(&mut self, upto: LogId, now: u64) {
         if self.last < Some(upto) {
             self.received = BTreeMap::from([(upto.index, now)]);
@@ -88,8 +88,8 @@ impl Tail {
         self.last = self.last.max(Some(upto));
     }
 
-    /// The entries `from <= index < to` that are here, and where they begin: what exists before
-    /// that is durable and has to be read.
+    /// Returns the first cached index and the cached entries in `from <= index < to`. Earlier entries are durable and
+    /// must be read from disk.
     pub(super) fn get(&self, from: u64, to: u64) -> (u64, Vec<Entry>) {
         let first = self.entries.first_key_value().map_or(to, |(first, _)| *first);
         let from = first.clamp(from, to.max(from));
@@ -110,7 +110,7 @@ impl Tail {
     }
 }
 
-/// About how many commands an entry is worth.
+/// Estimates an entry's size in commands.
 fn weight(entry: &Entry) -> usize {
     let EntryPayload::Normal(proposal) = &entry.payload else { return 1 };
     let of_document = |document: &ConfigDocument| document.document.len() / DOCUMENT_UNIT;

@@ -1,7 +1,7 @@
-//! The vote as it is read when a group is opened.
+//! Repairs the stored vote when a group is opened.
 //!
-//! Former versions took any vote of another node, also one for a term that no elections lead to. Nobody can be elected
-//! after the highest, and consensus would end with each start: such a vote is taken back.
+//! Older versions accepted any vote from another node, even for an implausible term. No election can follow the highest
+//! term, and consensus would crash on every start, so such a vote is reset.
 
 use std::io;
 
@@ -14,10 +14,11 @@ use crate::store::{
     types::{LEAP, LogId, StoredVote},
 };
 
-/// More terms than elections can have begun since the last entry: in none of those this replica votes once more.
+/// Number of terms to skip. It exceeds the elections possible since the last entry, so this replica never votes twice
+/// in a term.
 const PASSED_OVER: u64 = 1 << 20;
 
-/// Verifies the vote of a group whose log ends so, and takes one back that cannot be.
+/// Verifies the vote against the last log id, and resets an implausible one.
 pub(super) fn mend(disk: &dyn Disk, keys: Keys, last: Option<LogId>) -> io::Result<()> {
     let Some(vote) = read_vote(disk, keys)?.as_ref().map(StoredVote::from) else { return Ok(()) };
     let began = last.map_or(0, |id| id.leader_id.term);

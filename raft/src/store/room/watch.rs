@@ -1,4 +1,4 @@
-//! The thread that measures, so that no async worker waits for a file system.
+//! The thread that measures disk space, so that no async worker blocks on a file system.
 
 use std::{
     sync::{Arc, mpsc},
@@ -13,12 +13,12 @@ use super::{Gauge, Room, Verdict};
 use crate::store::disk::Disk;
 
 const EVERY: Duration = Duration::from_millis(100);
-/// Less than this in memory is not worth a table of its own.
+/// Memtables smaller than this are not worth flushing.
 const WORTH_FLUSHING: u64 = 4 << 20;
-/// A flush that failed, or freed nothing, is not tried again before.
+/// Minimum interval between flushes, in case one fails or frees nothing.
 const FLUSH_PAUSE: Duration = Duration::from_secs(5);
 
-/// Runs until it is closed.
+/// Handle of the monitor thread, which runs until it is closed.
 #[derive(Clone)]
 pub(crate) struct Watch {
     stop: Arc<Mutex<Option<mpsc::Sender<()>>>>,
@@ -26,28 +26,28 @@ pub(crate) struct Watch {
 }
 
 impl Watch {
-    /// Watches, where there is something to watch.
+    /// Starts the thread, unless `watched` is `None`.
     pub(crate) fn start(watched: Option<(Arc<Room>, Gauge)>, disk: Arc<dyn Disk>) -> Self {
         let (stop, stopped) = mpsc::channel::<()>();
         let thread = watched.and_then(|(room, gauge)| {
             let mut turn = Turn { room, gauge, disk, flushed: None, measured: true, told: false };
-            let named = thread::Builder::new().name("disk-room".to_owned());
+            let named = thread::Builder::new().name("disk-space".to_owned());
             let spawned = named.spawn(move || {
                 while stopped.recv_timeout(EVERY) == Err(mpsc::RecvTimeoutError::Timeout) {
                     turn.measure();
                 }
             });
-            spawned.inspect_err(|error| warn!(%error, "free disk space cannot be watched")).ok()
+            spawned.inspect_err(|error| warn!(%error, "cannot start the thread that monitors free disk space")).ok()
         });
         Self { stop: Arc::new(Mutex::new(Some(stop))), thread: Arc::new(Mutex::new(thread)) }
     }
 
-    /// Ends the thread.
+    /// Stops and joins the thread.
     pub(crate) fn close(&self) {
         self.stop.lock().take();
         let thread = self.thread.lock().take();
         if let Some(thread) = thread {
-            // A panic of the thread was reported where it happened.
+            // A panic in the thread has already been reported.
             let _ = thread.join();
         }
     }
@@ -58,9 +58,9 @@ struct Turn {
     gauge: Gauge,
     disk: Arc<dyn Disk>,
     flushed: Option<Instant>,
-    /// Whether the last measurement succeeded.
+    /// True if the last measurement succeeded.
     measured: bool,
-    /// Whether it was told that the disk is full.
+    /// True if the full disk has been logged.
     told: bool,
 }
 
@@ -81,7 +81,7 @@ impl Turn {
         if std::mem::replace(&mut self.told, self.room.is_full()) != self.told {
             self.tell();
         }
-        // A table that does not fit would stop the database.
+        // A flush that does not fit would stop the database.
         let fits = extent.free > unflushed.saturating_add(WORTH_FLUSHING);
         if verdict != Verdict::Ample && unflushed >= WORTH_FLUSHING && fits {
             self.flush();
@@ -94,14 +94,14 @@ impl Turn {
         if room.full {
             warn!(
                 %path, free, reserve,
-                "the disk is full: writes are refused until there is space; reads go on"
+                "the disk is full: writes are rejected until space is freed; reads still work"
             );
         } else {
-            info!(%path, free, reserve, "there is space on the disk again: writes are taken");
+            info!(%path, free, reserve, "the disk has space again: writes are accepted");
         }
     }
 
-    /// Frees the database's log, which tables that are not written out hold on to.
+    /// Flushes the memtables, so that the write-ahead log can be deleted.
     fn flush(&mut self) {
         if self.flushed.is_some_and(|at| at.elapsed() < FLUSH_PAUSE) {
             return;

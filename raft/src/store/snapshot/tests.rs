@@ -1,4 +1,4 @@
-//! Snapshots travel whole, to their own group, or not at all.
+//! A snapshot is installed completely and in its own group, or not at all.
 
 use std::sync::Arc;
 
@@ -69,7 +69,7 @@ impl Node {
         self.machine.install_snapshot(&snapshot.meta, snapshot.snapshot.clone()).await
     }
 
-    /// All that is in memory and on the disk.
+    /// Returns the in-memory and the on-disk state.
     fn content(&self) -> (String, Stored) {
         let state = format!("{:#?}", *self.replica.state.read());
         (state, stored(self.memory.as_ref(), Space::State, self.replica.keys))
@@ -96,7 +96,7 @@ fn window() -> Command {
     Command::AdoptMaintenance { name: "m".to_owned(), version: 3, window: Some(window) }
 }
 
-/// A group with something of everything.
+/// Creates a group with records of many kinds.
 async fn lived(group: u64) -> Node {
     let mut node = Node::fresh(group);
     let cluster =
@@ -140,7 +140,7 @@ async fn an_installed_snapshot_is_the_state_that_was_packed() {
     let mut node = lived(1).await;
     let snapshot = node.snapshot().await;
     let mut other = Node::fresh(1);
-    // What was there before leaves no trace.
+    // The previous state must be replaced completely.
     other.apply(1, vec![Command::TermStarted.into()]).await;
     other.install(&snapshot).await.unwrap();
     assert_eq!(other.content(), node.content());
@@ -150,7 +150,7 @@ async fn an_installed_snapshot_is_the_state_that_was_packed() {
         let key = node.replica.keys.text(Kind::Request, "key-z");
         node.replica.state.read().requests.get("key-z", &key).unwrap()
     };
-    let Some(Reply::Declared { resource, .. }) = asked(&node) else { panic!("it was declared") };
+    let Some(Reply::Declared { resource, .. }) = asked(&node) else { panic!("expected the reply to a declaration") };
     assert_eq!(resource.id().as_str(), "z");
     assert_eq!(asked(&other), asked(&node));
     assert_eq!(other.replica.revision().0, 9);
@@ -201,7 +201,7 @@ async fn a_damaged_snapshot_is_refused_and_leaves_what_was() {
         cut.snapshot.truncate(at);
         for (what, damaged) in [("flipped", flipped), ("cut", cut)] {
             if unpack(&damaged.snapshot, MOST).is_ok_and(|same| same == plain) {
-                // A bit of the frame that means nothing.
+                // This bit of the frame does not affect the data.
                 continue;
             }
             assert!(node.install(&damaged).await.is_err(), "{what} at {at} of {size}");
@@ -216,7 +216,7 @@ async fn a_snapshot_whose_records_are_not_understood_is_found_out_before_it_is_i
     let mut node = lived(1).await;
     let keys = node.replica.keys;
     check(keys, &node.snapshot().await.snapshot, MOST).unwrap();
-    // With the right checksum, as a newer or a broken leader would write it.
+    // The checksum is valid, as from a newer or faulty leader.
     let key = keys.text(Kind::Sink, "file");
     let mut other = Batch::default();
     other.put(Space::State, key.clone(), seal(&key, vec![1, 0xff]));
