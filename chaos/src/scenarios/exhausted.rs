@@ -57,7 +57,7 @@ const READERS: usize = 50;
 /// About half of the limits up to here are too few to start with.
 const TO_START: u64 = 200;
 /// What a node says that has too few.
-const TOO_FEW: &str = "more threads, a node needs";
+const TOO_FEW: &str = "more threads, but a node needs";
 
 struct Descriptors;
 

@@ -143,7 +143,7 @@ async fn alerts(args: &AlertsArgs, client: &Client, output: &Output) -> Result<V
         let state = match &row.acknowledged_by {
             _ if !row.status.silenced_by.is_empty() => "silenced".to_owned(),
             _ if !row.status.inhibited_by.is_empty() => "inhibited".to_owned(),
-            Some(by) => format!("acknowledged by {by}"),
+            Some(by) => format!("taken by {by}"),
             None => "firing".to_owned(),
         };
         table.row([

@@ -179,7 +179,7 @@ async fn a_backup_that_is_not_whole_is_refused_and_says_what_to_do() -> Result<(
     let config = node.config_file().display().to_string();
     let restore = ["backup", "restore", place, "--config", config.as_str()];
     let why = refused(&node, &["backup", "verify", node.dir().to_str().context("the path is not UTF-8")?])?;
-    ensure!(why.contains("holds no backup") && why.contains("backup create"), "{why}");
+    ensure!(why.contains("contains no backup") && why.contains("backup create"), "{why}");
     let created = done(&node, &["backup", "create", place, "-o", "name"])?;
     let backup = Path::new(created.trim());
     let why = refused(&node, &restore)?;
@@ -191,7 +191,7 @@ async fn a_backup_that_is_not_whole_is_refused_and_says_what_to_do() -> Result<(
     let mut flipped = sound.clone();
     flipped[sound.len() / 2] ^= 1;
     for (bytes, expected) in
-        [(&sound[..sound.len() - 9], "cut short"), (&flipped[..], "is damaged")]
+        [(&sound[..sound.len() - 9], "is truncated"), (&flipped[..], "is damaged")]
     {
         fs::write(part(backup), bytes)?;
         for arguments in [&restore[..], &["backup", "verify", place]] {
@@ -212,7 +212,7 @@ async fn a_backup_that_is_not_whole_is_refused_and_says_what_to_do() -> Result<(
     let listed = done(&node, &["backup", "list", place])?;
     ensure!(listed.contains("unfinished"), "{listed}");
     let why = refused(&node, &restore)?;
-    ensure!(why.contains("not finished"), "{why}");
+    ensure!(why.contains("only unfinished ones"), "{why}");
     Ok(())
 }
 

@@ -40,7 +40,7 @@ async fn a_founder_founds_unasked_and_no_second_time_if_it_has_lost_its_disk() -
         eventually("the founder logs why it is not bootstrapping", SOON, async || {
             let log = node.log(usize::MAX);
             ensure!(
-                log.contains("is to found the cluster, and does not yet") && log.contains(why),
+                log.contains("is cluster.founder, but cannot create the cluster yet") && log.contains(why),
                 "{log}"
             );
             Ok(())
@@ -50,14 +50,14 @@ async fn a_founder_founds_unasked_and_no_second_time_if_it_has_lost_its_disk() -
     for node in &mut cluster.nodes[..2] {
         node.start_process()?;
     }
-    waits(&cluster.nodes[1], "1 of 3 peers do not answer").await?;
+    waits(&cluster.nodes[1], "1 of 3 peers are unreachable").await?;
     cluster.nodes[2].start_process()?;
     cluster.formed().await?;
     let id = status(&cluster.nodes[0].client()).await?["id"].clone();
     cluster.nodes[1].kill()?;
     std::fs::remove_dir_all(cluster.nodes[1].data_dir())?;
     cluster.nodes[1].start_process()?;
-    waits(&cluster.nodes[1], "is a node of cluster").await?;
+    waits(&cluster.nodes[1], "is already a member of cluster").await?;
     ensure!(status(&cluster.nodes[0].client()).await?["id"] == id, "a second cluster was bootstrapped");
     Ok(())
 }
@@ -102,13 +102,13 @@ async fn a_cluster_is_founded_once_and_answers_at_every_node() -> Result<()> {
     })
     .await?;
     let detail = waits.json()["detail"].as_str().unwrap_or_default().to_owned();
-    ensure!(detail.contains("waits to join") && detail.contains("cluster init"), "{detail}");
+    ensure!(detail.contains("is waiting to join") && detail.contains("cluster init"), "{detail}");
     ensure!(first.get("/livez").await?.status.is_success(), "a waiting node must be live");
 
     let early = cluster.nodes[0].cli(&["cluster", "init"])?;
     let said = text(&early.stderr);
     ensure!(
-        early.status.code() == Some(1) && said.contains("2 of 3 peers do not answer"),
+        early.status.code() == Some(1) && said.contains("2 of 3 peers are unreachable"),
         "{said}"
     );
     for node in &mut cluster.nodes[1..] {
@@ -147,8 +147,8 @@ async fn a_node_of_the_same_name_or_with_anothers_certificate_does_not_get_in() 
     eventually("the node with a duplicate name reports why it cannot join", SOON, async || {
         let said = client.get("/readyz").await?.text;
         ensure!(
-            said.contains("node 2 is named n2 already")
-                || said.contains("node 3 is named n2 already"),
+            said.contains("node 2 is already named n2")
+                || said.contains("node 3 is already named n2"),
             "{said}"
         );
         ensure!(said.contains("bellwether cluster replace n2"), "{said}");

@@ -60,7 +60,7 @@ async fn semantics_19_a_cluster_has_one_configuration_that_any_node_takes() -> R
         one.client().get("/api/v1/infrastructure/resources").await?.json() == Value::Array(vec![])
     );
     let applied = done(two, &["apply", first])?;
-    ensure!(applied.contains("version 1 is in force in every shard"), "{applied}");
+    ensure!(applied.contains("version 1 is active in every shard"), "{applied}");
     let row = three.client().resource("service:job7").await?;
     ensure!(row["managed_by"] == "config", "{row}");
     let before = rows(one).await?;
@@ -76,7 +76,7 @@ async fn semantics_19_a_cluster_has_one_configuration_that_any_node_takes() -> R
     )?;
     let (ok, text) = config(two, &["apply", wrong.to_str().unwrap_or_default()])?;
     for part in
-        ["wrong.yaml:1: node: is each node's own", "wrong.yaml:4", "say whose host", "wrong.yaml:5"]
+        ["wrong.yaml:1: node: is node-specific", "wrong.yaml:4", "must name the node", "wrong.yaml:5"]
     {
         ensure!(!ok && text.contains(part), "{part}: {text}");
     }

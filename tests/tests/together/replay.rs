@@ -32,7 +32,7 @@ async fn semantics_3_what_was_decided_is_decided_again_over_a_kill_and_by_other_
 
     declare(&node, 95.0, "second").await?;
     let told = ended(&node.cli(&["events", "replay", ID])?);
-    ensure!(told.0 == Some(0) && told.2.contains("by an earlier declaration"), "{told:?}");
+    ensure!(told.0 == Some(0) && told.2.contains("with an earlier declaration"), "{told:?}");
     report(&node, 10, 97.0).await?;
     let told = ended(&node.cli(&["events", "replay", ID, "--limit", "1"])?);
     ensure!(told.2 == "none of 1 transition of 1 resource would differ\n", "{told:?}");

@@ -62,6 +62,6 @@ async fn every_node_shows_what_all_of_them_publish_and_who_is_silent() -> Result
     .await?;
     let shown = cluster.nodes[0].cli(&["sinks"])?;
     let said = String::from_utf8_lossy(&shown.stderr).into_owned();
-    ensure!(shown.status.success() && said.contains("n4 does not say how its sinks are"), "{said}");
+    ensure!(shown.status.success() && said.contains("n4 did not report the state of its sinks"), "{said}");
     Ok(())
 }

@@ -155,12 +155,12 @@ impl Source<'_> {
     }
 }
 
-/// Adds a hint about `--stale` to an error that may mean a lost quorum.
+/// Adds a hint about `--stale` to an error that may mean a lost quorum. Older nodes word that error differently.
 fn without_majority(error: CliError) -> CliError {
     match error {
         CliError::Refused(mut refusal)
             if refusal.status == StatusCode::SERVICE_UNAVAILABLE
-                && refusal.detail.contains("not answer") =>
+                && ["not respond", "not answer"].iter().any(|text| refusal.detail.contains(text)) =>
         {
             refusal.detail.push_str(
                 "\nif the quorum is lost, `--stale` backs up this node's own replicas; use the node that was connected last",

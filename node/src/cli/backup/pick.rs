@@ -113,7 +113,7 @@ pub(super) async fn part(store: &dyn Store, folder: &str, part: &Part) -> Result
     let unfit = |why: &str| CliError::Failed(format!("{shown} {why}; use another backup"));
     let bytes = store.read(&path, part.size).await?.ok_or_else(|| unfit("is missing"))?;
     if bytes.len() as u64 != part.size {
-        return Err(unfit("has a different size than in the manifest"));
+        return Err(unfit("is truncated, or larger than the manifest states"));
     }
     if hexadecimal(&Sha256::digest(&bytes)) != part.sha256 {
         return Err(unfit("is damaged: its SHA-256 does not match the manifest"));
