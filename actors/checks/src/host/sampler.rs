@@ -1,8 +1,7 @@
-//! The host's figures, sampled once for all checks that ask.
+//! Samples the host's metrics once for all concurrent checks.
 //!
-//! Invariant: rates cover the time since the previous sample, never less than
-//! [`SHORTEST`]; a thread that hangs in the kernel holds up this sampler only, and no
-//! second one joins it.
+//! Invariant: rates cover the time since the previous sample, and at least [`SHORTEST`]. A thread that hangs in the
+//! kernel blocks only this sampler, and no second thread is started.
 
 use std::{path::Path, sync::Arc, time::Duration};
 
@@ -19,7 +18,7 @@ use super::{
     stalls::{Times, pressures},
 };
 
-/// The window of the first sample, and the least that a later one may cover.
+/// The window of the first sample, and the minimum window of later ones.
 const SHORTEST: Duration = Duration::from_millis(200);
 const STAT: &str = "/proc/stat";
 
@@ -35,15 +34,15 @@ struct State {
     last: Option<(Instant, Sample)>,
 }
 
-/// What was found at one time.
+/// The host's state at one point in time.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Sample {
     pub(super) metrics: Metrics,
-    /// Where disks are mounted that have become read-only.
+    /// Mount points of disks that have become read-only.
     pub(super) read_only: Vec<String>,
 }
 
-/// What remembers the counters of the previous sample.
+/// Holds the counters of the previous sample.
 struct Instruments {
     system: System,
     networks: Networks,
@@ -53,7 +52,7 @@ struct Instruments {
 }
 
 impl Sampler {
-    /// The host's figures now; those of another check, if they are this fresh.
+    /// Returns the host's current metrics, or the cached sample if it is younger than [`SHORTEST`].
     pub(super) async fn sample(&self) -> Result<Sample, ProbeError> {
         let mut state = Arc::clone(&self.state).lock_owned().await;
         if let Some((read, sample)) = &state.last
@@ -69,7 +68,7 @@ impl Sampler {
         }
         state = blocking(state, State::read).await?;
         let last = state.last.as_ref().map(|(_, sample)| sample.clone());
-        last.ok_or_else(|| ProbeError::missed(Miss::Crashed, "the host's figures were not read"))
+        last.ok_or_else(|| ProbeError::missed(Miss::Crashed, "the host's metrics were not read"))
     }
 }
 
@@ -98,7 +97,7 @@ impl State {
     }
 }
 
-/// The text of `/proc/stat`. Without a descriptor for it the other figures would be those of the last time.
+/// Reads `/proc/stat`. Running out of file descriptors is a miss, because the other metrics would be stale.
 fn processor_times() -> Result<String, ProbeError> {
     std::fs::read_to_string(STAT).or_else(|error| {
         match ProbeError::io(&error, Phase::Waiting, STAT) {
@@ -160,7 +159,7 @@ impl Instruments {
     }
 }
 
-/// Runs a step that may block, on a thread for such work.
+/// Runs a step on the blocking thread pool.
 async fn blocking(
     mut state: OwnedMutexGuard<State>,
     step: impl FnOnce(&mut State) -> Result<(), ProbeError> + Send + 'static,
@@ -169,8 +168,8 @@ async fn blocking(
     done.unwrap_or_else(|error| Err(ProbeError::missed(Miss::Crashed, error.to_string())))
 }
 
-/// Bytes received and sent since the last look. What a container, a bridge or a bond moves passes a device, too, so
-/// that devices alone count; where there are none, as in a container, all interfaces but loopback.
+/// Returns bytes received and sent since the last sample. Only devices count, because traffic of containers, bridges
+/// and bonds also passes a device. Without devices, as in a container, all interfaces but loopback count.
 fn network_bytes(networks: &Networks) -> u64 {
     let moved = |device: bool| {
         let counted = networks.iter().filter_map(move |(name, data)| {
@@ -183,7 +182,7 @@ fn network_bytes(networks: &Networks) -> u64 {
     moved(true).or_else(|| moved(false)).unwrap_or_default()
 }
 
-/// Whether there is hardware behind an interface, or what a virtual machine has for it. One that works for another
+/// Returns true if the interface is backed by physical or virtual hardware. An interface that is a member of another
 /// device is counted there.
 fn is_device(interface: &str) -> bool {
     let place = Path::new("/sys/class/net").join(interface);

@@ -1,4 +1,4 @@
-//! What the host waits for: shares of the processors' time (proc_stat(5)), and pressure (the kernel's
+//! CPU iowait and steal time (proc_stat(5)), and pressure stall information (the kernel's
 //! Documentation/accounting/psi.rst).
 
 use std::fs;
@@ -6,8 +6,7 @@ use std::fs;
 use client::timings::put;
 use model::Metrics;
 
-/// Which lines of which files count. A whole host never stalls for want of processors, so that `full` says nothing
-/// of `cpu`.
+/// Pressure file, line and metric name. `full` is undefined for `cpu` at the host level.
 const PRESSURES: [(&str, &str, &str); 5] = [
     ("cpu", "some", "pressure_cpu_some_percent"),
     ("memory", "some", "pressure_memory_some_percent"),
@@ -16,27 +15,27 @@ const PRESSURES: [(&str, &str, &str); 5] = [
     ("io", "full", "pressure_io_full_percent"),
 ];
 
-/// How the processors have spent their time since the start, in ticks.
+/// Cumulative CPU time since boot, in ticks.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Times {
     all: u64,
     waiting_for_disks: Option<u64>,
-    /// Another virtual machine had the processor.
+    /// Time taken by other virtual machines.
     stolen: Option<u64>,
 }
 
 impl Times {
-    /// Reads the first line of `/proc/stat`.
+    /// Parses the first line of `/proc/stat`.
     pub(super) fn parse(stat: &str) -> Option<Self> {
         let counts = stat.lines().find_map(|line| line.strip_prefix("cpu "))?;
         let counts: Vec<u64> = counts.split_whitespace().map_while(|n| n.parse().ok()).collect();
-        // Guests' time, which comes after these, is in the first two already.
+        // Guest time, which follows these fields, is already included in the first two.
         let all = counts.iter().take(8).sum();
         let (waiting_for_disks, stolen) = (counts.get(4).copied(), counts.get(7).copied());
         Some(Self { all, waiting_for_disks, stolen })
     }
 
-    /// Adds the shares of the time since an earlier look.
+    /// Records the percentages for the interval since `before`.
     pub(super) fn record_since(&self, before: &Self, metrics: &mut Metrics) {
         let all = self.all.saturating_sub(before.all);
         for (name, now, then) in [
@@ -55,8 +54,8 @@ fn share(part: u64, whole: u64) -> f64 {
     (100.0 * part as f64 / whole as f64).min(100.0)
 }
 
-/// Adds the shares of the last minute in which some or all tasks were held up; absent where the kernel does not
-/// account for that.
+/// Records the percentage of the last minute in which some or all tasks were stalled. Absent if the kernel does not
+/// track it.
 pub(super) fn pressures(metrics: &mut Metrics) {
     for (resource, line, name) in PRESSURES {
         let text = fs::read_to_string(format!("/proc/pressure/{resource}")).ok();

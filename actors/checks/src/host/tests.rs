@@ -1,4 +1,4 @@
-//! The host's figures beside those of the system's own tools.
+//! Compares the host metrics with the output of system tools.
 
 use std::{fs, process::Command};
 
@@ -57,7 +57,7 @@ async fn inodes_agree_with_df_within_two_points() {
     let root = metric(&finding, "inodes_usage_percent:_");
     match percent.parse::<f64>() {
         Ok(expected) => assert!(root.is_some_and(|root| (root - expected).abs() < 2.0), "{root:?}"),
-        // A dash, where the file system has no fixed number of them.
+        // `df` prints a dash if the file system has no fixed inode count.
         Err(_) => assert_eq!(root, None),
     }
     assert!(metric(&finding, "inodes_usage_percent") >= root);
@@ -140,7 +140,7 @@ fn a_disk_that_went_read_only_is_told_without_a_threshold() {
     };
     assert!(super::judge(&sample(&[])).is_ok());
     let reason =
-        "read-only now: /var, /srv; look for errors of the disk in the kernel's log (dmesg)";
+        "file system became read-only: /var, /srv; look for disk errors in the kernel log (dmesg)";
     let expected = client::ProbeError::failed(reason);
     assert_eq!(super::judge(&sample(&["/var", "/srv"])), Err(expected));
 }
@@ -148,7 +148,7 @@ fn a_disk_that_went_read_only_is_told_without_a_threshold() {
 #[tokio::test]
 async fn another_nodes_host_is_not_examined_here() {
     let (why, detail) = miss(find(json!({"host": {"node": "n2"}})).await);
-    assert_eq!((why, detail.as_str()), (Miss::NoProber, "only the node n2 can examine its host"));
+    assert_eq!((why, detail.as_str()), (Miss::NoProber, "only the node n2 can check its host"));
 }
 
 #[tokio::test]

@@ -1,4 +1,4 @@
-//! The host's disks at one moment, for whoever writes limits on them.
+//! Lists the host's disks, for writing thresholds on them.
 
 use std::{collections::BTreeSet, fs, path::Path, path::PathBuf};
 
@@ -9,22 +9,22 @@ use super::{
     mounts::disks,
 };
 
-/// A disk as `host` checks see it.
+/// A disk that `host` checks report on.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Volume {
-    /// Where it is mounted.
+    /// The mount point.
     pub point: PathBuf,
-    /// The metric that says how full it is.
+    /// The name of its usage metric.
     pub metric: String,
     /// Its size in bytes.
     pub size: u64,
-    /// How full it is, in percent.
+    /// Space usage, in percent.
     pub usage: f64,
-    /// Whether nothing can be written to it.
+    /// True if it is mounted read-only.
     pub is_read_only: bool,
 }
 
-/// Those of this host, each metric once; none if the system does not list them, as only Linux does.
+/// Returns this host's disks, one per metric name. Empty on systems other than Linux.
 #[must_use]
 pub fn volumes() -> Vec<Volume> {
     let mounts = fs::read(MOUNTS).unwrap_or_default();

@@ -1,6 +1,6 @@
-//! An answer, and the connection that its body comes over.
+//! An HTTP response and the connection that carries its body.
 //!
-//! Invariant: the connection lives inside the probe's future; dropping that closes it.
+//! Invariant: the probe's future owns the connection; dropping the future closes it.
 
 use std::{pin::Pin, time::Duration};
 
@@ -16,32 +16,32 @@ use tokio::time::timeout_at;
 
 use super::{version1, version2};
 
-/// How long a connection may take to end in peace, once the verdict stands.
+/// Timeout for closing a connection gracefully once the outcome is known.
 const FAREWELL: Duration = Duration::from_millis(10);
-/// How much of a body that nobody needs is taken in for the sake of that peace.
+/// Maximum bytes of an unneeded body that are drained for a graceful close.
 const FAREWELL_BYTES: usize = 64 * 1024;
 
-/// Without TLS such a body ends with its connection, and is whole.
+/// Hint for a body without framing over TLS. Without TLS, the end of the connection completes such a body.
 const UNFRAMED: &str =
-    "; it may be whole, but the server announces no length and ends without close_notify";
+    "; the body may be complete, but the server sent no length and closed without close_notify";
 
-/// See the module.
+/// A response whose head has been read and whose body is still to be read.
 pub(super) struct Answer {
     head: Response<()>,
     body: Body,
     link: Driver,
     peer: Peer,
-    /// Bytes of the body so far.
+    /// Body bytes received so far.
     taken: usize,
 }
 
-/// What is still to come, by the version of HTTP.
+/// The unread body, by HTTP version.
 pub(super) enum Body {
     One(Incoming),
     Two(h2::RecvStream),
 }
 
-/// A connection that moves only while somebody waits for something from it.
+/// A connection that is polled only while the caller awaits something from it.
 pub(super) struct Driver {
     link: Option<Pin<Box<dyn Future<Output = ()> + Send>>>,
 }
@@ -63,18 +63,18 @@ impl Answer {
         &self.peer
     }
 
-    /// How long the body is to be; `None` where only its end tells.
+    /// Returns the `Content-Length`, if there is one.
     pub(super) fn announced(&self) -> Option<u64> {
         self.headers().get(CONTENT_LENGTH)?.to_str().ok()?.parse().ok()
     }
 
-    /// Whether the body says itself where it ends. Of another the end of the connection is the end.
+    /// Returns true if the body has explicit framing. Otherwise it ends when the connection closes.
     pub(super) fn is_framed(&self) -> bool {
         let http2 = matches!(self.body, Body::Two(_));
         http2 || self.announced().is_some() || self.headers().contains_key(TRANSFER_ENCODING)
     }
 
-    /// How much of the body has come, in words.
+    /// Describes how much of the body has arrived, for error messages.
     pub(super) fn progress(&self) -> String {
         let taken = self.taken;
         match self.announced() {
@@ -83,7 +83,7 @@ impl Answer {
         }
     }
 
-    /// The next piece of the body; `None` at its end.
+    /// Returns the next chunk of the body, or `None` at its end.
     pub(super) async fn piece(&mut self) -> Result<Option<Bytes>, ProbeError> {
         let piece = match &mut self.body {
             Body::One(body) => next(&mut self.link, body, &self.peer).await,
@@ -104,8 +104,7 @@ impl Answer {
         }
     }
 
-    /// Ends the connection, in peace if that is quick: a server whose last bytes are met by
-    /// a reset would log an error.
+    /// Closes the connection, gracefully if that is quick: a server whose last bytes cause a reset would log an error.
     pub(super) async fn finish(mut self, budget: Budget) {
         let end = budget.at_most(FAREWELL).end();
         let farewell = async {
@@ -116,7 +115,7 @@ impl Answer {
                     return;
                 }
             }
-            // A connection of HTTP/2 ends only when nobody needs it any more.
+            // An HTTP/2 connection ends only when all its streams are dropped.
             drop(self.body);
             self.link.end().await;
         };
@@ -146,7 +145,7 @@ impl Driver {
         Self { link: Some(Box::pin(link)) }
     }
 
-    /// Awaits `work` while the connection moves.
+    /// Awaits `work` while polling the connection.
     pub(super) async fn drive<T>(&mut self, work: impl Future<Output = T>) -> T {
         let work = std::pin::pin!(work);
         let Some(link) = &mut self.link else {
@@ -154,7 +153,7 @@ impl Driver {
         };
         match select(work, link.as_mut()).await {
             Either::Left((done, _)) => done,
-            // What went wrong with the connection reaches whoever waits for it by `work`.
+            // A connection error reaches the caller through `work`.
             Either::Right((_, work)) => {
                 self.link = None;
                 work.await

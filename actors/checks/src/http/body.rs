@@ -1,4 +1,4 @@
-//! The body of an answer: reading it within bounds and looking into it.
+//! Reads a response body within limits and evaluates the body assertions.
 
 use std::{
     borrow::Cow,
@@ -29,19 +29,19 @@ use super::{
 };
 
 pub(super) const MAX_BODY: usize = 1024 * 1024;
-/// The compiled size that the declaration allows a pattern.
+/// Maximum compiled size of a pattern, the same as in validation.
 const MAX_PATTERN: usize = 1 << 20;
-/// How much of a value is shown.
+/// Maximum characters of a value in a failure reason.
 const SHOWN: usize = 60;
-/// A body that nobody looks into, and whose length nobody knows, may be a stream without end: it counts as whole
-/// after such a silence, and after so long.
+/// A body without assertions and of unknown length may be an endless stream. It counts as complete after this idle
+/// time, or after the total time below.
 const SILENCE: Duration = Duration::from_millis(200);
 const LONG_ENOUGH: Duration = Duration::from_secs(1);
 
-/// Few, because one that does not end keeps a processor busy, too.
+/// Kept low, because an evaluation that does not end also occupies a CPU.
 const READERS: usize = 4;
 
-/// The threads that may look into bodies, of all checks.
+/// Limits the threads that evaluate bodies, across all checks.
 #[derive(Clone)]
 pub(crate) struct Readers(Arc<Semaphore>);
 
@@ -51,19 +51,19 @@ impl Default for Readers {
     }
 }
 
-/// One thing that a body must be.
+/// One assertion on a body.
 #[derive(Debug)]
 pub(super) enum BodyCheck {
-    /// It holds a text.
+    /// The body contains a string.
     Contains { text: String, finder: Regex },
-    /// It matches a pattern.
+    /// The body matches a regular expression.
     Matches { text: String, pattern: Pattern },
-    /// A path into its JSON finds something, or a value that is given.
+    /// A JSONPath matches something in the body, or the expected value.
     Finds { path: JsonPath, text: String, equals: Option<Value> },
 }
 
 impl BodyCheck {
-    /// All that a declaration asks of a body.
+    /// Compiles all body assertions of a check.
     pub(super) fn all(check: &HttpCheck) -> Result<Vec<Self>, String> {
         let contains = check.body_contains.as_deref().map(Self::contains).transpose()?;
         let matches = check.body_regex.as_deref().map(Self::matches).transpose()?;
@@ -74,7 +74,7 @@ impl BodyCheck {
 
     fn contains(text: &str) -> Result<Self, String> {
         let built = RegexBuilder::new(&regex::escape(text)).size_limit(MAX_PATTERN).build();
-        let finder = built.map_err(|error| format!("cannot look for {text:?}: {error}"))?;
+        let finder = built.map_err(|error| format!("cannot search for {text:?}: {error}"))?;
         Ok(Self::Contains { text: text.to_owned(), finder })
     }
 
@@ -94,7 +94,7 @@ impl BodyCheck {
         let unfit = match self {
             Self::Contains { text, finder } => {
                 let is_there = body.texts().any(|text| finder.is_match(text));
-                (!is_there).then(|| format!("body lacks {text:?}"))
+                (!is_there).then(|| format!("body does not contain {text:?}"))
             }
             Self::Matches { text, pattern } => {
                 let mut found = false;
@@ -104,7 +104,7 @@ impl BodyCheck {
                 (!found).then(|| format!("body does not match {text:?}"))
             }
             Self::Finds { path, text, equals } => {
-                // JSON is UTF-8 by its standard, whatever its headers say.
+                // JSON is UTF-8 by specification, regardless of the headers.
                 let json: Value = serde_json::from_slice(body.raw)
                     .or_else(|_| serde_json::from_slice(&body.read))
                     .map_err(|error| ProbeError::failed(format!("body is not JSON: {error}")))?;
@@ -117,28 +117,28 @@ impl BodyCheck {
 }
 
 impl From<TooLong> for ProbeError {
-    /// The same each time, so that it is told once.
+    /// The message is constant, so that it is reported only once.
     fn from(_: TooLong) -> Self {
-        let detail = "looking into the body takes too long; simplify `json_path` or `body_regex`, or raise `timeout`";
+        let detail = "evaluating the body takes too long; simplify `json_path` or `body_regex`, or raise `timeout`";
         Self::missed(Miss::NoProber, detail)
     }
 }
 
-/// A body as it came, and what its headers say of it.
+/// A raw body with its content encodings and content type.
 pub(super) struct Content {
     bytes: Vec<u8>,
     layers: Vec<String>,
     kind: Option<String>,
 }
 
-/// A body in UTF-8, and as it came: what a server says of its character set is often wrong.
+/// A body both decoded to UTF-8 and raw, because servers often declare the wrong charset.
 struct Text<'a> {
     read: Cow<'a, [u8]>,
     raw: &'a [u8],
 }
 
 impl Text<'_> {
-    /// Both where they differ.
+    /// Returns the decoded body, and the raw body if it differs.
     fn texts(&self) -> impl Iterator<Item = &[u8]> {
         let other = Some(self.raw).filter(|raw| **raw != *self.read);
         std::iter::once(&*self.read).chain(other)
@@ -152,13 +152,13 @@ impl Content {
         Self { bytes, layers: unpack::layers(headers), kind }
     }
 
-    /// How many bytes came.
+    /// Returns the number of bytes received.
     pub(super) fn len(&self) -> usize {
         self.bytes.len()
     }
 }
 
-/// The whole body, up to 1 MiB.
+/// Reads the complete body, up to 1 MiB.
 pub(super) async fn read(answer: &mut Answer, budget: Budget) -> Result<Content, ProbeError> {
     let too_large = || ProbeError::failed("body exceeds 1 MiB");
     if answer.announced().is_some_and(|length| length > MAX_BODY as u64) {
@@ -174,8 +174,8 @@ pub(super) async fn read(answer: &mut Answer, budget: Budget) -> Result<Content,
     Ok(Content::new(body, answer.headers()))
 }
 
-/// Whether a body that nobody looks into comes to its end, as far as 1 MiB and the time tell. One that still comes
-/// when the time is over is as good as whole; one that has stopped before its announced length is not.
+/// Drains a body without assertions, up to 1 MiB or the time limit, to verify that it is not truncated. A body that is
+/// still arriving at the limit passes; one that stalls before its `Content-Length` fails.
 pub(super) async fn comes_to_its_end(
     answer: &mut Answer,
     budget: Budget,
@@ -197,26 +197,26 @@ pub(super) async fn comes_to_its_end(
     Ok(())
 }
 
-/// Holds a body against all checks, on one of few threads. Nobody can stop a thread: a look ends by itself, soon after
-/// its time.
+/// Evaluates all assertions on a limited pool of threads. Threads cannot be cancelled, so an evaluation stops itself
+/// shortly after its deadline.
 pub(super) async fn judge(
     checks: &Arc<[BodyCheck]>,
     body: Content,
     readers: &Readers,
     budget: Budget,
 ) -> Result<(), ProbeError> {
-    // Who still looks into a former body holds them, too.
+    // An evaluation of a previous body that is still running also holds a reference.
     if Arc::strong_count(checks) > 1 {
         return Err(ProbeError::missed(
             Miss::Overload,
-            "looking into a former body has not ended yet",
+            "the evaluation of the previous body is still running",
         ));
     }
     let checks = Arc::clone(checks);
-    // It is never closed.
+    // The semaphore is never closed.
     let thread = timeout_at(budget.end(), Arc::clone(&readers.0).acquire_owned()).await;
     let thread = thread
-        .map_err(|_| ProbeError::missed(Miss::Overload, "nobody was free to look into the body"))?;
+        .map_err(|_| ProbeError::missed(Miss::Overload, "no thread was free to evaluate the body"))?;
     let looking = spawn_blocking(move || {
         let _held = thread;
         judge_all(&checks, body, Clock::now() + budget.left())
@@ -248,7 +248,7 @@ fn judge_all(checks: &[BodyCheck], body: Content, until: Clock) -> Result<(), Pr
 
 fn find(found: &NodeList<'_>, text: &str, equals: Option<&Value>) -> Result<(), String> {
     let Some(first) = found.first() else {
-        return Err(format!("{text} finds nothing"));
+        return Err(format!("{text} matches nothing"));
     };
     match equals {
         Some(expected) if !found.iter().any(|value| same(value, expected)) => {

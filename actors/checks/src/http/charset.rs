@@ -1,14 +1,14 @@
-//! Bodies in other character sets than UTF-8.
+//! Decodes bodies in charsets other than UTF-8.
 
 use std::borrow::Cow;
 
 use encoding_rs::{Encoding, UTF_8, UTF_16BE, UTF_16LE, WINDOWS_1252};
 
-/// Where browsers look for a page's own word about it.
+/// Bytes at the start of a page that browsers scan for a charset declaration.
 const LOOKED_THROUGH: usize = 1_024;
 
-/// The text of a body in UTF-8, without a byte order mark. It goes by that mark first, then by the charset of
-/// `Content-Type`, then by what the page says itself, as browsers do.
+/// Decodes a body to UTF-8 without a byte order mark. As in browsers, the byte order mark takes precedence, then the
+/// charset in `Content-Type`, then the page's own declaration.
 pub(super) fn text<'a>(body: &'a [u8], content_type: Option<&str>) -> Cow<'a, [u8]> {
     let encoding = match Encoding::for_bom(body) {
         Some((encoding, _)) => encoding,
@@ -21,7 +21,7 @@ pub(super) fn text<'a>(body: &'a [u8], content_type: Option<&str>) -> Cow<'a, [u
             ),
     };
     if encoding == UTF_8 {
-        // What is wrong in it stays as it is: patterns may look for bytes.
+        // Invalid UTF-8 is left unchanged, because patterns may match raw bytes.
         return Cow::Borrowed(body.strip_prefix("\u{feff}".as_bytes()).unwrap_or(body));
     }
     match encoding.decode(body).0 {
@@ -30,7 +30,7 @@ pub(super) fn text<'a>(body: &'a [u8], content_type: Option<&str>) -> Cow<'a, [u
     }
 }
 
-/// The character set that a header, a `<meta>` or an XML declaration names.
+/// Parses the charset from a header, a `<meta>` tag or an XML declaration.
 fn charset(text: &str) -> Option<&'static Encoding> {
     let lower = text.to_ascii_lowercase();
     ["charset", "encoding"].into_iter().find_map(|key| {
@@ -42,7 +42,7 @@ fn charset(text: &str) -> Option<&'static Encoding> {
     })
 }
 
-/// UTF-16 that nobody names: markup and JSON begin with ASCII.
+/// Detects undeclared UTF-16, given that markup and JSON start with ASCII.
 fn sixteen_bits(body: &[u8]) -> Option<&'static Encoding> {
     match body {
         [a, 0, b, 0, ..] if *a > 0 && *b > 0 => Some(UTF_16LE),

@@ -1,4 +1,4 @@
-//! The cookies of one check, which last for its redirects (RFC 6265).
+//! Cookies of one probe run, kept across its redirects (RFC 6265).
 
 use cookie_store::CookieStore;
 use hyper::{
@@ -8,12 +8,12 @@ use hyper::{
 
 use super::redirect::Step;
 
-/// See the module. The heads of the answers bound what it holds.
+/// A cookie jar. Its size is bounded by the size limit of response heads.
 #[derive(Debug, Default)]
 pub(super) struct Jar(CookieStore);
 
 impl Jar {
-    /// Keeps what an answer sets. What is no cookie is passed over, as browsers do.
+    /// Stores the cookies that a response sets. Invalid cookies are ignored, as in browsers.
     pub(super) fn take(&mut self, headers: &HeaderMap, from: &Step) {
         let from = from.known_as();
         for cookie in headers.get_all(SET_COOKIE) {
@@ -22,8 +22,8 @@ impl Jar {
         }
     }
 
-    /// The `Cookie` header for a step: the declared cookies, which only the declared host may see, less those that
-    /// were set anew, and the kept ones.
+    /// Builds the `Cookie` header for a request from the stored cookies and the configured ones that they do not
+    /// override. Configured cookies go only to the configured host.
     pub(super) fn header(&self, declared: &HeaderMap, to: &Step) -> Option<HeaderValue> {
         let to_url = to.known_as();
         let kept: Vec<_> = self.0.get_request_values(&to_url).collect();
@@ -54,7 +54,7 @@ mod tests {
         Step { url, method: Method::GET, with_body: false, at_home: true, site: None }
     }
 
-    /// What is sent to a URL after `http://shop.example/a/b` has set these.
+    /// Returns the `Cookie` header for `to` after `http://shop.example/a/b` has set these cookies.
     fn sent(set: &[&str], to: &str) -> String {
         let mut headers = HeaderMap::new();
         for cookie in set {

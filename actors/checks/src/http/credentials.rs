@@ -1,6 +1,6 @@
-//! Header values made from secrets. `Permit` authorizes a request before any of these is read.
+//! Builds header values from secrets. `Permit` authorizes a request before any secret is read.
 //!
-//! Invariant: the contents of a secret file never reach a message.
+//! Invariant: the contents of a secret file never appear in a message.
 
 use std::path::Path;
 
@@ -30,7 +30,7 @@ pub(super) async fn bearer(
     }
 }
 
-/// The value of an `Authorization` header for a name and a password, in UTF-8 (RFC 7617).
+/// The value of an `Authorization` header for a user name and password, in UTF-8 (RFC 7617).
 pub(super) async fn basic(
     secrets: &Secrets,
     auth: &BasicAuth,
@@ -48,7 +48,7 @@ pub(super) async fn basic(
     Ok(header)
 }
 
-/// The whole value of a header.
+/// Reads a secret as the complete value of a header.
 pub(super) async fn whole(
     secrets: &Secrets,
     secret: &SecretRef,
@@ -65,6 +65,6 @@ pub(super) async fn whole(
 }
 
 fn not_one_line(path: &Path, what: &str) -> ProbeError {
-    let detail = format!("{} does not hold a {what} on one line", path.display());
+    let detail = format!("{} does not contain a single-line {what}", path.display());
     ProbeError::missed(Miss::Secret, detail)
 }

@@ -1,4 +1,4 @@
-//! What `http` checks declare.
+//! Configuration and metrics of `http` checks.
 
 mod concerns;
 mod keys;
@@ -38,7 +38,7 @@ pub struct HttpCheck {
     pub(super) body_contains: Option<String>,
     pub(super) body_regex: Option<String>,
     pub(super) json_path: Option<String>,
-    /// The JSON text that the value at `json_path` must equal; it must exist if this is absent.
+    /// The JSON text that the value at `json_path` must equal. If absent, the value only has to exist.
     pub(super) equals: Option<String>,
     pub(super) follow_redirects: u8,
     pub(super) verify: bool,
@@ -50,7 +50,7 @@ pub struct HttpCheck {
     pub(super) client_certificate: Option<ClientCertificate>,
 }
 
-/// The keys of the document.
+/// The check as written in the configuration.
 #[derive(Deserialize)]
 struct Written {
     url: String,
@@ -103,9 +103,9 @@ impl TryFrom<String> for StatusRange {
     fn try_from(text: String) -> Result<Self, Self::Error> {
         let (from, to) = text.split_once('-').unwrap_or((&text, &text));
         let both = from.trim().parse().ok().zip(to.trim().parse().ok());
-        let (from, to) = both.ok_or("no status")?;
+        let (from, to) = both.ok_or("invalid status")?;
         let is_range = (100..=599).contains(&from) && (from..=599).contains(&to);
-        is_range.then_some(Self { from, to }).ok_or("no status")
+        is_range.then_some(Self { from, to }).ok_or("invalid status")
     }
 }
 
@@ -157,9 +157,9 @@ impl From<Written> for HttpCheck {
 }
 
 impl HttpCheck {
-    /// What decides who reads its requests.
+    /// Returns the settings that determine which servers and proxies can read the requests.
     pub(super) fn reach(&self) -> Reach {
-        // There may be `Host` and `host`, of which one is sent.
+        // Both `Host` and `host` may be configured; either one may be sent.
         let by_header = self.headers.iter().filter(|(name, _)| name.eq_ignore_ascii_case("host"));
         let names = by_header.map(|(_, host)| host).chain(&self.server_name).cloned().collect();
         let proxy = self.proxy_url.as_deref().and_then(|url| Url::parse(url).ok());
@@ -169,7 +169,7 @@ impl HttpCheck {
 
 impl Check for HttpCheck {
     const NAME: &'static str = "http";
-    const ABOUT: &'static str = "An HTTP request, and what the response must be.";
+    const ABOUT: &'static str = "An HTTP request and the expected response.";
     const KEYS: &'static [Key] = keys::KEYS;
     const METRICS: Option<&'static [Metric]> = Some(&[
         timings::DURATION,

@@ -1,4 +1,4 @@
-//! One request and its answer over a connection of its own.
+//! Sends one request over a new connection and reads the response head.
 
 use std::{
     net::SocketAddr,
@@ -39,7 +39,7 @@ struct Line {
     version: Version,
 }
 
-/// Where and how a request goes.
+/// The connection settings for one request.
 #[derive(Clone, Copy)]
 pub(super) struct Caller<'a> {
     pub(super) shared: &'a Shared,
@@ -47,24 +47,24 @@ pub(super) struct Caller<'a> {
     pub(super) trust: &'a Trust,
     pub(super) client: Option<&'a ClientFiles>,
     pub(super) proxy: Option<&'a Proxy>,
-    /// The name to ask for and to verify in TLS.
+    /// The name to send as SNI and to verify.
     pub(super) name: &'a str,
-    /// Whether the server has shown that it speaks HTTP/2 alone.
+    /// True if the server is known to support only HTTP/2.
     pub(super) http2: &'a AtomicBool,
     pub(super) budget: Budget,
 }
 
-/// What one request showed, also where it failed.
+/// Measurements of one request, also filled in if it fails.
 #[derive(Default)]
 pub(super) struct Seen {
     pub(super) timings: Timings,
     pub(super) expiry: Option<Expiry>,
 }
 
-/// Why there is no answer.
+/// The reason that an attempt got no response.
 enum Unanswered {
     ProbeError(ProbeError),
-    /// The server has to be asked in this version.
+    /// The request must be retried with this HTTP version.
     Speaks(Version),
 }
 
@@ -75,8 +75,7 @@ impl From<ProbeError> for Unanswered {
 }
 
 impl Caller<'_> {
-    /// Sends one request and reads the head of its answer. A server that speaks another version of HTTP is asked
-    /// again in that.
+    /// Sends one request and reads the response head. Retries once if the server uses another HTTP version.
     pub(super) async fn ask(
         self,
         url: &Url,
@@ -98,7 +97,7 @@ impl Caller<'_> {
         second.map_err(|unanswered| match unanswered {
             Unanswered::ProbeError(fault) => fault,
             Unanswered::Speaks(_) => {
-                ProbeError::failed("the server speaks no version of HTTP for long")
+                ProbeError::failed("the server keeps switching between HTTP/1.1 and HTTP/2")
             }
         })
     }
@@ -133,7 +132,7 @@ impl Caller<'_> {
         }
     }
 
-    /// A proxy is told in clear text where a request shall go.
+    /// Rewrites a plain HTTP request for a proxy: absolute URL and proxy credentials.
     async fn addressed(
         self,
         url: &Url,
@@ -142,7 +141,7 @@ impl Caller<'_> {
         if let Some(proxy) = self.proxy.filter(|_| url.scheme() == "http") {
             let target = &url[..url::Position::AfterQuery];
             let unusable =
-                |_| ProbeError::failed(format!("cannot ask for {}", hidden::url(url.as_str())));
+                |_| ProbeError::failed(format!("cannot build a request for {}", hidden::url(url.as_str())));
             *request.uri_mut() = target.parse().map_err(unusable)?;
             if let Some(value) = proxy.authorization(self.shared, self.budget).await? {
                 request.headers_mut().insert(PROXY_AUTHORIZATION, value);
@@ -151,7 +150,7 @@ impl Caller<'_> {
         Ok(request)
     }
 
-    /// A connection to where a URL points, its certificate judged.
+    /// Connects to the URL's host and verifies its certificate.
     async fn open(self, version: Version, url: &Url, seen: &mut Seen) -> Result<Line, Unanswered> {
         if url.scheme() != "https" {
             let (stream, address) = self.dial(url, &mut seen.timings).await?;
@@ -160,7 +159,7 @@ impl Caller<'_> {
         }
         let (tls, budget) = (&self.shared.client.tls, self.budget);
         let identity = Identity::new(self.name).map_err(ProbeError::failed)?;
-        // Before the connection: what this host cannot read is no reason to disturb the target.
+        // Load credentials first, so that an unreadable file causes no connection to the target.
         let credentials = tls.credentials(self.trust, self.client, budget).await?;
         let connection = self.dial(url, &mut seen.timings).await?;
         let protocols: &[&[u8]] = match version {
@@ -184,7 +183,7 @@ impl Caller<'_> {
         Ok(Line { peer: session.peer(), stream: Box::new(session.into_stream()), version })
     }
 
-    /// A connection to the server, or to who hands on to it.
+    /// Connects to the server, directly or through the proxy.
     async fn dial(
         self,
         url: &Url,
@@ -194,7 +193,7 @@ impl Caller<'_> {
         let Some(proxy) = self.proxy else {
             return self.dialer.dial(&endpoint, self.budget, timings).await;
         };
-        // Where a name leads to from there, the proxy alone knows.
+        // Only IP literals can be checked here; the proxy resolves names.
         if let Host::Address(ip) = endpoint.host {
             self.dialer.permit(SocketAddr::new(ip, endpoint.port))?;
         }
@@ -206,13 +205,13 @@ impl Caller<'_> {
     }
 }
 
-/// Where a URL points.
+/// Returns the host and port of a URL.
 pub(super) fn endpoint(url: &Url) -> Result<Endpoint, ProbeError> {
     let host = match url.host() {
         Some(url::Host::Ipv4(address)) => Host::Address(address.into()),
         Some(url::Host::Ipv6(address)) => Host::Address(address.into()),
         Some(url::Host::Domain(name)) => Host::Name(name.to_owned()),
-        None => return Err(ProbeError::failed(format!("{url} names no host"))),
+        None => return Err(ProbeError::failed(format!("{url} has no host"))),
     };
     Ok(Endpoint { host, port: url.port_or_known_default().unwrap_or(80) })
 }

@@ -1,7 +1,7 @@
-//! What must hold of any bytes that a target of an HTTP check answers with.
+//! Fuzz target for HTTP responses.
 //!
-//! `make fuzz` drives this under coverage, the test below over the corpus and mutations. No
-//! socket is opened and no time passes: the clock stands still until nothing else can happen.
+//! `make fuzz` runs it with coverage guidance; the test below runs it on the corpus and mutations of it. It opens no
+//! socket, and the paused clock advances only when the runtime is idle.
 
 use std::{cell::OnceCell, net::SocketAddr, sync::Arc, time::Duration};
 
@@ -17,9 +17,9 @@ use tokio::{
 
 use super::{HttpCheck, HttpProbe, Measured, Readers, cookies::Jar, redirect::Route, version1};
 
-/// The time that a check has; it passes only where the target leaves it unused.
+/// The check's timeout. Time passes only while the target is idle.
 const TIME: Duration = Duration::from_secs(10);
-/// Holds the connection open after the answer.
+/// Flag in the first byte: keep the connection open after the response.
 const STAYS: u8 = 0x80;
 const MAX_BODY: f64 = 1_048_576.0;
 
@@ -27,19 +27,20 @@ thread_local! {
     static BENCH: OnceCell<Bench> = const { OnceCell::new() };
 }
 
-/// Checks of each sort, and the runtime that they run in.
+/// One probe per type of check, and their runtime.
 struct Bench {
     runtime: Runtime,
     probes: Vec<HttpProbe>,
 }
 
-/// Whatever a target sends, it is judged: within the time, in a clean reason, and never as a
-/// fault of ours. The first byte chooses the check, and whether the connection stays open.
+/// Checks that any response is evaluated in time, with a sanitized reason, and never causes a miss. The first byte
+/// selects the check and whether the connection stays open.
 ///
 /// `pause` stops the clock. The caller supplies it so that this crate does not need tokio's `test-util` feature.
 ///
 /// # Panics
-/// Where that does not hold.
+///
+/// If the property is violated.
 pub fn answer(bytes: &[u8], pause: fn(&mut Builder) -> &mut Builder) {
     let Some((choice, sent)) = bytes.split_first() else { return };
     BENCH.with(|bench| bench.get_or_init(|| Bench::new(pause)).judge(*choice, sent));
@@ -69,11 +70,11 @@ impl Bench {
         assert!(took <= TIME, "took {took:?}");
         let (outcome, metrics) = match finding {
             Finding::Concluded { outcome, metrics } => (outcome, metrics),
-            // We will not send a body where the target would have it.
+            // The probe does not forward a request body to a redirect target on another server.
             Finding::Missed { reason: Miss::Permission, .. } if sent.starts_with(b"HTTP/1.") => {
                 return;
             }
-            missed => panic!("the target's answer is called a fault of ours: {missed:?}"),
+            missed => panic!("the target's response was classified as a miss: {missed:?}"),
         };
         if let Outcome::Failed { reason, .. } = &outcome {
             assert!(!reason.is_empty() && *reason == clean(reason), "{reason:?}");
@@ -85,7 +86,7 @@ impl Bench {
     }
 }
 
-/// One check of each sort of look into the answer.
+/// Returns one check for each way to evaluate a response.
 fn checks() -> [HttpCheck; 6] {
     let looks = [
         json!({"body_contains": "ok"}),
@@ -143,7 +144,7 @@ async fn asked(
     }
 }
 
-/// The next request can be made, and tells nobody else what was for the declared origin.
+/// Asserts that the next request is valid and leaks nothing meant for the configured origin.
 fn leads_somewhere(probe: &HttpProbe, route: &Route) -> Result<Outcome, ProbeError> {
     let step = route.step();
     assert!(matches!(step.url.scheme(), "http" | "https") && step.url.has_host());
@@ -154,7 +155,7 @@ fn leads_somewhere(probe: &HttpProbe, route: &Route) -> Result<Outcome, ProbeErr
     Ok(Outcome::passed())
 }
 
-/// Reads a request, sends the bytes, and closes or stays.
+/// Reads a request and sends the bytes, then closes the connection or keeps it open.
 async fn target(mut far: DuplexStream, sent: &[u8], stays: bool) {
     let mut head = Vec::new();
     while !head.ends_with(b"\r\n\r\n") {

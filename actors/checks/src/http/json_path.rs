@@ -1,9 +1,9 @@
-//! JSONPath in the time that there is for it.
+//! Evaluates JSONPath with a deadline.
 //!
-//! The library's `match()` and `search()` compile their pattern for every value, also one that the body itself holds,
-//! and search as long as it takes. Those here take their place.
+//! The library's `match()` and `search()` compile their pattern for every value, even a pattern taken from the body,
+//! and have no time limit. The functions here replace them.
 //!
-//! Invariant: once the time is over, each function returns at once, and what is found counts for nothing.
+//! Invariant: after the deadline, each function returns immediately and the result is discarded.
 
 use std::{cell::RefCell, collections::HashMap, time::Instant};
 
@@ -18,24 +18,24 @@ use super::{
     pattern::{Pattern, TooLong},
 };
 
-/// The compiled size that the library allows a pattern.
+/// The library's limit on the compiled size of a pattern.
 const MAX_PATTERN: usize = 10 << 20;
-/// So many patterns are kept: those that stand in the path.
+/// Number of cached patterns: enough for the literals in a path.
 const KEPT: usize = 8;
 
 thread_local! {
     static SEARCH: RefCell<Option<Search>> = const { RefCell::new(None) };
 }
 
-/// What the functions of one query share.
+/// State shared by the function calls of one query.
 struct Search {
     until: Instant,
     is_late: bool,
-    /// None where the pattern cannot be used, which matches nothing (RFC 9535, section 2.4.6).
+    /// `None` for an invalid pattern, which matches nothing (RFC 9535, section 2.4.6).
     patterns: HashMap<String, Option<Pattern>>,
 }
 
-/// What a path, whose text is this, finds in a document.
+/// Runs `path` on a document. `text` is the source text of the path.
 pub(super) fn query<'a>(
     path: &JsonPath,
     text: &str,
@@ -118,7 +118,7 @@ mod tests {
         }
     }
 
-    /// A text of about the size of the largest body.
+    /// Builds an array of about the maximum body size.
     fn large(item: &str) -> Value {
         let count = super::super::body::MAX_BODY / (item.len() + 1);
         serde_json::from_str(&format!("[{}]", vec![item; count].join(","))).unwrap()
@@ -141,10 +141,10 @@ mod tests {
         ] {
             let began = Instant::now();
             assert_eq!(ask(path, document, 10), Err(TooLong), "{path}");
-            // One pattern may be compiled beyond the time.
+            // Compiling one pattern may overrun the deadline.
             assert!(began.elapsed() < Duration::from_secs(5), "{path}: {:?}", began.elapsed());
         }
-        // What people ask of a large body is answered.
+        // Typical queries on a large body succeed.
         let status = large("{\"name\":\"shop-12\",\"up\":true}");
         let wanted = ask("$[?match(@.name, 'shop-[0-9]+') && @.up==true]", &status, 120_000);
         assert_eq!(wanted, Ok(status.as_array().unwrap().len()));

@@ -1,7 +1,6 @@
-//! The HTTP check: one request, its redirects, and what the answer must be.
+//! The HTTP check: sends a request, follows redirects, and validates the response.
 //!
-//! Invariant: an answer never costs more than 64 KiB of head and 1 MiB of body, also once that
-//! is unpacked.
+//! Invariant: a response never uses more than 64 KiB for its head and 1 MiB for its body, even after decompression.
 
 mod answer;
 mod body;
@@ -54,10 +53,10 @@ use body::Readers;
 
 pub use self::declared::HttpCheck;
 
-/// Requests and their answers.
+/// The `http` check kind.
 pub const KIND: CheckKind = CheckKind::of::<Http>();
 
-/// Makes HTTP probes, which share the threads that look into bodies.
+/// Builds HTTP probes, which share the threads that evaluate bodies.
 struct Http {
     shared: Arc<Shared>,
     readers: Readers,
@@ -76,29 +75,29 @@ impl Prober for Http {
     }
 }
 
-/// An HTTP check, prepared.
+/// The probe of one HTTP check.
 struct HttpProbe {
     shared: Arc<Shared>,
     readers: Readers,
     declared: Origin,
     plan: Plan,
-    /// Whether the declared server speaks HTTP/2 alone, as far as former checks tell.
+    /// True if earlier runs found that the configured server supports only HTTP/2.
     http2: AtomicBool,
 }
 
-/// What was measured on the way to the verdict.
+/// Measurements of one probe run.
 #[derive(Default)]
 struct Measured {
     timings: Timings,
     duration: Option<Duration>,
     status: Option<u16>,
     body_bytes: Option<usize>,
-    /// The first of the certificates on the way that ends.
+    /// The earliest certificate expiry across all redirects.
     expiry: Option<Expiry>,
 }
 
 impl HttpProbe {
-    /// Prepares it, or says why it cannot be.
+    /// Builds the probe, or returns why the check is invalid.
     fn new(
         shared: Arc<Shared>,
         readers: Readers,
@@ -140,7 +139,7 @@ impl HttpProbe {
         }
     }
 
-    /// The declared headers and who asks.
+    /// Returns the configured headers, with credentials added.
     async fn own_headers(&self, budget: Budget) -> Result<HeaderMap, ProbeError> {
         let mut headers = self.plan.headers.clone();
         if let Some(secret) = &self.plan.bearer {
@@ -210,7 +209,7 @@ impl HttpProbe {
             return Err(refused(status, answer));
         }
         if self.plan.checks.is_empty() {
-            // It takes no part in the time: nobody asked for it.
+            // Without body assertions, reading the body does not count towards the duration.
             return body::comes_to_its_end(answer, budget).await;
         }
         let content = body::read(answer, budget).await;
@@ -223,10 +222,10 @@ impl HttpProbe {
     }
 }
 
-/// A status that does not pass. Some servers refuse only so who shows no certificate.
+/// Builds the error for an unexpected status. Some servers signal a missing client certificate only by the status.
 fn refused(status: u16, answer: &Answer) -> ProbeError {
     let asked = matches!(status, 400 | 401 | 403 | 495 | 496) && answer.peer().wants_certificate();
-    let hint = "; the server asked for a client certificate, which client_cert_file can give";
+    let hint = "; the server requested a client certificate; set client_cert_file";
     ProbeError::failed(format!("status {status}{}", if asked { hint } else { "" }))
 }
 

@@ -1,4 +1,4 @@
-//! How an answer begins, which tells its version of HTTP even where nothing else of it can be read.
+//! Detects the HTTP version of a response from its first bytes, even if the rest cannot be parsed.
 
 use std::{
     io,
@@ -10,28 +10,28 @@ use std::{
 use parking_lot::Mutex;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
-/// The versions that a request can be in.
+/// The HTTP version of a request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Version {
-    /// HTTP/1.1 and before.
+    /// HTTP/1.1 and earlier.
     One,
     /// HTTP/2.
     Two,
 }
 
-/// The length of a frame's head (RFC 9113, section 4.1).
+/// The length of a frame header (RFC 9113, section 4.1).
 const FRAME_HEAD: usize = 9;
 const SETTINGS: u8 = 4;
 const GOAWAY: u8 = 7;
-/// The most that a frame may hold where nothing else is agreed.
+/// The default maximum size of a frame's payload.
 const MAX_FRAME: usize = 16_384;
 
-/// The first bytes of an answer.
+/// The first bytes of a response.
 #[derive(Debug, Default)]
 pub(super) struct Beginning(Mutex<Vec<u8>>);
 
 impl Beginning {
-    /// The version that the other side speaks, if that can be told.
+    /// Returns the peer's HTTP version, if it is recognizable.
     pub(super) fn version(&self) -> Option<Version> {
         let bytes = self.0.lock();
         if bytes.starts_with(b"HTTP/") {
@@ -44,7 +44,7 @@ impl Beginning {
     }
 }
 
-/// A stream whose beginning is remembered.
+/// A stream that records its first bytes.
 pub(super) struct Overheard<S> {
     inner: S,
     beginning: Arc<Beginning>,

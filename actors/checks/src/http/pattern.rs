@@ -1,9 +1,9 @@
-//! Patterns whose search ends with the time for it.
+//! Regular expression search with a deadline.
 //!
-//! In the worst case a search takes as many steps as the pattern has states times the text has bytes, which can be
-//! hours, and nobody can stop one of `regex`. This one walks over the same automata, and looks at the clock.
+//! The worst case of a search is pattern states times text bytes, which can take hours, and a search by `regex` cannot
+//! be interrupted. This module steps through the same automata and checks the clock.
 //!
-//! Invariant: between two looks at the clock lie at most [`BYTES`] bytes of the text.
+//! Invariant: the clock is checked at least once per [`BYTES`] bytes of text.
 
 use std::time::Instant;
 
@@ -14,22 +14,22 @@ use regex_automata::{
     util::{primitives::StateID, syntax},
 };
 
-/// See the module. A byte costs at most one step for each state.
+/// Bytes between clock checks. A byte costs at most one step per state.
 const BYTES: usize = 32;
-/// A DFA that is built on the way gives up where it is built anew so often, and for so few bytes each time.
+/// The lazy DFA gives up after this many cache clears, if it also processes too few bytes per state.
 const FRESH_STARTS: usize = 3;
 const BYTES_A_STATE: usize = 10;
 
-/// See the module.
+/// A compiled pattern whose search can time out.
 #[derive(Debug)]
 pub(super) struct Pattern(Box<DFA>);
 
-/// The time was over first.
+/// The deadline passed before the search finished.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct TooLong;
 
 impl Pattern {
-    /// Compiles one to at most so many bytes. `bytes`: it may match what is no UTF-8.
+    /// Compiles a pattern of at most `most` bytes. If `bytes` is true, it may match invalid UTF-8.
     pub(super) fn new(text: &str, most: usize, bytes: bool) -> Result<Self, String> {
         let config = DFA::config()
             .unicode_word_boundary(true)
@@ -46,7 +46,7 @@ impl Pattern {
             .map_err(|error| format!("cannot use the pattern {text:?}: {error}"))
     }
 
-    /// Whether it matches anywhere in a text.
+    /// Returns true if the pattern matches anywhere in the text.
     pub(super) fn is_in(&self, text: &[u8], until: Instant) -> Result<bool, TooLong> {
         match self.run(text, until)? {
             Some(found) => Ok(found),
@@ -54,7 +54,7 @@ impl Pattern {
         }
     }
 
-    /// The quick way. `None` where it does not tell: some boundaries of words, and patterns with too many states.
+    /// Fast path using the lazy DFA. Returns `None` if that gives up: on some word boundaries, or with too many states.
     fn run(&self, text: &[u8], until: Instant) -> Result<Option<bool>, TooLong> {
         let (dfa, mut cache) = (&self.0, self.0.create_cache());
         let Ok(mut state) = dfa.start_state_forward(&mut cache, &Input::new(text)) else {
@@ -82,12 +82,12 @@ fn look(at: usize, until: Instant) -> Result<(), TooLong> {
     if at.is_multiple_of(BYTES) && Instant::now() >= until { Err(TooLong) } else { Ok(()) }
 }
 
-/// The sure way: all states at once (K. Thompson, Regular Expression Search Algorithm, 1968).
+/// Fallback that simulates the NFA (K. Thompson, Regular Expression Search Algorithm, 1968).
 fn walk(nfa: &NFA, text: &[u8], until: Instant) -> Result<bool, TooLong> {
     let (mut now, mut next) = (States::of(nfa), States::of(nfa));
     for at in 0..=text.len() {
         look(at, until)?;
-        // A match may begin anywhere.
+        // A match may start anywhere.
         if now.reach(nfa, nfa.start_anchored(), text, at) {
             return Ok(true);
         }
@@ -108,9 +108,9 @@ fn walk(nfa: &NFA, text: &[u8], until: Instant) -> Result<bool, TooLong> {
     Ok(false)
 }
 
-/// The states that a search is in at one place of a text.
+/// The active NFA states at one position of the text.
 struct States {
-    /// Those that wait for a byte.
+    /// States that consume a byte.
     reading: Vec<StateID>,
     is_known: Vec<bool>,
     known: Vec<StateID>,
@@ -123,7 +123,7 @@ impl States {
         Self { reading: Vec::new(), is_known, known: Vec::new(), open: Vec::new() }
     }
 
-    /// Adds a state, and all that follow it without a byte; whether a match is among them.
+    /// Adds a state and its epsilon closure. Returns true if that includes a match state.
     fn reach(&mut self, nfa: &NFA, state: StateID, text: &[u8], at: usize) -> bool {
         self.open.push(state);
         while let Some(state) = self.open.pop() {
@@ -170,7 +170,7 @@ mod tests {
         Instant::now() + Duration::from_millis(millis)
     }
 
-    /// Both ways, which must agree.
+    /// Searches with both the DFA and the NFA, which must agree.
     fn found(pattern: &str, text: &str) -> bool {
         let pattern = Pattern::new(pattern, MOST, true).unwrap();
         let sure = walk(pattern.0.get_nfa(), text.as_bytes(), soon(10_000)).unwrap();

@@ -1,6 +1,6 @@
-//! Whether the secrets of a check may go where it asks.
+//! Authorizes sending a check's secrets to the destinations of a request.
 //!
-//! Invariant: no request is made before all of its secrets may go to everybody who will read them.
+//! Invariant: a request is sent only if each of its secrets is allowed for every party that can read it.
 
 use client::{
     ProbeError,
@@ -10,13 +10,13 @@ use model::{origins::Reach, spec::Origin};
 
 use super::{HttpCheck, redirect::Step};
 
-/// See the module.
+/// The secrets of a check, and the settings that determine their destinations.
 pub(super) struct Permit {
     declared: Origin,
     reach: Reach,
-    /// What the server gets.
+    /// Secrets sent to the server.
     secrets: Vec<SecretRef>,
-    /// What the proxy gets.
+    /// The secret sent to the proxy.
     of_proxy: Option<SecretRef>,
 }
 
@@ -36,7 +36,7 @@ impl Permit {
         }
     }
 
-    /// Whether a request may be made with all that belongs to it. Away from home it carries none of the server's
+    /// Authorizes all secrets of a request. A request that has left the configured host carries none of the server's
     /// secrets.
     pub(super) fn ask(&self, secrets: &Secrets, step: &Step) -> Result<(), ProbeError> {
         let places = if step.at_home { self.reach.places(&step.url) } else { Vec::new() };

@@ -1,4 +1,4 @@
-//! A connection without TLS that ends by being dropped.
+//! A connection without TLS that is closed by dropping it.
 
 use std::{
     io::{self, IoSlice},
@@ -11,8 +11,8 @@ use tokio::{
     net::TcpStream,
 };
 
-/// See the module. Closing a socket tells the peer as much as shutting it down first, and the
-/// probe closes it at once.
+/// A TCP stream whose shutdown is a no-op. The probe closes the socket right away, which has the same effect on the
+/// peer.
 pub(super) struct Plain(pub(super) TcpStream);
 
 impl AsyncRead for Plain {

@@ -1,4 +1,4 @@
-//! An HTTP check, compiled: what to send and what to look for.
+//! A compiled HTTP check: the request to send and the assertions on the response.
 
 use std::sync::Arc;
 
@@ -29,10 +29,10 @@ use super::{
 };
 
 const AGENT: &str = concat!("Bellwether/", env!("CARGO_PKG_VERSION"));
-/// Headers that say how the message itself is framed: the probe's own business.
+/// Framing headers, which the probe sets itself.
 const FRAMING: [HeaderName; 6] =
     [CONNECTION, CONTENT_LENGTH, TE, TRAILER, TRANSFER_ENCODING, UPGRADE];
-/// Declared headers that hold no secret for sure, so that redirects may take them anywhere.
+/// Configured headers that never contain secrets, and so may follow redirects to any host.
 const HARMLESS: [HeaderName; 9] = [
     ACCEPT,
     ACCEPT_CHARSET,
@@ -45,7 +45,7 @@ const HARMLESS: [HeaderName; 9] = [
     USER_AGENT,
 ];
 
-/// What an HTTP check sends and looks for.
+/// The request and assertions of an HTTP check.
 pub(super) struct Plan {
     url: Url,
     method: Method,
@@ -63,17 +63,17 @@ pub(super) struct Plan {
     pub(super) redirects: u8,
     pub(super) trust: Trust,
     pub(super) min_days: Option<u32>,
-    /// What the declared address is called, where that is not what stands in the URL.
+    /// The virtual host from the `Host` header, if one is configured.
     site: Option<Arc<Site>>,
     server_name: Option<String>,
 }
 
 impl Plan {
-    /// Compiles a check, or says what of it cannot be used.
+    /// Compiles a check, or returns why it is invalid.
     pub(super) fn new(check: &HttpCheck, declared: Origin, tls: &Tls) -> Result<Self, String> {
         let url = Url::parse(&check.url).map_err(|e| format!("cannot use the URL: {e}"))?;
         if !matches!(url.scheme(), "http" | "https") || url.host().is_none() {
-            return Err("the URL is not one of http or https with a host".to_owned());
+            return Err("the URL must be http:// or https:// and have a host".to_owned());
         }
         let headers = headers(check)?;
         let secret = |(name, secret): (&String, &String)| {
@@ -101,7 +101,7 @@ impl Plan {
         })
     }
 
-    /// The declared request.
+    /// Returns the configured request.
     pub(super) fn first_step(&self) -> Step {
         Step {
             url: self.url.clone(),
@@ -112,15 +112,15 @@ impl Plan {
         }
     }
 
-    /// The name that the server of a step is asked for, and that its certificate must have: at home the declared
-    /// one, or that of the site.
+    /// Returns the name for SNI and certificate verification. On the configured host, `server_name` and then the `Host`
+    /// header take precedence over the URL.
     pub(super) fn name_at<'a>(&'a self, step: &'a Step) -> &'a str {
         let site = self.site.as_ref().map(|site| site.host.as_str());
         let declared = self.server_name.as_deref().or(site).filter(|_| step.at_home);
         declared.or(step.url.host_str()).unwrap_or_default()
     }
 
-    /// One request. What may be a secret leaves for the declared host only.
+    /// Builds one request. Headers that may be secret are sent only to the configured host.
     pub(super) fn request(
         &self,
         step: &Step,
@@ -132,7 +132,7 @@ impl Plan {
         let host = HeaderValue::from_str(&step.url[Position::BeforeHost..Position::AfterPort]);
         let mut request = Request::new(body);
         let unusable =
-            || ProbeError::failed(format!("cannot ask for {}", hidden::url(step.url.as_str())));
+            || ProbeError::failed(format!("cannot build a request for {}", hidden::url(step.url.as_str())));
         *request.method_mut() = step.method.clone();
         *request.uri_mut() = target.parse().map_err(|_| unusable())?;
         let headers = request.headers_mut();
@@ -172,7 +172,7 @@ fn headers(check: &HttpCheck) -> Result<HeaderMap, String> {
     let mut headers = HeaderMap::new();
     for (name, value) in &check.headers {
         let name = header_name(name)?;
-        // Text beyond ASCII goes out in UTF-8.
+        // Non-ASCII text is sent as UTF-8.
         let value = HeaderValue::from_bytes(value.as_bytes())
             .map_err(|_| format!("the header `{name}` has a value that cannot be sent"))?;
         headers.insert(name, value);

@@ -1,6 +1,6 @@
-//! A proxy on the way (RFC 9110, section 9.3.6).
+//! HTTP proxy support (RFC 9110, section 9.3.6).
 //!
-//! Invariant: what the proxy itself does wrong is never the target's failure.
+//! Invariant: an error of the proxy itself is never a failure of the target.
 
 use std::net::SocketAddr;
 
@@ -24,18 +24,18 @@ use super::{HttpCheck, exchange::endpoint};
 
 const MAX_HEAD: usize = 16 * 1024;
 
-/// See the module.
+/// The address and credentials of a proxy.
 pub(super) struct Proxy {
     endpoint: Endpoint,
     auth: Option<BasicAuth>,
 }
 
 impl Proxy {
-    /// The proxy of a check, if it has one, or why that cannot be used.
+    /// Returns the check's proxy, if any, or why its settings are invalid.
     pub(super) fn of(check: &HttpCheck) -> Result<Option<Self>, String> {
         let Some(url) = &check.proxy_url else { return Ok(None) };
         let url = Url::parse(url).map_err(|error| format!("cannot use proxy_url: {error}"))?;
-        let endpoint = endpoint(&url).map_err(|_| "proxy_url names no host".to_owned())?;
+        let endpoint = endpoint(&url).map_err(|_| "proxy_url has no host".to_owned())?;
         Ok(Some(Self { endpoint, auth: check.proxy_auth.clone() }))
     }
 
@@ -51,7 +51,7 @@ impl Proxy {
         }
     }
 
-    /// A connection to the proxy.
+    /// Connects to the proxy.
     pub(super) async fn dial(
         &self,
         dialer: Dialer<'_>,
@@ -67,7 +67,7 @@ impl Proxy {
         })
     }
 
-    /// A connection through the proxy to `host:port`.
+    /// Opens a CONNECT tunnel to `host:port`.
     pub(super) async fn tunnel(
         &self,
         (shared, dialer): (&Shared, Dialer<'_>),
@@ -78,7 +78,7 @@ impl Proxy {
         let authorization = self.authorization(shared, budget).await?;
         let (mut stream, address) = self.dial(dialer, budget, timings).await?;
         let late =
-            || ProbeError::failed(format!("timed out on the way to {target} through the proxy"));
+            || ProbeError::failed(format!("timed out connecting to {target} through the proxy"));
         let asking = ask(&mut stream, target, authorization.as_ref(), address);
         let status = budget.run(asking, late).await?;
         judge(status, target).map(|()| (stream, address))
@@ -86,21 +86,21 @@ impl Proxy {
 }
 
 pub(super) fn wants_password() -> ProbeError {
-    let detail = "the proxy wants a name and a password (status 407); set proxy_auth";
+    let detail = "the proxy requires authentication (status 407); set proxy_auth";
     ProbeError::missed(Miss::Permission, detail)
 }
 
-/// What the proxy's answer means for the way to a target.
+/// Classifies the status of the proxy's response to CONNECT.
 fn judge(status: u16, target: &str) -> Result<(), ProbeError> {
     match status {
         200..=299 => Ok(()),
         502..=504 => {
-            Err(ProbeError::failed(format!("the proxy does not reach {target}: status {status}")))
+            Err(ProbeError::failed(format!("the proxy cannot reach {target}: status {status}")))
         }
         407 => Err(wants_password()),
         _ => Err(ProbeError::missed(
             Miss::Permission,
-            format!("the proxy refuses the way to {target}: status {status}"),
+            format!("the proxy rejected the connection to {target}: status {status}"),
         )),
     }
 }
@@ -117,21 +117,21 @@ async fn ask(
     }
     request.extend(b"\r\n");
     let own =
-        |reason: String| ProbeError::missed(Miss::NoRoute, format!("the proxy fails: {reason}"));
+        |reason: String| ProbeError::missed(Miss::NoRoute, format!("the proxy failed: {reason}"));
     let broken = |error: std::io::Error| match ProbeError::io(&error, Phase::Waiting, address) {
         ProbeError::Failed { reason, .. } => own(reason),
         missed @ ProbeError::Missed { .. } => missed,
     };
     stream.write_all(&request).await.map_err(broken)?;
     let mut head = Vec::new();
-    // Byte by byte: what follows the head is the target's.
+    // Read byte by byte, because anything after the head comes from the target.
     while !head.ends_with(b"\r\n\r\n") {
         if head.len() >= MAX_HEAD {
-            return Err(own("its answer has no end".to_owned()));
+            return Err(own("its response head is too large".to_owned()));
         }
         head.push(stream.read_u8().await.map_err(broken)?);
     }
     let status = head.strip_prefix(b"HTTP/1.").and_then(|rest| rest.get(2..5));
     let status = status.and_then(|code| std::str::from_utf8(code).ok()?.parse().ok());
-    status.ok_or_else(|| own("its answer is not HTTP".to_owned()))
+    status.ok_or_else(|| own("its response is not HTTP".to_owned()))
 }

@@ -1,7 +1,7 @@
-//! Where redirects lead (RFC 9110, section 15.4).
+//! Follows redirects (RFC 9110, section 15.4).
 //!
-//! Invariant: a route never asks the same thing twice, and once it has left the declared
-//! host, it never carries what may be a secret again, nor the declared body.
+//! Invariant: a redirect chain never repeats a request. Once it has left the configured host, it never again carries
+//! possible secrets or the configured body.
 
 use std::sync::Arc;
 
@@ -15,46 +15,47 @@ use url::Url;
 
 use super::answer::Answer;
 
-/// One request of a route.
+/// One request of a redirect chain.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Step {
     pub(super) url: Url,
     pub(super) method: Method,
     pub(super) with_body: bool,
-    /// Whether the route has stayed at the declared host.
+    /// True if the chain has not left the configured host.
     pub(super) at_home: bool,
-    /// What the declared host is called, where that is not what stands in the URL.
+    /// The virtual host from the `Host` header, if one is configured.
     pub(super) site: Option<Arc<Site>>,
 }
 
-/// A site whose server is asked at an address of its own: the `Host` header says its name.
+/// A virtual host: the URL has the server's address, and the `Host` header has the name.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct Site {
     pub(super) host: String,
     port: Option<u16>,
 }
 
-/// The steps so far.
+/// The requests of a redirect chain so far.
 pub(super) struct Route {
     step: Step,
-    /// With the cookies, because a site may set one and lead to itself.
+    /// Includes the cookies, because a site may set one and redirect to itself.
     asked: Vec<(Method, Url, Option<HeaderValue>)>,
     limit: u8,
 }
 
 impl Route {
-    /// Begins with a step that is asked with these cookies.
+    /// Starts a chain with a request that carries these cookies.
     pub(super) fn new(step: Step, cookies: Option<HeaderValue>, limit: u8) -> Self {
         let asked = vec![(step.method.clone(), without_fragment(&step.url), cookies)];
         Self { step, asked, limit }
     }
 
-    /// The request to make now.
+    /// Returns the current request.
     pub(super) fn step(&self) -> &Step {
         &self.step
     }
 
-    /// Goes where an answer points; `false` where it is the last one. `cookies` tells those that go to a URL.
+    /// Follows the redirect in a response, or returns `false` if the response is final. `cookies` returns the cookies
+    /// for a request.
     pub(super) fn follow(
         &mut self,
         answer: &Answer,
@@ -98,7 +99,7 @@ impl Route {
 }
 
 impl Site {
-    /// Reads a `Host` header.
+    /// Parses a `Host` header.
     pub(super) fn parse(scheme: &str, host: &[u8]) -> Option<Self> {
         let host = std::str::from_utf8(host).ok()?;
         let url = Url::parse(&format!("{scheme}://{host}/")).ok()?;
@@ -107,7 +108,7 @@ impl Site {
 }
 
 impl Step {
-    /// The URL by which the server itself knows what it is asked for: cookies go by that.
+    /// Returns the URL with the virtual host's name, which determines the scope of cookies.
     pub(super) fn known_as(&self) -> Url {
         let mut url = self.url.clone();
         if let Some(site) = self.site.as_ref().filter(|_| self.at_home) {
@@ -116,7 +117,7 @@ impl Step {
         url
     }
 
-    /// The step that a redirect asks for; `None` where the status is not one of a redirect.
+    /// Returns the request that a redirect leads to, or `None` if the status is not a redirect.
     fn next(&self, status: u16, location: &[u8]) -> Option<Result<Self, ProbeError>> {
         let keeps_method = match status {
             301 | 302 => self.method != Method::POST,
@@ -133,7 +134,7 @@ impl Step {
         }))
     }
 
-    /// A site that is asked at an address of its own calls itself by its name, and is still to be found there.
+    /// Rewrites a redirect to the virtual host's name back to the configured address.
     fn where_the_site_is(&self, mut url: Url) -> Url {
         let Some(site) = self.site.as_ref().filter(|_| self.at_home) else { return url };
         if url.host_str() != Some(&site.host) {
@@ -146,17 +147,18 @@ impl Step {
         url
     }
 
-    /// Whoever declares a body means it for one server; without it another thing would be asked.
+    /// Builds the error for a body redirected to another server. The body is meant for one server, and dropping it
+    /// would change the request.
     fn keeps_body(&self) -> ProbeError {
         let (method, server) = (&self.method, self.url.origin().ascii_serialization());
         let detail = format!(
-            "the answer redirects the {method} to {server}, and a body goes to the declared server only; \
-             if it is meant for that one, set `url` to it"
+            "the response redirects the {method} to {server}, but a request body is sent only to the configured \
+             server; to send it there, change `url`"
         );
         ProbeError::missed(Miss::Permission, detail)
     }
 
-    /// The same server, or the same host behind TLS.
+    /// Returns true for the same origin, or for an upgrade to HTTPS on the same host.
     fn stays_home(&self, url: &Url) -> bool {
         let secured = self.url.scheme() == "http" && url.scheme() == "https";
         url.origin() == self.url.origin() || (secured && url.host() == self.url.host())
@@ -166,13 +168,13 @@ impl Step {
         let text = String::from_utf8_lossy(location);
         let Ok(mut url) = self.url.join(&text) else {
             let text = hidden::url(&text);
-            return Err(ProbeError::failed(format!("redirect to an unusable address: {text}")));
+            return Err(ProbeError::failed(format!("redirect to an invalid URL: {text}")));
         };
         if !matches!(url.scheme(), "http" | "https") {
             let scheme = url.scheme();
             return Err(ProbeError::failed(format!("redirect to {scheme}:, which is not http")));
         }
-        // A password that a target chose is none of ours to send; http URLs can drop both.
+        // Never send credentials that the target put into the URL. Both calls succeed for HTTP URLs.
         url.set_username("").ok();
         url.set_password(None).ok();
         Ok(url)

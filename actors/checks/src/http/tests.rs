@@ -1,4 +1,4 @@
-//! HTTP checks against servers that behave and servers that do not.
+//! Tests of HTTP checks against well-behaved and faulty servers.
 
 mod auth;
 mod bodies;
@@ -18,7 +18,7 @@ use crate::testing::{
     with_body,
 };
 
-/// A check of a server, with more keys.
+/// Builds a check of the server at `address`, with additional keys.
 fn check(address: SocketAddr, more: Value) -> Value {
     let mut http = json!({"url": format!("http://{address}/")});
     let Value::Object(more) = more else { panic!("more keys are an object") };
@@ -55,7 +55,7 @@ async fn the_request_says_who_asks_and_asks_for_no_encoding() {
     let http =
         json!({"url": url, "method": "POST", "body": "hello", "headers": {"X-Team": "shop"}});
     let finding = find(json!({ "http": http })).await;
-    let head = hears.recv().await.expect("the server was asked").to_lowercase();
+    let head = hears.recv().await.expect("the server got a request").to_lowercase();
     let agent = concat!("user-agent: bellwether/", env!("CARGO_PKG_VERSION"), "\r\n");
     for line in [
         "post /a%20b?c=d http/1.1\r\n",
@@ -68,8 +68,8 @@ async fn the_request_says_who_asks_and_asks_for_no_encoding() {
     ] {
         assert!(head.contains(line), "{line:?} is not in {head:?}");
     }
-    let expected = format!("connection closed by {address} while waiting for the answer");
-    let was_reset = format!("connection reset by {address} while waiting for the answer");
+    let expected = format!("connection closed by {address} while waiting for the response");
+    let was_reset = format!("connection reset by {address} while waiting for the response");
     let reason = reason(finding);
     assert!([expected, was_reset].contains(&reason), "{reason}");
 }

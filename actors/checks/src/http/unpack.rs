@@ -1,6 +1,6 @@
-//! Bodies that are compressed, although nobody asked for it (RFC 9110, section 8.4.1).
+//! Decompresses bodies that are compressed although the request asked for `identity` (RFC 9110, section 8.4.1).
 //!
-//! Invariant: what is unpacked never holds more than a body may, at any step.
+//! Invariant: the output of every step is limited to the maximum body size.
 
 use std::io::Read;
 
@@ -12,13 +12,13 @@ use hyper::{HeaderMap, header::CONTENT_ENCODING};
 
 use super::body::MAX_BODY;
 
-/// So often may a body be compressed.
+/// Maximum number of stacked content encodings.
 const MOST_LAYERS: usize = 2;
-/// 8 MiB, the most that RFC 9659 allows to a server.
+/// Log2 of 8 MiB, the largest window that RFC 9659 allows a server to use.
 const ZSTD_WINDOW: u32 = 23;
 const GZIP: [u8; 2] = [0x1f, 0x8b];
 
-/// How a body is compressed, the last layer first.
+/// Returns the content encodings of a body, outermost first.
 pub(super) fn layers(headers: &HeaderMap) -> Vec<String> {
     let values = headers.get_all(CONTENT_ENCODING).into_iter();
     let text: Vec<_> = values.map(|value| String::from_utf8_lossy(value.as_bytes())).collect();
@@ -27,10 +27,10 @@ pub(super) fn layers(headers: &HeaderMap) -> Vec<String> {
     names.filter(|name| !matches!(&**name, "" | "identity" | "none")).rev().collect()
 }
 
-/// The body as it was before it was compressed.
+/// Removes all content encodings from a body.
 pub(super) fn unpacked(layers: &[String], body: Vec<u8>) -> Result<Vec<u8>, String> {
     if layers.len() > MOST_LAYERS {
-        return Err(format!("body is compressed {} times; it is not unpacked", layers.len()));
+        return Err(format!("body is compressed {} times, too many to decompress", layers.len()));
     }
     layers
         .iter()
@@ -41,25 +41,25 @@ fn one(layer: &str, packed: &[u8]) -> Result<Vec<u8>, String> {
     let mut body = Vec::new();
     let read = match layer {
         "gzip" | "x-gzip" => gunzip(packed, &mut body),
-        // RFC 9110 means zlib's form; some servers send the bare one.
+        // RFC 9110 specifies the zlib format, but some servers send raw deflate.
         "deflate" if is_zlib(packed) => take(ZlibDecoder::new(packed), &mut body),
         "deflate" => take(DeflateDecoder::new(packed), &mut body),
         "br" => take(brotli_decompressor::Decompressor::new(packed, 4_096), &mut body),
         "zstd" => unzstd(packed, &mut body),
         other => {
-            return Err(format!("body is encoded ({other}) although identity was asked for"));
+            return Err(format!("body has the unsupported encoding {other}, although identity was requested"));
         }
     };
     match read {
-        _ if body.len() > MAX_BODY => Err("body exceeds 1 MiB once it is unpacked".to_owned()),
+        _ if body.len() > MAX_BODY => Err("body exceeds 1 MiB after decompression".to_owned()),
         Ok(()) => Ok(body),
         Err(error) => {
-            Err(format!("body is not {layer}, as its Content-Encoding says, or is cut: {error}"))
+            Err(format!("body is not {layer} as declared in Content-Encoding, or is truncated: {error}"))
         }
     }
 }
 
-/// Files that were put together after they were packed have several parts.
+/// Decodes gzip, including concatenated members.
 fn gunzip(packed: &[u8], body: &mut Vec<u8>) -> std::io::Result<()> {
     let mut rest = packed;
     loop {
@@ -78,13 +78,13 @@ fn unzstd(packed: &[u8], body: &mut Vec<u8>) -> std::io::Result<()> {
     take(decoder, body)
 }
 
-/// Whether it begins as RFC 1950 says.
+/// Returns true if the data starts with a zlib header (RFC 1950).
 fn is_zlib(packed: &[u8]) -> bool {
     matches!(packed, [first, second, ..]
         if first & 0x0f == 8 && u16::from_be_bytes([*first, *second]) % 31 == 0)
 }
 
-/// Reads one byte more than a body may have, at most.
+/// Reads at most one byte more than the maximum body size.
 fn take(from: impl Read, body: &mut Vec<u8>) -> std::io::Result<()> {
     let room = (MAX_BODY + 1).saturating_sub(body.len());
     from.take(room as u64).read_to_end(body).map(drop)
@@ -103,7 +103,7 @@ mod tests {
 
     fn gzip(text: &[u8]) -> Vec<u8> {
         let mut encoder = GzEncoder::new(Vec::new(), Compression::fast());
-        encoder.write_all(text).and_then(|()| encoder.finish()).expect("memory takes it")
+        encoder.write_all(text).and_then(|()| encoder.finish()).expect("writes to memory succeed")
     }
 
     fn unpack(layers: &[&str], body: Vec<u8>) -> Result<Vec<u8>, String> {
@@ -115,22 +115,22 @@ mod tests {
         let text = b"welcome";
         let mut zlib = ZlibEncoder::new(Vec::new(), Compression::fast());
         let mut bare = DeflateEncoder::new(Vec::new(), Compression::fast());
-        zlib.write_all(text).and_then(|()| bare.write_all(text)).expect("memory takes it");
-        // Brotli's form of bytes that are not compressed (RFC 7932, section 9.2), then its end.
+        zlib.write_all(text).and_then(|()| bare.write_all(text)).expect("writes to memory succeed");
+        // An uncompressed Brotli meta-block (RFC 7932, section 9.2), then the final block.
         let brotli = [&[0x0b, 0x03, 0x80][..], text, &[0x03]].concat();
         for (layers, packed) in [
             (&["gzip"][..], gzip(text)),
             (&["x-gzip"], [gzip(b"wel"), gzip(b"come")].concat()),
             (&["gzip"], [gzip(text), vec![0; 9]].concat()),
             (&["gzip", "gzip"], gzip(&gzip(text))),
-            (&["deflate"], zlib.finish().expect("memory takes it")),
-            (&["deflate"], bare.finish().expect("memory takes it")),
-            (&["zstd"], zstd::encode_all(&text[..], 1).expect("memory takes it")),
+            (&["deflate"], zlib.finish().expect("writes to memory succeed")),
+            (&["deflate"], bare.finish().expect("writes to memory succeed")),
+            (&["zstd"], zstd::encode_all(&text[..], 1).expect("writes to memory succeed")),
             (&["br"], brotli),
         ] {
             assert_eq!(unpack(layers, packed).as_deref(), Ok(&text[..]), "{layers:?}");
         }
-        assert_eq!(unpack(&["gzip"], Vec::new()), Ok(Vec::new()), "as of an answer without a body");
+        assert_eq!(unpack(&["gzip"], Vec::new()), Ok(Vec::new()), "as in a response without a body");
     }
 
     #[test]
@@ -139,7 +139,7 @@ mod tests {
         assert!(bomb.len() < MAX_BODY / 10);
         assert_eq!(
             unpack(&["gzip"], bomb.clone()),
-            Err("body exceeds 1 MiB once it is unpacked".into())
+            Err("body exceeds 1 MiB after decompression".into())
         );
         assert!(unpack(&["gzip", "gzip"], gzip(&bomb)).is_err());
         assert!(

@@ -1,4 +1,4 @@
-//! A request in HTTP/1.1.
+//! Sends a request over HTTP/1.1.
 
 use client::{Phase, ProbeError, error::cause, tls::Peer};
 use http_body_util::Full;
@@ -11,7 +11,7 @@ use super::answer::{Answer, Body, Driver};
 pub(super) const MAX_HEAD: usize = 64 * 1024;
 const MAX_HEADERS: usize = 100;
 
-/// Sends a request over a connection of its own, and reads the head of its answer.
+/// Sends a request over a dedicated connection and reads the response head.
 pub(super) async fn send(
     stream: impl AsyncRead + AsyncWrite + Send + Unpin + 'static,
     request: Request<Bytes>,
@@ -22,7 +22,7 @@ pub(super) async fn send(
     builder.max_header_size(MAX_HEAD).max_headers(MAX_HEADERS);
     let (mut sender, link) = builder.handshake(TokioIo::new(stream)).await.map_err(broken)?;
     let mut link = Driver::new(async move {
-        // What goes wrong with it reaches whoever waits for the answer.
+        // Connection errors reach the caller through the response future.
         link.await.ok();
     });
     let sending = sender.send_request(request.map(Full::new));
@@ -31,26 +31,26 @@ pub(super) async fn send(
     Ok(Answer::new(head, Body::One(body), link, peer))
 }
 
-/// What an error of a connection means.
+/// Classifies a hyper error.
 pub(super) fn fault(error: &hyper::Error, phase: Phase, peer: &Peer) -> ProbeError {
     if error.is_parse() && error.to_string().contains("too large") {
         let kib = MAX_HEAD / 1024;
         return ProbeError::failed(format!(
-            "the answer's head exceeds {kib} KiB or {MAX_HEADERS} headers"
+            "the response head exceeds {kib} KiB or {MAX_HEADERS} headers"
         ));
     }
     if error.is_parse() {
-        return ProbeError::failed(format!("malformed HTTP answer: {error}"));
+        return ProbeError::failed(format!("malformed HTTP response: {error}"));
     }
     match cause::<std::io::Error>(error) {
-        Some(io) if is_malformed(io) => ProbeError::failed(format!("malformed HTTP answer: {io}")),
+        Some(io) if is_malformed(io) => ProbeError::failed(format!("malformed HTTP response: {io}")),
         Some(io) => peer.fault(io, phase),
         None if error.is_user() => ProbeError::failed(format!("cannot send the request: {error}")),
         None => peer.explained(ProbeError::closed(phase, peer.address())),
     }
 }
 
-/// Errors in the framing of a body come as `io::Error`, too; those of TLS are `InvalidData`.
+/// Returns true for body framing errors. Like TLS errors, they arrive as `io::Error` of kind `InvalidData`.
 fn is_malformed(error: &std::io::Error) -> bool {
     let framing =
         matches!(error.kind(), std::io::ErrorKind::InvalidInput | std::io::ErrorKind::InvalidData);

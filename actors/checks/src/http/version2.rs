@@ -1,4 +1,4 @@
-//! A request in HTTP/2, for servers that speak nothing else.
+//! Sends a request over HTTP/2, for servers that support nothing else.
 
 use client::{Phase, ProbeError, tls::Peer};
 use hyper::{
@@ -13,10 +13,10 @@ use super::{
     version1::MAX_HEAD,
 };
 
-/// Holds the largest body that is read.
+/// Flow control window, large enough for the maximum body size.
 const WINDOW: u32 = 2 * 1024 * 1024;
 
-/// Sends a request over a connection of its own, and reads the head of its answer.
+/// Sends a request over a dedicated connection and reads the response head.
 pub(super) async fn send(
     stream: impl AsyncRead + AsyncWrite + Send + Unpin + 'static,
     scheme: &str,
@@ -33,7 +33,7 @@ pub(super) async fn send(
         .initial_connection_window_size(WINDOW);
     let (client, link) = builder.handshake(stream).await.map_err(broken)?;
     let mut link = Driver::new(async move {
-        // What goes wrong with it reaches whoever waits for the answer.
+        // Connection errors reach the caller through the response future.
         link.await.ok();
     });
     let mut client = link.drive(client.ready()).await.map_err(broken)?;
@@ -46,7 +46,7 @@ pub(super) async fn send(
     Ok(Answer::new(head, Body::Two(body), link, peer))
 }
 
-/// The next piece of a body; `None` at its end.
+/// Returns the next chunk of a body, or `None` at its end.
 pub(super) async fn next(
     link: &mut Driver,
     body: &mut h2::RecvStream,
@@ -56,12 +56,12 @@ pub(super) async fn next(
         return Ok(None);
     };
     let piece = piece.map_err(|error| fault(&error, Phase::Body, peer))?;
-    // It fails only where more is released than came.
+    // This fails only if more capacity is released than was received.
     body.flow_control().release_capacity(piece.len()).ok();
     Ok(Some(piece))
 }
 
-/// In HTTP/2 the request's URI holds what is the `Host` header before (RFC 9113, section 8.3.1).
+/// Moves the `Host` header into the request's URI, as HTTP/2 requires (RFC 9113, section 8.3.1).
 fn absolute(scheme: &str, request: Request<Bytes>) -> Result<(Request<()>, Bytes), ProbeError> {
     let (mut head, body) = request.into_parts();
     let host = head.headers.remove(HOST);

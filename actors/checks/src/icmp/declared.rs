@@ -1,4 +1,4 @@
-//! What `icmp` checks declare.
+//! Configuration keys and metrics of `icmp` checks.
 
 use client::timings;
 use kit::host_names;
@@ -22,15 +22,15 @@ impl Check for IcmpCheck {
         Key::new(
             "max_loss_percent",
             Takes::Number(0.0, 100.0),
-            "CRITICAL above this loss. If absent, CRITICAL if nothing is answered, and WARNING above 50 unless \
+            "CRITICAL above this packet loss. By default, CRITICAL at 100, and WARNING above 50 unless \
              `loss_percent` has a threshold.",
         ),
     ];
     const METRICS: Option<&'static [Metric]> = Some(&[
-        Metric::new("loss_percent", "%", "Requests without an answer."),
-        Metric::new("rtt_avg_ms", "ms", "The average round trip."),
-        Metric::new("rtt_max_ms", "ms", "The longest round trip."),
-        Metric::new("jitter_ms", "ms", "The average difference between a round trip and the next."),
+        Metric::new("loss_percent", "%", "Requests without a reply."),
+        Metric::new("rtt_avg_ms", "ms", "Average round-trip time."),
+        Metric::new("rtt_max_ms", "ms", "Maximum round-trip time."),
+        Metric::new("jitter_ms", "ms", "Average difference between consecutive round-trip times."),
         timings::RESOLVE,
     ]);
 

@@ -1,4 +1,4 @@
-//! What of an `http` check never works, or is never looked at, although the check is taken.
+//! Warnings about `http` checks that are accepted but can never pass or have unused keys.
 
 use kit::keys::{idle_authorities, server_name};
 use model::kind::Findings;
@@ -6,18 +6,18 @@ use url::Url;
 
 use super::{HttpCheck, StatusRange};
 
-/// Headers that say how the message itself is framed: the probe's own business.
+/// Framing headers, which the probe sets itself.
 const FRAMING: [&str; 6] =
     ["connection", "content-length", "te", "trailer", "transfer-encoding", "upgrade"];
 /// The redirects that are followed (RFC 9110, section 15.4).
 const REDIRECTS: [u16; 5] = [301, 302, 303, 307, 308];
-/// Answers that have no body (RFC 9110, section 6.4.1).
+/// Status codes of responses without a body (RFC 9110, section 6.4.1).
 const WITHOUT_BODY: [u16; 3] = [204, 205, 304];
 
 pub(super) fn all(check: &HttpCheck, found: &mut Findings) {
     match Url::parse(&check.url) {
         Ok(url) => tls_for_nothing(check, &url, found),
-        Err(error) => found.add("url", format!("nobody can ask for this URL: {error}")),
+        Err(error) => found.add("url", format!("is not a valid URL: {error}")),
     }
     idle_authorities(check.verify, check.ca_file.as_deref(), found);
     headers(check, found);
@@ -26,12 +26,12 @@ pub(super) fn all(check: &HttpCheck, found: &mut Findings) {
     server_name(check.server_name.as_deref(), found);
 }
 
-/// Without redirects a URL of http never comes to a certificate.
+/// Warns about TLS keys on an `http://` URL that follows no redirects and so never uses TLS.
 fn tls_for_nothing(check: &HttpCheck, url: &Url, found: &mut Findings) {
     if url.scheme() != "http" || check.follow_redirects > 0 {
         return;
     }
-    let never = "is never looked at: the URL is one of http and no redirect is followed";
+    let never = "has no effect: the URL is http:// and redirects are not followed";
     let used = [
         ("min_days", check.min_days.is_some()),
         ("ca_file", check.ca_file.is_some()),
@@ -51,7 +51,7 @@ fn headers(check: &HttpCheck, found: &mut Findings) {
     }
 }
 
-/// What is asked of a body that no answer can have.
+/// Warns about body assertions when the response cannot have a body.
 fn body(check: &HttpCheck, found: &mut Findings) {
     let asked = [
         ("body_contains", check.body_contains.is_some()),
@@ -59,9 +59,9 @@ fn body(check: &HttpCheck, found: &mut Findings) {
         ("json_path", check.json_path.is_some()),
     ];
     let why = if check.method == "HEAD" {
-        "never passes: an answer to HEAD has no body; use GET"
+        "never passes: a response to HEAD has no body; use GET"
     } else if only(&check.status, &WITHOUT_BODY) {
-        "never passes: an answer with this `status` has no body"
+        "never passes: a response with this `status` has no body"
     } else {
         return;
     };
@@ -75,11 +75,11 @@ fn statuses(check: &HttpCheck, found: &mut Findings) {
         found.add("status", "never passes: redirects are followed; remove `follow_redirects`");
     }
     if check.status.iter().all(|range| range.to < 200) {
-        found.add("status", "never passes: answers below 200 only announce the real one");
+        found.add("status", "never passes: responses below 200 are only informational");
     }
 }
 
-/// Whether no other status than these passes.
+/// Returns true if every passing status is one of `these`.
 fn only(passing: &[StatusRange], these: &[u16]) -> bool {
     passing.iter().flat_map(|range| range.from..=range.to).all(|status| these.contains(&status))
 }

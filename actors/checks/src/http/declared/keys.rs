@@ -11,7 +11,7 @@ use url::Url;
 use super::{StatusRange, path};
 
 const METHODS: [&str; 5] = ["GET", "HEAD", "POST", "PUT", "OPTIONS"];
-/// The longest body to send, in bytes.
+/// Maximum size of a request body, in bytes.
 const MOST_SENT: usize = 64 * 1024;
 
 pub(super) const KEYS: &[Key] = &[
@@ -33,14 +33,14 @@ pub(super) const KEYS: &[Key] = &[
         "Status codes that pass, such as 200 or \"200-299\".",
     )
     .or(Absent::Usual("[\"200-299\"]")),
-    Key::new("body_contains", Takes::Text(1_000), "A text that the body must contain."),
+    Key::new("body_contains", Takes::Text(1_000), "A string that the body must contain."),
     Key::new("body_regex", Takes::Own(&PATTERN), "A regular expression that the body must match."),
     Key::new(
         "json_path",
         Takes::Own(&PATH),
         "A JSONPath (RFC 9535) to something that must exist in the JSON body.",
     ),
-    Key::new("equals", Takes::Any, "What `json_path` must find."),
+    Key::new("equals", Takes::Any, "The value that `json_path` must match."),
     Key::new(
         "follow_redirects",
         Takes::Whole(0, 20),
@@ -53,12 +53,12 @@ pub(super) const KEYS: &[Key] = &[
     Key::new(
         "server_name",
         Takes::Text(255),
-        "The name to send (SNI) and to verify; that of the `Host` header or the URL if absent.",
+        "The name to send (SNI) and to verify; defaults to the `Host` header or the URL's host.",
     ),
     Key::new(
         "proxy_url",
         Takes::Own(&PROXY),
-        "An HTTP proxy, http://HOST:PORT. Its own faults make the target UNKNOWN.",
+        "An HTTP proxy, http://HOST:PORT. Errors of the proxy itself make the target UNKNOWN.",
     ),
     Key::new("proxy_auth", PASSWORD, "Credentials for the proxy."),
     keys::CLIENT_CERT_FILE,
@@ -67,7 +67,7 @@ pub(super) const KEYS: &[Key] = &[
 
 const FILE: Takes = Takes::File(model::kind::Holds::Anything);
 const PASSWORD: Takes = Takes::Object(&[
-    Key::new("username", Takes::Own(&USER), "The user's name, without a colon.").required(),
+    Key::new("username", Takes::Own(&USER), "The user name, without a colon.").required(),
     Key::new("password_file", FILE, "The file that holds the password."),
     Key::new("password_secret", Takes::Secret, "The entry of `secrets:` that holds the password."),
 ]);
@@ -80,7 +80,7 @@ const METHOD: Form = Form {
             .then(|| method.as_str().into())
             .ok_or_else(|| format!("unknown method{}", nearest(&method, &METHODS)))
     },
-    // In any case.
+    // Methods are case-insensitive, so they are listed as examples.
     schema: || json!({"type": "string", "examples": METHODS}),
 };
 
@@ -125,10 +125,10 @@ const PROXY: Form = Form {
             return Err("expected a proxy such as http://proxy.example:3128".to_owned());
         }
         if !url.username().is_empty() || url.password().is_some() {
-            return Err("a URL cannot hold a password; use proxy_auth".to_owned());
+            return Err("the URL must not contain a password; use proxy_auth".to_owned());
         }
         if url.path() != "/" || url.query().is_some() || url.fragment().is_some() {
-            return Err("expected a proxy's host and port alone, without a path".to_owned());
+            return Err("expected only the proxy's host and port, without a path".to_owned());
         }
         Ok(text.into())
     },
@@ -137,7 +137,7 @@ const PROXY: Form = Form {
 
 const USER: Form = Form {
     read: |value| {
-        let name = value.as_str().ok_or("expected a text")?;
+        let name = value.as_str().ok_or("expected a string")?;
         if name.len() > 255 || name.contains(':') || name.chars().any(char::is_control) {
             return Err("expected at most 255 bytes without a colon (RFC 7617)".to_owned());
         }
@@ -146,7 +146,7 @@ const USER: Form = Form {
     schema: || json!({"type": "string", "pattern": "^[^:]*$", "maxLength": 255}),
 };
 
-/// What cannot be used together.
+/// Rejects combinations of keys that conflict.
 pub(super) fn refuse(document: &Map<String, Value>, found: &mut Findings) {
     let has = |key: &str| document.contains_key(key);
     if has("bearer_token_file") && has("bearer_token_secret") {
@@ -163,10 +163,10 @@ pub(super) fn refuse(document: &Map<String, Value>, found: &mut Findings) {
     }
     authorization(document, has("basic_auth") || has_token, found);
     if has("proxy_auth") && !has("proxy_url") {
-        found.add("proxy_auth", "is for the proxy; set `proxy_url`, too");
+        found.add("proxy_auth", "is only used with a proxy; set `proxy_url`, too");
     }
     if has("equals") && !has("json_path") {
-        found.add("equals", "says what `json_path` must find; set `json_path`, too");
+        found.add("equals", "is the value that `json_path` must match; set `json_path`, too");
     }
 }
 
@@ -174,13 +174,13 @@ fn password(key: &str, auth: &Map<String, Value>, found: &mut Findings) {
     match (auth.contains_key("password_file"), auth.contains_key("password_secret")) {
         (true, true) => found.add(key, "set password_file or password_secret, not both"),
         (false, false) => {
-            found.add(key, "lacks the password: set password_file or password_secret");
+            found.add(key, "has no password: set password_file or password_secret");
         }
         _ => {}
     }
 }
 
-/// A header with credentials is a secret, and there is one of it.
+/// Validates that an `Authorization` header comes from a secret and is set only once.
 fn authorization(document: &Map<String, Value>, is_authorized: bool, found: &mut Findings) {
     let headers = document.get("headers").and_then(Value::as_object);
     let named = |name: &str| name.eq_ignore_ascii_case("authorization");
@@ -190,7 +190,7 @@ fn authorization(document: &Map<String, Value>, is_authorized: bool, found: &mut
                 `{ secret: NAME }` for the whole value";
             found.add(&format!("headers/{name}"), instead);
         } else if is_authorized {
-            let twice = "sets `Authorization`; so do basic_auth and bearer tokens: set one of them";
+            let twice = "sets `Authorization`, as do basic_auth and bearer tokens; set only one of them";
             found.add("headers", twice);
         }
     }

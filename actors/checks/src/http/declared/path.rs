@@ -1,34 +1,34 @@
-//! Paths into JSON (RFC 9535) that cost a few times what their body is long, and no more.
+//! Accepts only JSONPaths (RFC 9535) whose cost is a small multiple of the body size.
 //!
-//! Invariant: what may cost more is not even parsed. The parser tries a filter within a filter twice, one
-//! within that four times, and so on, and needs more of its stack for each. What costs more in a few bodies alone is
-//! told by [`is_costly`].
+//! Invariant: a path that could cost more is rejected before parsing. The parser takes exponential time, and more
+//! stack, for each level of nested filters. [`is_costly`] detects paths that are expensive only on certain bodies.
 
 use serde_json::Value;
 use serde_json_path::JsonPath;
 
-/// How deep brackets and parentheses may go.
+/// Maximum nesting depth of brackets and parentheses.
 const DEEPEST: usize = 8;
-/// Selectors that may stand beside others in brackets. Each of them may find all again, and what follows
-/// goes on from each.
+/// Maximum number of additional selectors in brackets. Each may match everything again, which multiplies the cost of
+/// the rest of the path.
 const MOST_BESIDE: usize = 4;
 
-/// Prepares a path.
+/// Parses a path.
 ///
 /// # Errors
-/// Says why it cannot be used.
+///
+/// The path is invalid or too expensive.
 pub(in crate::http) fn parse(text: &str) -> Result<JsonPath, String> {
     if let Some(remedy) = too_costly(text) {
-        return Err(format!("the JSONPath {text:?} could take for ever; {remedy}"));
+        return Err(format!("the JSONPath {text:?} could take too long to evaluate; {remedy}"));
     }
     JsonPath::parse(text).map_err(|error| format!("{text:?} is not a JSONPath (RFC 9535): {error}"))
 }
 
-/// Whole values that may be compared in one body: about a second's work.
+/// Maximum number of values compared in one body: about one second of work.
 const MOST_COMPARED: usize = 100_000_000;
 
-/// Whether a path may compare too much in a document: `..` comes by a value once for each value around it, and a
-/// comparison looks at all that is in both.
+/// Returns true if the path may compare too many values in this document: `..` visits a value once per ancestor, and a
+/// comparison traverses both operands.
 #[must_use]
 pub(in crate::http) fn is_costly(path: &str, document: &Value) -> bool {
     let bare = without_quoted(path);
@@ -37,13 +37,13 @@ pub(in crate::http) fn is_costly(path: &str, document: &Value) -> bool {
         return false;
     }
     let (_, beside) = shape(&bare);
-    // Selectors that stand beside others may each find the same.
+    // Sibling selectors may each match the same values.
     let times = usize::saturating_mul(comparisons, 1 << beside);
     let mut left = MOST_COMPARED / times;
     weigh(document, 1, &mut left).is_none()
 }
 
-/// Takes each value off as often as there are values around it, itself included; `None` where they are too many.
+/// Subtracts the depth of every value from `left`. Returns `None` if that exhausts it.
 fn weigh(value: &Value, depth: usize, left: &mut usize) -> Option<()> {
     *left = left.checked_sub(depth)?;
     match value {
@@ -53,7 +53,7 @@ fn weigh(value: &Value, depth: usize, left: &mut usize) -> Option<()> {
     }
 }
 
-/// What to change of a path whose cost could grow faster than its body.
+/// Returns advice if the cost of the path could grow faster than the body size.
 fn too_costly(path: &str) -> Option<String> {
     let bare = without_quoted(path);
     let (deepest, beside) = shape(&bare);
@@ -61,7 +61,7 @@ fn too_costly(path: &str) -> Option<String> {
         return Some("use `..` only once".to_owned());
     }
     if bare.matches('$').count() > 1 {
-        return Some("begin what is in a filter with `@` instead of `$`".to_owned());
+        return Some("start paths inside a filter with `@` instead of `$`".to_owned());
     }
     if deepest > DEEPEST {
         return Some(format!("nest brackets and parentheses at most {DEEPEST} deep"));
@@ -69,7 +69,7 @@ fn too_costly(path: &str) -> Option<String> {
     (beside > MOST_BESIDE).then(|| format!("use at most {MOST_BESIDE} commas between selectors"))
 }
 
-/// The path without names and texts in quotes, in which no character means anything.
+/// Removes quoted names and strings, whose characters have no syntactic meaning.
 fn without_quoted(path: &str) -> String {
     let (mut bare, mut escaped) = (String::new(), false);
     let mut quote: Option<char> = None;
@@ -86,7 +86,7 @@ fn without_quoted(path: &str) -> String {
     bare
 }
 
-/// How deep brackets and parentheses go, and how many selectors stand beside others.
+/// Returns the nesting depth and the number of additional selectors.
 fn shape(bare: &str) -> (usize, usize) {
     let (mut open, mut deepest, mut beside) = (Vec::new(), 0, 0);
     for character in bare.chars() {

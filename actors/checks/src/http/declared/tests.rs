@@ -163,11 +163,11 @@ fn a_hidden_value_goes_to_no_other_server() {
     }
 }
 
-/// The keys of a check of which something is wrong although it is taken.
+/// Returns the keys that have warnings in an accepted check.
 fn wrong(check: &Value) -> Vec<String> {
     let read = read(Origin::Config, check);
     let (_, concerns) =
-        read.unwrap_or_else(|problems| panic!("it was taken once: {check}: {problems:?}"));
+        read.unwrap_or_else(|problems| panic!("the check must be accepted: {check}: {problems:?}"));
     concerns.into_iter().map(|problem| problem.pointer).collect()
 }
 

@@ -1,4 +1,4 @@
-//! Names and passwords, and proxies that want them.
+//! Tests of basic authentication and proxies.
 
 use std::net::SocketAddr;
 
@@ -45,7 +45,7 @@ async fn a_page_behind_basic_authentication_is_asked_with_name_and_password() {
     assert!(!detail.contains("lines"), "{detail}");
 }
 
-/// A proxy that lets in who knows its password, and leads all to one server.
+/// Starts a proxy that requires a password and forwards everything to one server.
 async fn proxy(target: SocketAddr) -> SocketAddr {
     serve(move |mut stream| async move {
         let head = read_head(&mut stream).await;
@@ -106,5 +106,5 @@ async fn what_a_proxy_does_wrong_is_never_the_targets_failure() {
     assert_eq!(miss(find(through(strict)).await).0, Miss::Permission);
     let cut_off = answering("HTTP/1.1 502 Bad Gateway\r\n\r\n").await;
     let found = reason(find(through(cut_off)).await);
-    assert_eq!(found, "the proxy does not reach shop.example:443: status 502");
+    assert_eq!(found, "the proxy cannot reach shop.example:443: status 502");
 }

@@ -1,4 +1,4 @@
-//! What is looked for in bodies.
+//! Tests of body assertions.
 
 use std::io::Write;
 
@@ -33,16 +33,16 @@ async fn bodies_that_hold_what_is_asked_pass() {
 async fn bodies_that_lack_it_say_what_is_lacking() {
     let json = r#"{"status": "down"}"#;
     for (body, asked, expected) in [
-        (json, json!({"body_contains": "ok"}), r#"body lacks "ok""#),
+        (json, json!({"body_contains": "ok"}), r#"body does not contain "ok""#),
         (json, json!({"body_regex": "^up$"}), r#"body does not match "^up$""#),
-        (json, json!({"json_path": "$.health"}), "$.health finds nothing"),
+        (json, json!({"json_path": "$.health"}), "$.health matches nothing"),
         (json, json!({"json_path": "$.status", "equals": "up"}), r#"$.status is "down", not "up""#),
         (
             "<html>",
             json!({"json_path": "$.status"}),
             "body is not JSON: expected value at line 1 column 1",
         ),
-        ("", json!({"body_contains": "ok"}), r#"body lacks "ok""#),
+        ("", json!({"body_contains": "ok"}), r#"body does not contain "ok""#),
     ] {
         assert_eq!(reason(find_in(body, asked).await), expected);
     }
@@ -77,7 +77,7 @@ async fn a_body_that_ends_with_the_connection_is_whole() {
 async fn a_body_that_is_compressed_although_nobody_asked_is_unpacked_and_judged() {
     let packed = |text: &[u8]| {
         let mut encoder = GzEncoder::new(Vec::new(), Compression::fast());
-        encoder.write_all(text).and_then(|()| encoder.finish()).expect("memory takes it")
+        encoder.write_all(text).and_then(|()| encoder.finish()).expect("writes to memory succeed")
     };
     let answer = |body: Vec<u8>| {
         let length = body.len();
@@ -88,8 +88,8 @@ async fn a_body_that_is_compressed_although_nobody_asked_is_unpacked_and_judged(
     let finding = find(check(answering(answer(packed(b"all ok"))).await, asked.clone())).await;
     assert_passed(&finding);
     for (text, wrong) in [
-        (b"sorry".to_vec(), r#"body lacks "ok""#),
-        (vec![b' '; 2 << 20], "body exceeds 1 MiB once it is unpacked"),
+        (b"sorry".to_vec(), r#"body does not contain "ok""#),
+        (vec![b' '; 2 << 20], "body exceeds 1 MiB after decompression"),
     ] {
         let address = answering(answer(packed(&text))).await;
         assert_eq!(reason(find(check(address, asked.clone())).await), wrong);
@@ -100,7 +100,7 @@ async fn a_body_that_is_compressed_although_nobody_asked_is_unpacked_and_judged(
 async fn text_is_found_in_the_character_set_of_the_page() {
     for (head, body) in [
         ("Content-Type: text/html; charset=iso-8859-1\r\n", &b"Gr\xf6\xdfe"[..]),
-        // The server is wrong about its own page.
+        // The server declares the wrong charset.
         ("Content-Type: text/html; charset=iso-8859-1\r\n", "Größe".as_bytes()),
         ("", b"\xff\xfeG\0r\0\xf6\0\xdf\0e\0"),
     ] {

@@ -1,4 +1,4 @@
-//! Servers that misbehave: each ends in a reason, and in time.
+//! Tests with misbehaving servers: each must yield a reason before the deadline.
 
 use std::{net::SocketAddr, time::Duration};
 
@@ -12,7 +12,7 @@ use crate::testing::{
 
 const HEAD: &[u8] = b"HTTP/1.1 200 OK\r\nContent-Length: 100\r\n\r\n";
 
-/// A server whose body never ends, as fast as it is read.
+/// Starts a server that sends an endless body as fast as it is read.
 async fn endless() -> SocketAddr {
     serve(|mut stream| async move {
         read_head(&mut stream).await;
@@ -22,7 +22,7 @@ async fn endless() -> SocketAddr {
     .await
 }
 
-/// A server that sends a byte now and then, so that no silence is long.
+/// Starts a server that sends one byte every 20 ms.
 async fn dripping(start: &'static [u8]) -> SocketAddr {
     serve(move |mut stream| async move {
         read_head(&mut stream).await;
@@ -84,7 +84,7 @@ async fn a_body_that_drips_ends_at_the_deadline() {
 async fn a_head_that_drips_ends_at_the_deadline() {
     let address = dripping(b"HTTP/1.1 200 OK\r\nX-Slow: ").await;
     let reason = reason(find_within(&probes(), check(address, json!({})), BRIEF).await);
-    assert_eq!(reason, format!("timed out while waiting for the answer ({address})"));
+    assert_eq!(reason, format!("timed out while waiting for the response ({address})"));
 }
 
 #[tokio::test]
@@ -95,13 +95,13 @@ async fn a_server_that_never_answers_ends_at_the_deadline() {
     })
     .await;
     let reason = reason(find_within(&probes(), check(address, json!({})), BRIEF).await);
-    assert_eq!(reason, format!("timed out while waiting for the answer ({address})"));
+    assert_eq!(reason, format!("timed out while waiting for the response ({address})"));
 }
 
 #[tokio::test]
 async fn a_reset_is_reported_with_its_moment() {
     for (sent, moment) in
-        [(&b""[..], "while waiting for the answer"), (HEAD, "in the body after 0 of 100 bytes")]
+        [(&b""[..], "while waiting for the response"), (HEAD, "in the body after 0 of 100 bytes")]
     {
         let address = serve(move |mut stream| async move {
             read_head(&mut stream).await;
@@ -119,14 +119,14 @@ async fn a_reset_is_reported_with_its_moment() {
 #[tokio::test]
 async fn an_answer_that_breaks_off_is_reported_with_its_moment() {
     for (sent, moment) in [
-        (&b"HTTP/1.1 200"[..], "while waiting for the answer"),
+        (&b"HTTP/1.1 200"[..], "while waiting for the response"),
         (HEAD, "in the body after 0 of 100 bytes"),
         (
             b"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n5\r\nok",
             "in the body after 2 bytes",
         ),
     ] {
-        // Whether or not anybody looks at the body.
+        // With and without body assertions.
         for asked in [json!({"body_contains": "ok"}), json!({})] {
             let address = answering(sent).await;
             let finding = find(check(address, asked)).await;
@@ -157,7 +157,7 @@ async fn what_is_not_http_is_malformed() {
     ] {
         let address = answering(answer).await;
         let reason = reason(find(check(address, json!({"body_contains": "ok"}))).await);
-        assert!(reason.starts_with("malformed HTTP answer: "), "{answer:?}: {reason}");
+        assert!(reason.starts_with("malformed HTTP response: "), "{answer:?}: {reason}");
     }
 }
 
@@ -168,7 +168,7 @@ async fn huge_heads_are_cut_off() {
     for answer in [one_long, many] {
         let address = answering(answer).await;
         let reason = reason(find(check(address, json!({}))).await);
-        assert_eq!(reason, "the answer's head exceeds 64 KiB or 100 headers");
+        assert_eq!(reason, "the response head exceeds 64 KiB or 100 headers");
     }
 }
 
@@ -181,7 +181,7 @@ async fn an_endless_head_is_cut_off() {
     })
     .await;
     let reason = reason(find(check(address, json!({}))).await);
-    assert_eq!(reason, "the answer's head exceeds 64 KiB or 100 headers");
+    assert_eq!(reason, "the response head exceeds 64 KiB or 100 headers");
 }
 
 #[tokio::test]

@@ -1,4 +1,4 @@
-//! Redirects that lead somewhere, nowhere, and elsewhere.
+//! Tests of redirects.
 
 use std::net::SocketAddr;
 
@@ -9,7 +9,7 @@ use tokio::io::AsyncWriteExt;
 use super::check;
 use crate::testing::{answering, assert_passed, find, metric, miss, read_head, reason, serve};
 
-/// A server that counts up its paths: `/` leads to `/1`, that to `/2`, and so on to `last`.
+/// Starts a server that redirects `/` to `/1`, that to `/2`, and so on up to `last`.
 async fn counting(last: u32) -> SocketAddr {
     serve(move |mut stream| async move {
         let head = read_head(&mut stream).await;
@@ -63,14 +63,14 @@ async fn a_redirect_elsewhere_than_to_http_is_refused() {
     for (location, expected) in [
         ("ftp://shop.example/", "redirect to ftp:, which is not http"),
         ("file:///etc/passwd", "redirect to file:, which is not http"),
-        ("http://", "redirect to an unusable address: http://"),
+        ("http://", "redirect to an invalid URL: http://"),
     ] {
         let address = leading_to(location).await;
         assert_eq!(reason(find(check(address, json!({"follow_redirects": 3}))).await), expected);
     }
 }
 
-/// A server that passes on the head of each request.
+/// Starts a server that reports the head of each request on a channel.
 async fn listening() -> (std::net::SocketAddr, tokio::sync::mpsc::UnboundedReceiver<String>) {
     let (heard, hears) = tokio::sync::mpsc::unbounded_channel();
     let address = serve(move |mut stream| {
@@ -94,7 +94,7 @@ async fn another_server_gets_harmless_headers_and_no_secret() {
         "follow_redirects": 1, "bearer_token_file": file.path(), "headers": {
             "X-Api-Key": "k3y", "Cookie": "c00kie=1", "Accept-Language": "de", "User-Agent": "me"}});
     assert_passed(&find(check(address, asked)).await);
-    let head = hears.recv().await.expect("it was asked").to_lowercase();
+    let head = hears.recv().await.expect("the server got a request").to_lowercase();
     for secret in ["s3cret", "k3y", "c00kie"] {
         assert!(!head.contains(secret), "{head}");
     }
@@ -114,7 +114,7 @@ async fn a_body_goes_to_no_other_server() {
         assert_eq!(
             why,
             Miss::Permission,
-            "what the monitor will not do is not the target's failure"
+            "a request that the monitor declines to send is not a failure of the target"
         );
         assert!(
             detail.contains(&format!("http://{other}")) && detail.contains("`url`"),
@@ -123,17 +123,17 @@ async fn a_body_goes_to_no_other_server() {
         assert!(!detail.contains("k3y"), "{detail}");
     }
     assert!(hears.try_recv().is_err(), "nothing is sent");
-    // Without a body there is nothing to keep, and where a GET is to follow, it has none.
+    // The redirect is followed if there is no body, or if the method changes to GET and drops it.
     for (status, body) in [(307, json!(null)), (303, json!("passw0rd"))] {
         let address = answering(moved(status)).await;
         let asked = json!({"method": "POST", "body": body, "follow_redirects": 1});
         assert_passed(&find(check(address, asked)).await);
-        let head = hears.recv().await.expect("it was asked").to_lowercase();
+        let head = hears.recv().await.expect("the server got a request").to_lowercase();
         assert!(!head.contains("content-length: 8"), "{head}");
     }
 }
 
-/// A site that sets a cookie, leads to itself, and answers once the cookie is there.
+/// Starts a site that sets a cookie and redirects to itself until the cookie is sent.
 async fn welcoming(set: &'static str) -> SocketAddr {
     serve(move |mut stream| async move {
         let head = read_head(&mut stream).await.to_lowercase();

@@ -1,4 +1,4 @@
-//! Entries of the node's `secrets:` map: who gets them, and who does not.
+//! Tests of which servers may receive entries of the node's `secrets:` map.
 
 use std::net::SocketAddr;
 
@@ -16,7 +16,7 @@ use crate::testing::{
     KINDS, PATIENCE, answering, assert_passed, find_declared, miss, read_head, serve, shared_with,
 };
 
-/// A node with the secret `shop`, which may go to these origins.
+/// Builds a node whose secret `shop` is allowed for these origins.
 fn node(file: &tempfile::NamedTempFile, origins: &[String]) -> Probes {
     std::fs::write(file.path(), "s3cret\n").expect("it can be written");
     let origins = origins.iter().map(|origin| origin.parse().expect("an origin")).collect();
@@ -25,7 +25,7 @@ fn node(file: &tempfile::NamedTempFile, origins: &[String]) -> Probes {
     Probes::new(shared_with(Resolver::system(), None, secrets), &KINDS)
 }
 
-/// A server, and the heads of the requests that it got.
+/// Starts a server that reports the head of each request on a channel.
 async fn listening() -> (SocketAddr, UnboundedReceiver<String>) {
     let (heard, hears) = unbounded_channel();
     let address = serve(move |mut stream| {
@@ -43,7 +43,7 @@ async fn found(node: &Probes, declared: Origin, check: Value) -> Finding {
     find_declared(node, declared, check, PATIENCE).await
 }
 
-/// Every way to send a secret, and the header that it arrives in.
+/// Returns every way to send a secret, with the header that it arrives in.
 fn ways() -> [(Value, &'static str); 4] {
     [
         (json!({"bearer_token_secret": "shop"}), "authorization: bearer s3cret\r\n"),
@@ -71,7 +71,7 @@ async fn semantics_28_a_secret_goes_to_no_server_of_a_clients_choice() {
         assert!(hears.try_recv().is_err(), "nothing is sent");
         let allowed = node(&file, &[format!("http://{address}")]);
         assert_passed(&found(&allowed, Origin::Api, asked.clone()).await);
-        let head = hears.recv().await.expect("it was asked").to_lowercase();
+        let head = hears.recv().await.expect("the server got a request").to_lowercase();
         assert!(head.contains(header), "{head}");
         assert_passed(&found(&node(&file, &[]), Origin::Config, asked).await);
         hears.recv().await.expect("a check of the configuration needs no origins");
@@ -122,6 +122,6 @@ async fn a_secret_header_stays_at_home_whatever_its_name() {
     let headers = json!({"User-Agent": {"secret": "shop"}, "X-Api-Key": {"secret": "shop"}});
     let asked = check(address, json!({"follow_redirects": 1, "headers": headers}));
     assert_passed(&found(&node, Origin::Api, asked).await);
-    let head = hears.recv().await.expect("it was asked");
+    let head = hears.recv().await.expect("the server got a request");
     assert!(!head.contains("s3cret"), "{head}");
 }

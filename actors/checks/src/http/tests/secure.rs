@@ -1,4 +1,4 @@
-//! HTTPS, with certificates good and bad.
+//! Tests of HTTPS with valid and invalid certificates.
 
 use std::net::SocketAddr;
 
@@ -63,7 +63,7 @@ async fn a_bad_certificate_fails_unless_nobody_asks() {
         let address = server(issued).await;
         let finding = find(check(address, file.path(), json!({}))).await;
         assert!(metric(&finding, "certificate_expiry_days").is_some());
-        assert_eq!(metric(&finding, "status_code"), None, "nothing may be asked before");
+        assert_eq!(metric(&finding, "status_code"), None, "no request is sent before verification");
         let found = reason(finding);
         assert!(found.starts_with(expected), "{found}");
         assert_passed(&find(check(address, file.path(), json!({"verify": false}))).await);
@@ -117,7 +117,7 @@ async fn an_answer_that_is_whole_needs_no_farewell_of_tls() {
         ("HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok", true),
         ("HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n2\r\nok\r\n0\r\n\r\n", true),
         ("HTTP/1.1 200 OK\r\nContent-Length: 3\r\n\r\nok", false),
-        // Nobody can tell whether somebody else has ended it (RFC 9112, section 9.8).
+        // Without close_notify, truncation by a third party cannot be ruled out (RFC 9112, section 9.8).
         ("HTTP/1.1 200 OK\r\n\r\nok", false),
     ] {
         let issued = authority.issue("localhost", GOOD);
@@ -151,7 +151,7 @@ async fn a_server_that_wants_a_client_certificate_says_so_in_the_reason() {
     })
     .await;
     let found = reason(find(check(address, file.path(), json!({}))).await);
-    assert!(found.contains("wants a client certificate; set client_cert_file"), "{found}");
+    assert!(found.contains("requires a client certificate; set client_cert_file"), "{found}");
     let own = authority.issue("a monitor", GOOD).file();
     let with = json!({"client_cert_file": own.path()});
     assert_passed(&find(check(address, file.path(), with)).await);

@@ -1,4 +1,4 @@
-//! Servers that speak HTTP/2 alone.
+//! Tests with servers that support only HTTP/2.
 
 use std::{
     net::SocketAddr,
@@ -23,7 +23,7 @@ use crate::testing::{
     find, metric, probes, reason, serve, spec,
 };
 
-/// Answers in HTTP/2, or not at all. Says whether it was asked so.
+/// Serves HTTP/2 only. Returns true if the client used HTTP/2.
 async fn in_http2(stream: impl AsyncRead + AsyncWrite + Unpin) -> bool {
     let Ok(mut connection) = h2::server::handshake(stream).await else { return false };
     while let Some(Ok((request, mut answer))) = connection.accept().await {
@@ -85,7 +85,7 @@ async fn a_server_of_neither_version_is_named_as_such() {
     let (address, file) = secure(&[b"spdy/3"]).await;
     let url = format!("https://localhost:{}/", address.port());
     let found = reason(find(json!({"http": {"url": url, "ca_file": file.path()}})).await);
-    assert_eq!(found, "TLS: the server speaks neither HTTP/1.1 nor HTTP/2");
+    assert_eq!(found, "TLS: the server supports neither HTTP/1.1 nor HTTP/2");
 }
 
 #[tokio::test]
