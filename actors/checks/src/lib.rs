@@ -1,7 +1,7 @@
-//! Probes: one check of one resource, run once and classified by SEMANTICS 4. Each kind has a folder.
+//! Built-in probes, one module per check kind. A probe runs one check of one resource and classifies the result as in
+//! SEMANTICS 4.
 //!
-//! Invariant: a probe answers before its deadline, and what this host could not do is
-//! never reported as the target's failure.
+//! Invariant: a probe returns before its deadline, and a local error is never reported as a failure of the target.
 
 pub mod dns;
 pub mod exec;
@@ -12,7 +12,7 @@ pub mod push;
 pub mod tcp;
 pub mod tls;
 
-/// What must hold of any bytes that a target answers with.
+/// Fuzz targets for the responses of targets.
 #[doc(hidden)]
 pub mod fuzzing {
     pub use super::{dns::fuzzing::answer as dns_answer, http::fuzzing::answer as http_answer};

@@ -1,4 +1,4 @@
-//! What the tests of probes share: declarations, verdicts, and servers that misbehave.
+//! Test helpers for probes: specs, result accessors and mock servers.
 
 use std::{
     net::{IpAddr, SocketAddr},
@@ -27,11 +27,11 @@ pub(crate) const KINDS: [CheckKind; 7] =
     [host::KIND, http::KIND, tcp::KIND, icmp::KIND, dns::KIND, tls::KIND, push::KIND];
 const DESCRIPTIONS: [Kind; 7] = descriptions(&KINDS);
 
-/// Long enough for anything on one host.
+/// A timeout long enough for anything on loopback.
 pub(crate) const PATIENCE: Duration = Duration::from_secs(10);
-/// How late the timers of a busy machine may fire.
+/// Tolerance for late timers on a busy machine.
 const SLACK: Duration = Duration::from_secs(1);
-/// Short enough to wait for.
+/// A short timeout, for tests that wait for it to expire.
 pub(crate) const BRIEF: Duration = Duration::from_millis(300);
 
 pub(crate) fn shared_with(
@@ -47,7 +47,7 @@ pub(crate) fn shared() -> Shared {
     shared_with(Resolver::system(), None, Secrets::default())
 }
 
-/// Probes that resolve by these servers.
+/// Builds probes that resolve names with these servers.
 pub(crate) fn probes_with(servers: &[SocketAddr]) -> Probes {
     probes_by(Resolver::fixed(servers, "", "search ."))
 }
@@ -56,8 +56,8 @@ pub(crate) fn probes_by(resolver: Resolver) -> Probes {
     Probes::new(shared_with(resolver, None, Secrets::default()), &KINDS)
 }
 
-/// What probes share at a node that closes its surroundings to checks of the API, but for these addresses. It asks these
-/// name servers, and knows `shop` by itself, which leads to loopback in three ways.
+/// Builds the shared state of a node whose address policy allows only `allow` among restricted addresses. It uses these
+/// name servers, and its hosts file maps `shop` to three addresses that lead to loopback.
 pub(crate) fn guarded(allow: &[&str], servers: &[SocketAddr]) -> Shared {
     let address = |text: &&str| text.parse::<IpAddr>().expect("an address").into();
     let policy = AddressPolicy::new(allow.iter().map(address).collect(), Vec::new());
@@ -69,7 +69,7 @@ pub(crate) fn probes() -> Probes {
     Probes::new(shared(), &KINDS)
 }
 
-/// A declaration with this check, at a node that has the secret `shop`.
+/// Decodes a resource with this check, on a node that has the secret `shop`.
 pub(crate) fn spec(check: &Value) -> ResourceSpec {
     let declaration = json!({"type": "ENDPOINT", "name": "target", "check": check});
     let decoder = SpecDecoder {
@@ -85,17 +85,17 @@ pub(crate) fn spec(check: &Value) -> ResourceSpec {
     spec.unwrap_or_else(|| panic!("{declaration}: {:?}", problems.into_vec()))
 }
 
-/// What a check finds.
+/// Runs a check and returns its result.
 pub(crate) async fn find(check: Value) -> Finding {
     find_within(&probes(), check, PATIENCE).await
 }
 
-/// What a check finds within a time, which it must not exceed.
+/// Runs a check with a timeout, and asserts that it is not exceeded.
 pub(crate) async fn find_within(probes: &Probes, check: Value, time: Duration) -> Finding {
     find_declared(probes, Origin::Config, check, time).await
 }
 
-/// The same for one that was declared there.
+/// Like [`find_within`], for a check from `origin`.
 pub(crate) async fn find_declared(
     probes: &Probes,
     origin: Origin,
@@ -109,7 +109,7 @@ pub(crate) async fn find_declared(
     finding
 }
 
-/// Why the target failed.
+/// Returns the reason of a failed result.
 pub(crate) fn reason(finding: Finding) -> String {
     match finding {
         Finding::Concluded { outcome: Outcome::Failed { reason, .. }, .. } => reason,
@@ -117,15 +117,15 @@ pub(crate) fn reason(finding: Finding) -> String {
     }
 }
 
-/// Why the target was not examined.
+/// Returns the cause and detail of a miss.
 pub(crate) fn miss(finding: Finding) -> (Miss, String) {
     match finding {
         Finding::Missed { reason, detail } => (reason, detail),
-        other @ Finding::Concluded { .. } => panic!("the target was examined: {other:?}"),
+        other @ Finding::Concluded { .. } => panic!("expected a miss: {other:?}"),
     }
 }
 
-/// A metric of a finding.
+/// Returns a metric of a probe result.
 pub(crate) fn metric(finding: &Finding, name: &str) -> Option<f64> {
     match finding {
         Finding::Concluded { metrics, .. } => metrics.get(name),
@@ -138,7 +138,7 @@ pub(crate) fn assert_passed(finding: &Finding) {
     assert!(passed, "{finding:?}");
 }
 
-/// A server that treats each connection so.
+/// Starts a server that handles each connection with `treat`.
 pub(crate) async fn serve<F>(treat: impl Fn(TcpStream) -> F + Send + 'static) -> SocketAddr
 where
     F: Future<Output = ()> + Send + 'static,
@@ -153,7 +153,7 @@ where
     address
 }
 
-/// A server that reads a request, sends these bytes and closes.
+/// Starts a server that reads a request, sends these bytes and closes.
 pub(crate) async fn answering(answer: impl Into<Vec<u8>>) -> SocketAddr {
     let answer: Arc<[u8]> = answer.into().into();
     serve(move |mut stream| {
@@ -162,14 +162,14 @@ pub(crate) async fn answering(answer: impl Into<Vec<u8>>) -> SocketAddr {
             read_head(&mut stream).await;
             stream.write_all(&answer).await.ok();
             stream.shutdown().await.ok();
-            // Until the client has closed: a reset would overtake the answer.
+            // Wait for the client to close: a reset could overtake the response.
             tokio::io::copy(&mut stream, &mut tokio::io::sink()).await.ok();
         }
     })
     .await
 }
 
-/// A port that nobody listens on.
+/// Returns the address of a closed port.
 pub(crate) async fn refusing() -> SocketAddr {
     let listener = TcpListener::bind("127.0.0.1:0").await.expect("a free port");
     listener.local_addr().expect("it is bound")
@@ -187,13 +187,13 @@ pub(crate) async fn read_head(stream: &mut (impl AsyncRead + Unpin)) -> String {
     String::from_utf8_lossy(&head).into_owned()
 }
 
-/// An answer with a body, its length given.
+/// Builds a response with a body and its `Content-Length`.
 pub(crate) fn with_body(status: &str, headers: &str, body: &str) -> String {
     format!("HTTP/1.1 {status}\r\n{headers}Content-Length: {}\r\n\r\n{body}", body.len())
 }
 
 pub(crate) mod certificates {
-    //! Certificates good and bad, and servers that show them.
+    //! Test certificates and TLS servers.
 
     use std::{
         io::Write,
@@ -220,17 +220,17 @@ pub(crate) mod certificates {
 
     use super::serve;
 
-    /// An authority of its own, for one test.
+    /// A certificate authority for one test.
     pub(crate) struct Authority(CertifiedIssuer<'static, KeyPair>);
 
-    /// A certificate, what a server sends with it, and its key.
+    /// A certificate with its chain and private key.
     pub(crate) struct Issued {
         chain: Vec<CertificateDer<'static>>,
         key: KeyPair,
     }
 
     impl Issued {
-        /// One of the certificates of a file and its only key.
+        /// Loads certificate number `which` and the only key from a PEM file.
         pub(crate) fn of_file(pem: &str, which: usize) -> Self {
             let found: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(pem.as_bytes()).collect();
             let key = pem.find("-----BEGIN PRIVATE").expect("there is a key");
@@ -238,13 +238,13 @@ pub(crate) mod certificates {
             Self { chain: vec![found.expect("they can be read").swap_remove(which)], key }
         }
 
-        /// The same, sent with the certificate of an authority.
+        /// Appends a CA certificate to the chain.
         pub(crate) fn with(mut self, authority: &Authority) -> Self {
             self.chain.push(authority.0.der().clone());
             self
         }
 
-        /// Both in one file, as a client has them.
+        /// Writes the certificate and key to one PEM file, for use as a client certificate.
         pub(crate) fn file(&self) -> NamedTempFile {
             let mut file = NamedTempFile::new().expect("a temporary file");
             let certificate = STANDARD.encode(&self.chain[0]);
@@ -268,21 +268,21 @@ pub(crate) mod certificates {
             Self(issuer.expect("it can sign itself"))
         }
 
-        /// One that is vouched for by this one, for so many days.
+        /// Creates an intermediate CA that is valid for `days`.
         pub(crate) fn intermediate(&self, name: &str, days: u64) -> Self {
             let key = KeyPair::generate().expect("keys can be made");
             let issuer = CertifiedIssuer::signed_by(Self::params(name, days), key, &self.0);
             Self(issuer.expect("it can be signed"))
         }
 
-        /// The same authority of this name, vouched for by another for so many days.
+        /// Cross-signs this CA, which is called `name`, with `other` for `days`.
         pub(crate) fn vouched_for_by(&self, name: &str, other: &Self, days: u64) -> Self {
             let key = KeyPair::try_from(self.0.key().serialize_der()).expect("a usable key");
             let issuer = CertifiedIssuer::signed_by(Self::params(name, days), key, &other.0);
             Self(issuer.expect("it can be signed"))
         }
 
-        /// One that vouches for itself for so many days.
+        /// Creates a root CA that is valid for `days`.
         pub(crate) fn root_for_days(name: &str, days: u64) -> Self {
             let key = KeyPair::generate().expect("keys can be made");
             let issuer = CertifiedIssuer::self_signed(Self::params(name, days), key);
@@ -298,14 +298,14 @@ pub(crate) mod certificates {
             params
         }
 
-        /// A file that names it as one to trust.
+        /// Writes the CA certificate to a file, for use as `ca_file`.
         pub(crate) fn file(&self) -> NamedTempFile {
             let mut file = NamedTempFile::new().expect("a temporary file");
             file.write_all(self.0.pem().as_bytes()).expect("it can be written");
             file
         }
 
-        /// A certificate for a name between two days.
+        /// Issues a certificate that is valid between two dates.
         pub(crate) fn issue(&self, name: &str, days: [(i32, u8, u8); 2]) -> Issued {
             let mut params = CertificateParams::new([name.to_owned()]).expect("a usable name");
             let [(y, m, d), (end_y, end_m, end_d)] = days;
@@ -314,7 +314,7 @@ pub(crate) mod certificates {
             self.sign(&params)
         }
 
-        /// A certificate for a name that ends in so many days.
+        /// Issues a certificate that expires in `days`.
         pub(crate) fn issue_for_days(&self, name: &str, days: u64) -> Issued {
             let mut params = CertificateParams::new([name.to_owned()]).expect("a usable name");
             params.not_after = in_days(days).into();
@@ -332,7 +332,7 @@ pub(crate) mod certificates {
         SystemTime::now() + Duration::from_secs(days * 86_400)
     }
 
-    /// Shows any certificate, also one that rustls would not take for a server.
+    /// Presents any certificate, even one that rustls would reject for a server.
     #[derive(Debug)]
     struct Shown(Arc<CertifiedKey>);
 
@@ -342,8 +342,7 @@ pub(crate) mod certificates {
         }
     }
 
-    /// A certificate for a name that has signed itself and says that it is an authority, and a file that names it
-    /// as one to trust.
+    /// Creates a self-signed certificate marked as a CA, and a `ca_file` that contains it.
     pub(crate) fn self_signed(name: &str) -> (Issued, NamedTempFile) {
         let mut params = CertificateParams::new([name.to_owned()]).expect("a usable name");
         params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
@@ -354,7 +353,7 @@ pub(crate) mod certificates {
         (Issued { chain: vec![certificate.der().clone()], key }, file)
     }
 
-    /// A server that shows a certificate and treats each session so.
+    /// Starts a TLS server that handles each session with `treat`.
     pub(crate) async fn serve_tls<F>(
         issued: Issued,
         treat: impl Fn(TlsStream<TcpStream>) -> F + Send + Sync + 'static,
@@ -365,7 +364,7 @@ pub(crate) mod certificates {
         serve_tls_as(acceptor(issued, None, &[]), treat).await
     }
 
-    /// The same, by its own rules.
+    /// Like `serve_tls`, with a custom acceptor.
     pub(crate) async fn serve_tls_as<F>(
         acceptor: TlsAcceptor,
         treat: impl Fn(TlsStream<TcpStream>) -> F + Send + Sync + 'static,
@@ -385,7 +384,7 @@ pub(crate) mod certificates {
         .await
     }
 
-    /// A server's rules: its certificate, the authority whose clients alone it lets in, and its protocols.
+    /// Builds an acceptor from a certificate, an optional CA for required client certificates, and ALPN protocols.
     pub(crate) fn acceptor(
         issued: Issued,
         clients_of: Option<&Authority>,

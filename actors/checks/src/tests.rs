@@ -1,4 +1,4 @@
-//! What holds of checks whatever their kind.
+//! Tests that apply to every check kind.
 
 mod reach;
 mod resolution;
@@ -9,7 +9,7 @@ use tokio::time::Instant;
 
 use crate::testing::{BRIEF, PATIENCE, find_declared, miss, probes, spec};
 
-/// A member of the cluster may send what the API refuses.
+/// The API rejects such a check, but another cluster member could still send it.
 #[tokio::test]
 async fn semantics_28_a_check_of_a_client_that_names_a_file_is_never_run() {
     for check in [

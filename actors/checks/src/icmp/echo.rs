@@ -1,5 +1,4 @@
-//! Echo requests over two sockets that all ICMP checks share, one for each family
-//! (RFC 792, RFC 4443).
+//! Sends echo requests over two sockets, one per address family, shared by all ICMP checks (RFC 792, RFC 4443).
 
 use std::{
     io,
@@ -16,12 +15,12 @@ use tokio::time::{Instant, sleep_until};
 
 use super::series::{Reply, Series};
 
-/// Requests leave no closer together than this, over all checks: their answers must not
-/// overrun the socket's buffer (some 270 of them), because what is lost there looks lost by
-/// the target. It makes 4,000 requests a second, and forgives a stall of 60 ms.
+/// Minimum interval between requests across all checks. Replies must not overflow the socket buffer (about 270 of
+/// them), because local drops look like packet loss at the target. This allows 4,000 requests per second and tolerates
+/// a 60 ms stall.
 const PACE: Duration = Duration::from_micros(250);
 const PAYLOAD: [u8; 16] = *b"bellwether echo.";
-/// How many sequence numbers are tried where those before are in flight to the same host.
+/// Maximum sequence numbers to try if they collide with requests in flight to the same host.
 const SEQUENCES_TRIED: usize = 8;
 
 const ECHO_REPLY: [u8; 2] = [0, 129];
@@ -49,8 +48,8 @@ impl Echoes {
         }
     }
 
-    /// The socket of an address's family. One that could not be opened is tried again each
-    /// time, because permissions and descriptors may come back.
+    /// Returns the socket for an address's family. A failed open is retried on every call, because permissions and file
+    /// descriptors may become available.
     pub(super) fn client(&self, address: IpAddr) -> io::Result<Client> {
         let (slot, kind) = match address {
             IpAddr::V4(_) => (&self.v4, ICMP::V4),
@@ -65,7 +64,7 @@ impl Echoes {
         Ok(client)
     }
 
-    /// Sends so many requests to a host.
+    /// Sends `count` echo requests to a host.
     pub(super) async fn ask(
         &self,
         client: &Client,
@@ -73,7 +72,7 @@ impl Echoes {
         count: u16,
         budget: Budget,
     ) -> Result<Series, ProbeError> {
-        // One that leaves later would look lost: it has no time for a usual round trip.
+        // A request sent later would look lost, because no time is left for a normal round trip.
         let latest = Instant::now() + budget.left() / 4 * 3;
         let requests = (0..count).map(|_| self.one(client, address, budget, latest)).collect();
         Series::run(requests, budget).await
@@ -98,8 +97,8 @@ impl Echoes {
             let sequence = PingSequence(self.sequence.fetch_add(1, Ordering::Relaxed));
             match pinger.ping(sequence, &PAYLOAD).await {
                 Err(SurgeError::IdenticalRequests { .. }) => {}
-                // A router has forwarded the request, and said that there is a shorter way. Its word was taken for
-                // the answer, which nobody waits for any more.
+                // A router forwarded the request and sent an ICMP redirect. That was taken as the reply, so the real
+                // reply is no longer awaited: retry.
                 Ok((packet, _)) if REDIRECT.contains(&said_by(&packet).0) => {}
                 Ok((packet, time)) => return Ok(reply(&packet, time, address)),
                 Err(SurgeError::Timeout { .. }) => return Ok(Reply::Lost),
@@ -108,11 +107,11 @@ impl Echoes {
         }
         Err(ProbeError::missed(
             Miss::Overload,
-            "no echo request could be told from others, or each was redirected",
+            "every echo request collided with another one or was redirected",
         ))
     }
 
-    /// When the next request may leave. One that cannot leave in time takes no place.
+    /// Reserves the next send time. Returns `None`, and reserves nothing, if that is after `latest`.
     fn departure(&self, latest: Instant) -> Option<Instant> {
         let mut next = self.next_departure.lock();
         let departure = (*next).max(Instant::now());
@@ -124,7 +123,7 @@ impl Echoes {
     }
 }
 
-/// The type of a message and who sent it.
+/// Returns the ICMP type and the source of a packet.
 fn said_by(packet: &IcmpPacket) -> (u8, IpAddr) {
     match packet {
         IcmpPacket::V4(packet) => (packet.get_icmp_type().0, IpAddr::V4(packet.get_source())),
@@ -134,7 +133,7 @@ fn said_by(packet: &IcmpPacket) -> (u8, IpAddr) {
 
 fn reply(packet: &IcmpPacket, time: Duration, address: IpAddr) -> Reply {
     let (kind, from) = said_by(packet);
-    let said = |what| Reply::Refused(format!("{what}: {address} (said by {from})"));
+    let said = |what| Reply::Refused(format!("{what}: {address} (reported by {from})"));
     match kind {
         kind if ECHO_REPLY.contains(&kind) => Reply::After(time),
         kind if UNREACHABLE.contains(&kind) && address.is_ipv4() == (kind == UNREACHABLE[0]) => {

@@ -1,5 +1,5 @@
-//! Whether a host lives, where echo requests are not permitted: by TCP connections, of
-//! which a refusal is as good a sign of life as an acceptance.
+//! TCP fallback for when ICMP is not permitted. A refused connection proves that the host is up, as does an accepted
+//! one.
 
 use std::{io, net::SocketAddr};
 
@@ -13,11 +13,10 @@ use tokio::{
 
 use super::series::{Reply, Series};
 
-/// Ports that hosts answer on, one way or the other, where no firewall drops it.
+/// Ports on which a host accepts or refuses connections, unless a firewall drops them.
 const PORTS: [u16; 3] = [443, 80, 7];
 
-/// Makes so many attempts. Silence of all ports says nothing of a host behind a firewall,
-/// so that a host that never answers is a miss.
+/// Makes `count` attempts. If no port ever responds, the result is a miss, because the host may be behind a firewall.
 pub(super) async fn ask(
     dialer: Dialer<'_>,
     address: SocketAddr,
@@ -25,7 +24,7 @@ pub(super) async fn ask(
     budget: Budget,
 ) -> Result<Series, ProbeError> {
     let mut ports = PORTS.to_vec();
-    // The node itself may listen on one.
+    // The node itself may listen on one of these ports.
     ports.retain(|port| dialer.permit(at(address, *port)).is_ok());
     ask_ports(address, count, budget, &ports).await
 }
@@ -42,8 +41,8 @@ pub(super) async fn ask_ports(
         return Err(ProbeError::missed(
             Miss::Permission,
             format!(
-                "icmp is not permitted and {} answers on none of the tcp ports {ports:?}; \
-                 grant CAP_NET_RAW or set net.ipv4.ping_group_range",
+                "icmp is not permitted and {} responds on none of the tcp ports {ports:?}; grant CAP_NET_RAW or \
+                 set net.ipv4.ping_group_range",
                 address.ip()
             ),
         ));
@@ -62,7 +61,7 @@ async fn one(address: SocketAddr, ports: &[u16], budget: Budget) -> Result<Reply
             Err(error) if error.kind() == io::ErrorKind::ConnectionRefused => {
                 return Ok(Reply::After(started.elapsed()));
             }
-            // A firewall says the same of a host that lives as a router does of one that is down.
+            // A firewall in front of a live host returns the same errors as a router for a host that is down.
             Err(error) if is_silence(&error) => {}
             Err(error) => reply = refused(&error, address),
         }

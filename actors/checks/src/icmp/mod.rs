@@ -1,7 +1,7 @@
-//! The ICMP check: echo requests, and how many of them are answered.
+//! The ICMP check: sends echo requests and measures packet loss.
 //!
-//! Invariant: no two requests in flight share a sequence number, because datagram sockets
-//! tell answers apart by host and sequence alone.
+//! Invariant: no two requests in flight share a sequence number, because datagram sockets match replies only by host
+//! and sequence.
 
 mod declared;
 mod echo;
@@ -28,13 +28,13 @@ use echo::Echoes;
 
 pub use self::declared::IcmpCheck;
 
-/// Echo requests.
+/// The `icmp` check kind.
 pub const KIND: CheckKind = CheckKind::of::<Icmp>();
 
-/// More loss than this is a WARNING if nobody says what loss is: one lost packet of three is no news.
+/// Default WARNING threshold for packet loss. One lost packet of three is not worth reporting.
 const USUAL_LOSS_PERCENT: f64 = 50.0;
 
-/// Makes ICMP probes, which share their sockets.
+/// Builds ICMP probes, which share their sockets.
 struct Icmp {
     shared: Arc<Shared>,
     echoes: Arc<Echoes>,
@@ -54,30 +54,30 @@ impl Prober for Icmp {
     }
 }
 
-/// An ICMP check, prepared.
+/// The probe of one ICMP check.
 struct IcmpProbe {
     shared: Arc<Shared>,
     echoes: Arc<Echoes>,
     declared: Origin,
-    /// Echo requests have no port: it is 0.
+    /// The port is 0, since ICMP has none.
     endpoint: Endpoint,
     count: u16,
     tolerance: Tolerance,
 }
 
-/// How much loss is a failure, in percent.
+/// The packet loss that counts as a failure, in percent.
 #[derive(Debug, Clone, Copy, PartialEq)]
 enum Tolerance {
-    /// More than this, as the check says.
+    /// CRITICAL above the check's `max_loss_percent`.
     Declared(f64),
-    /// All; more than this is a warning. Networks lose packets, and a host that answers is not down.
+    /// CRITICAL at total loss, WARNING above this value. Networks lose packets, and a host that replies is not down.
     Usual(f64),
-    /// All: thresholds of the resource decide about less.
+    /// CRITICAL at total loss. The resource's thresholds handle partial loss.
     ByThresholds,
 }
 
 impl IcmpProbe {
-    /// Prepares it. `has_limits` says that the resource has thresholds on the loss.
+    /// Builds the probe. `has_limits` is true if the resource has thresholds on packet loss.
     fn new(
         (shared, echoes): (Arc<Shared>, Arc<Echoes>),
         check: &IcmpCheck,
@@ -109,7 +109,8 @@ impl IcmpProbe {
         Err(found.exhausted(fault))
     }
 
-    /// The verdict on an address that answers, be it now and then; an error where the next one has to be asked.
+    /// Returns the outcome for an address that replied at least once. An outer error means that the next address should
+    /// be tried.
     async fn try_address(
         &self,
         address: SocketAddr,
@@ -127,7 +128,7 @@ impl IcmpProbe {
                 )
                 .await?;
                 record(&series, metrics);
-                let message = "answered over tcp, icmp is not permitted".to_owned();
+                let message = "responded over tcp, icmp is not permitted".to_owned();
                 return self.verdict(&series, address, Outcome::Passed { message });
             }
             Err(error) => {
@@ -139,7 +140,7 @@ impl IcmpProbe {
         self.verdict(&series, address, Outcome::passed())
     }
 
-    /// Where nothing answered, the error asks for another address, which else would hide what is lost on the way.
+    /// Moves on to the next address only after total loss; otherwise that address would hide partial loss.
     fn verdict(
         &self,
         series: &Series,
@@ -155,7 +156,7 @@ impl IcmpProbe {
             return Ok(());
         };
         if let Some(fault) = &series.own_fault {
-            // What was lost may have been lost here, too.
+            // The lost packets may have been dropped on this host too.
             return Err(fault.clone());
         }
         let count = self.count;
@@ -163,7 +164,7 @@ impl IcmpProbe {
         let address = address.ip();
         let reason = match (&series.refusal, series.answered()) {
             (Some(refusal), 0) => refusal.clone(),
-            (None, 0) => format!("no answer to {count} echo request{plural} ({address})"),
+            (None, 0) => format!("no reply to {count} echo request{plural} ({address})"),
             (_, answered) => {
                 let lost = usize::from(count) - answered;
                 format!("{lost} of {count} echo requests were lost ({address})")

@@ -1,4 +1,4 @@
-//! What became of a few requests to one host.
+//! Runs a series of echo requests to one host and summarizes the results.
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -6,32 +6,32 @@ use client::{Budget, ProbeError};
 use futures_util::{StreamExt, stream::FuturesUnordered};
 use tokio::time::{Instant, sleep_until};
 
-/// How far apart requests are sent, where the time allows.
+/// Interval between requests, if the timeout allows it.
 const SPACING: Duration = Duration::from_millis(200);
 
-/// What became of one request.
+/// The result of one request.
 pub(super) enum Reply {
-    /// It was answered after this time.
+    /// A reply arrived after this round-trip time.
     After(Duration),
-    /// Nothing came.
+    /// No reply arrived.
     Lost,
-    /// Somebody said why nothing will come.
+    /// The request failed with this error, such as "host unreachable".
     Refused(String),
 }
 
-/// What became of all of them.
+/// The results of all requests.
 pub(super) struct Series {
     pub(super) sent: u16,
-    /// The round trips, in the order of the requests.
+    /// Round-trip times, in request order.
     pub(super) times: Vec<Duration>,
     pub(super) refusal: Option<String>,
-    /// Why a request was not sent, or may not have been: this host's own fault.
+    /// A local error because of which a request was not sent, or may not have been.
     pub(super) own_fault: Option<ProbeError>,
 }
 
 impl Series {
-    /// Makes the requests, evenly spaced over at most half of the budget; each of them ends
-    /// with the budget. Those that this host's own fault kept back are not counted.
+    /// Sends the requests evenly spaced over at most half of the budget; each times out with the budget. Requests that
+    /// fail with a local error are not counted.
     pub(super) async fn run<R>(requests: Vec<R>, budget: Budget) -> Result<Self, ProbeError>
     where
         R: Future<Output = Result<Reply, ProbeError>>,
@@ -68,26 +68,26 @@ impl Series {
         }
     }
 
-    /// How many were answered.
+    /// Returns the number of replies.
     pub(super) fn answered(&self) -> usize {
         self.times.len()
     }
 
-    /// The share that was not answered, 0 to 100.
+    /// Returns the packet loss, from 0 to 100.
     pub(super) fn loss_percent(&self) -> f64 {
         let answered = u16::try_from(self.answered()).unwrap_or(self.sent);
         let lost = self.sent.saturating_sub(answered);
         100.0 * f64::from(lost) / f64::from(self.sent.max(1))
     }
 
-    /// The average and the longest round trip; `None` where nothing was answered.
+    /// Returns the average and maximum round-trip time, or `None` without replies.
     pub(super) fn round_trips(&self) -> Option<(Duration, Duration)> {
         let longest = *self.times.iter().max()?;
         let total: Duration = self.times.iter().sum();
         Some((total / u32::try_from(self.answered()).unwrap_or(u32::MAX), longest))
     }
 
-    /// By how much a round trip differs from the one before it, on average; `None` of fewer than two.
+    /// Returns the mean difference between consecutive round-trip times, or `None` with fewer than two replies.
     pub(super) fn jitter(&self) -> Option<Duration> {
         let pairs = self.times.windows(2);
         let count = u32::try_from(pairs.len()).ok().filter(|count| *count > 0)?;

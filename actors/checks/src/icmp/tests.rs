@@ -1,4 +1,4 @@
-//! ICMP checks of this host, and their fallback.
+//! Tests of ICMP checks and their TCP fallback against this host.
 
 use std::{net::SocketAddr, sync::Arc, time::Duration};
 
@@ -17,7 +17,7 @@ use crate::testing::{
     PATIENCE, assert_passed, find_within, metric, probes, refusing, serve, shared, spec,
 };
 
-/// Time for replies that are there already.
+/// Budget for replies that are ready immediately.
 const BRIEF: Duration = Duration::from_millis(100);
 const HERE: SocketAddr = SocketAddr::new(std::net::IpAddr::V4(std::net::Ipv4Addr::LOCALHOST), 0);
 
@@ -59,7 +59,7 @@ async fn a_refused_connection_is_a_sign_of_life() {
 async fn semantics_4_silence_without_permission_is_no_verdict() {
     let nobody = ask_ports(HERE, 2, budget(Duration::from_millis(50)), &[]).await;
     let Err(ProbeError::Missed { reason: Miss::Permission, detail }) = nobody.map(|_| ()) else {
-        panic!("no port was asked, so nothing is known");
+        panic!("no port was tried, so the result must be a miss");
     };
     assert!(detail.contains("CAP_NET_RAW"), "{detail}");
 }
@@ -68,7 +68,7 @@ async fn semantics_4_silence_without_permission_is_no_verdict() {
 async fn loss_is_what_was_not_answered() {
     let replies = [Reply::After(Duration::from_millis(2)), Reply::Lost, Reply::Lost];
     let requests = replies.into_iter().map(|reply| std::future::ready(Ok(reply))).collect();
-    let series = Series::run(requests, budget(BRIEF)).await.expect("one was answered");
+    let series = Series::run(requests, budget(BRIEF)).await.expect("one got a reply");
     assert!((series.loss_percent() - 66.666).abs() < 0.001);
     let expected = Duration::from_millis(2);
     assert_eq!(series.round_trips(), Some((expected, expected)));
@@ -81,7 +81,7 @@ async fn semantics_4_what_this_host_kept_back_is_not_counted() {
     assert_eq!(Series::run(none, budget(BRIEF)).await.err(), fault().map(|_: Reply| ()).err());
     let answered = Ok(Reply::After(Duration::from_millis(1)));
     let some = vec![std::future::ready(fault()), std::future::ready(answered)];
-    let series = Series::run(some, budget(BRIEF)).await.expect("one was answered");
+    let series = Series::run(some, budget(BRIEF)).await.expect("one got a reply");
     assert_eq!((series.sent, series.answered(), series.loss_percent()), (1, 1, 0.0));
     assert!(series.own_fault.is_some());
 }
@@ -90,7 +90,7 @@ async fn semantics_4_what_this_host_kept_back_is_not_counted() {
 fn what_was_lost_is_said_and_nothing_is_added_to_what_a_router_said() {
     let probe = probe(3, 30.0);
     for (series, expected) in [
-        (series(0, None), "no answer to 3 echo requests (127.0.0.1)"),
+        (series(0, None), "no reply to 3 echo requests (127.0.0.1)"),
         (series(2, None), "1 of 3 echo requests were lost (127.0.0.1)"),
         (series(0, Some("host unreachable: 127.0.0.1")), "host unreachable: 127.0.0.1"),
         (series(1, Some("host unreachable")), "2 of 3 echo requests were lost (127.0.0.1)"),
@@ -100,7 +100,7 @@ fn what_was_lost_is_said_and_nothing_is_added_to_what_a_router_said() {
     assert_eq!(probe.judge(&series(3, None), HERE), Ok(()));
     let tolerant = self::probe(3, 40.0);
     assert_eq!(tolerant.judge(&series(2, None), HERE), Ok(()));
-    // Where some could not be sent, what was lost may have been lost here.
+    // If some requests could not be sent, the loss may be local.
     let own = ProbeError::missed(Miss::Overload, "too many echo requests are waiting");
     let series = Series { own_fault: Some(own.clone()), ..series(2, None) };
     assert_eq!(probe.judge(&series, HERE), Err(own));
@@ -113,7 +113,7 @@ fn one_lost_packet_is_no_outage_unless_the_check_says_so() {
     let down = Some(Severity::Critical);
     for (declared, has_limits, by_answers) in [
         (None, false, [down, warned, None, None]),
-        // Thresholds on the loss decide, up to a host that is silent.
+        // With thresholds on the loss, only total loss fails the check.
         (None, true, [down, None, None, None]),
         (Some(0.0), false, [down, down, down, None]),
         (Some(40.0), true, [down, down, None, None]),
@@ -140,7 +140,7 @@ fn one_lost_packet_is_no_outage_unless_the_check_says_so() {
 fn another_address_is_asked_only_where_none_answered() {
     let probe = self::probe(3, 0.0);
     let verdict = |answered| probe.verdict(&series(answered, None), HERE, Outcome::passed());
-    assert!(verdict(0).is_err(), "the next address may answer");
+    assert!(verdict(0).is_err(), "the next address may reply");
     assert!(verdict(1).is_ok_and(|verdict| verdict.is_err()), "the next one would hide the loss");
     assert_eq!(verdict(3), Ok(Ok(Outcome::passed())));
 }
@@ -149,7 +149,7 @@ fn another_address_is_asked_only_where_none_answered() {
 async fn jitter_is_how_much_round_trips_differ_in_the_order_of_the_requests() {
     let replies = [3, 1, 5].map(|ms| Reply::After(Duration::from_millis(ms)));
     let requests = replies.into_iter().map(|reply| std::future::ready(Ok(reply))).collect();
-    let three = Series::run(requests, budget(BRIEF)).await.expect("all were answered");
+    let three = Series::run(requests, budget(BRIEF)).await.expect("all got a reply");
     assert_eq!(three.jitter(), Some(Duration::from_millis(3)));
     assert_eq!(series(1, None).jitter(), None);
 }

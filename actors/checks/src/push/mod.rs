@@ -23,7 +23,7 @@ impl Check for PushCheck {
     const KEYS: &'static [Key] = &[Key::new(
         "ttl",
         Takes::Span(Millis::from_secs(1), MAX_TTL),
-        "UNKNOWN if no report comes for so long; 1s to 366d.",
+        "UNKNOWN if no report arrives for this long; 1s to 366d.",
     )
     .required()];
     const METRICS: Option<&'static [Metric]> = None;
@@ -33,10 +33,10 @@ impl Check for PushCheck {
     }
 }
 
-/// Reports of others.
+/// The `push` check kind.
 pub const KIND: CheckKind = CheckKind::of::<Push>();
 
-/// Makes probes that wait for reports.
+/// Builds placeholder probes for resources whose results are pushed.
 struct Push;
 
 impl Prober for Push {
@@ -47,7 +47,7 @@ impl Prober for Push {
     }
 
     fn probe(&self, _check: PushCheck, _declared: Declared<'_>) -> Result<Arc<dyn Probe>, String> {
-        let detail = "results of this resource come by the API".to_owned();
+        let detail = "results of this resource are pushed through the API".to_owned();
         Ok(Arc::new(Idle { reason: Miss::NoReport, detail }))
     }
 }

@@ -1,11 +1,11 @@
-//! What `tcp` checks declare.
+//! Configuration keys and metrics of `tcp` checks.
 
 use client::timings;
 use kit::{host_names, keys};
 use model::kind::{Check, Findings, Key, Metric, Takes};
 use serde::Deserialize;
 
-/// The longest text to send, in bytes.
+/// Maximum size of `send`, in bytes.
 const MOST_SENT: usize = 64 * 1024;
 
 /// See [`Check::ABOUT`].
@@ -18,14 +18,14 @@ pub struct TcpCheck {
 
 impl Check for TcpCheck {
     const NAME: &'static str = "tcp";
-    const ABOUT: &'static str = "A TCP connection, and optionally what to send and to expect.";
+    const ABOUT: &'static str = "A TCP connection, optionally with text to send and to expect.";
     const KEYS: &'static [Key] = &[
         keys::ADDRESS,
-        Key::new("send", Takes::Body(MOST_SENT), "What to send."),
+        Key::new("send", Takes::Body(MOST_SENT), "Text to send."),
         Key::new(
             "expect",
             Takes::Body(1_000),
-            "What the answer must contain; without `send`, the greeting.",
+            "Text that the response must contain; without `send`, the server's greeting.",
         ),
     ];
     const METRICS: Option<&'static [Metric]> =

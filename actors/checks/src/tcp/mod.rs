@@ -1,4 +1,4 @@
-//! The TCP check: a connection, optionally something to send and to expect.
+//! The TCP check: connects, and optionally sends text and matches the response.
 
 mod declared;
 #[cfg(test)]
@@ -23,10 +23,10 @@ use tokio::{
 
 pub use self::declared::TcpCheck;
 
-/// Connections, and what is said on them.
+/// The `tcp` check kind.
 pub const KIND: CheckKind = CheckKind::of::<Tcp>();
 
-/// Makes TCP probes.
+/// Builds TCP probes.
 struct Tcp(Arc<Shared>);
 
 impl Prober for Tcp {
@@ -41,12 +41,12 @@ impl Prober for Tcp {
     }
 }
 
-/// What the expected text must come within.
+/// The expected text must occur within this many bytes.
 const MAX_ANSWER: usize = 64 * 1024;
-/// How much of an unexpected answer is shown.
+/// Maximum bytes of an unexpected response in a failure reason.
 const SHOWN: usize = 60;
 
-/// A TCP check, prepared.
+/// The probe of one TCP check.
 struct TcpProbe {
     shared: Arc<Shared>,
     declared: Origin,
@@ -61,7 +61,7 @@ struct Expected {
 }
 
 impl TcpProbe {
-    /// Prepares it, or says why it cannot be.
+    /// Builds the probe, or returns why the check is invalid.
     fn new(shared: Arc<Shared>, check: TcpCheck, declared: Origin) -> Result<Self, String> {
         let endpoint = Endpoint::parse(&check.address)
             .ok_or_else(|| format!("{:?} is not host:port", check.address))?;
@@ -85,7 +85,7 @@ impl TcpProbe {
         }
     }
 
-    /// Leaves in `answer` what came, however it ends.
+    /// Sends and matches the configured text. `answer` holds the bytes received, even on error.
     async fn talk(
         &self,
         stream: &mut TcpStream,
@@ -134,18 +134,18 @@ impl Expected {
 
     fn lacking(&self, answer: &[u8]) -> ProbeError {
         if answer.is_empty() {
-            return ProbeError::failed(format!("the answer lacks {:?}: it is empty", self.text));
+            return ProbeError::failed(format!("the response does not contain {:?}: it is empty", self.text));
         }
         let shown = shown(&answer[..answer.len().min(SHOWN)]);
-        ProbeError::failed(format!("the answer lacks {:?}: it begins with {shown}", self.text))
+        ProbeError::failed(format!("the response does not contain {:?}: it begins with {shown}", self.text))
     }
 }
 
-/// An answer in quotes, with what is no text or has an effect on a terminal written out.
+/// Quotes a response, escaping control characters and invalid UTF-8.
 fn shown(answer: &[u8]) -> String {
     match std::str::from_utf8(answer) {
         Ok(text) => format!("{text:?}"),
-        // Cut within a character.
+        // The response was cut in the middle of a character.
         Err(error) if error.error_len().is_none() && error.valid_up_to() > 0 => {
             shown(&answer[..error.valid_up_to()])
         }

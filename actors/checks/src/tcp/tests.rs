@@ -1,4 +1,4 @@
-//! TCP checks against servers that misbehave.
+//! Tests of TCP checks against well-behaved and faulty servers.
 
 use serde_json::json;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -56,7 +56,7 @@ async fn another_answer_than_expected_is_shown() {
     let address = answering("-ERR\r\nunknown\r\n").await;
     let tcp = json!({"address": address.to_string(), "send": "x\r\n\r\n", "expect": "PONG"});
     let reason = reason(find(json!({"tcp": tcp})).await);
-    assert_eq!(reason, r#"the answer lacks "PONG": it begins with "-ERR\r\nunknown\r\n""#);
+    assert_eq!(reason, r#"the response does not contain "PONG": it begins with "-ERR\r\nunknown\r\n""#);
 }
 
 #[tokio::test]
@@ -76,7 +76,7 @@ async fn an_unexpected_greeting_is_shown_although_the_server_stays_and_waits() {
         .await;
         let tcp = json!({"address": address.to_string(), "expect": "220 "});
         let reason = reason(find_within(&probes(), json!({"tcp": tcp}), BRIEF).await);
-        assert_eq!(reason, format!(r#"the answer lacks "220 ": it begins with {shown}"#));
+        assert_eq!(reason, format!(r#"the response does not contain "220 ": it begins with {shown}"#));
     }
 }
 
@@ -88,8 +88,8 @@ async fn a_server_that_greets_sees_the_connection_end_in_order() {
             let ends = ends.clone();
             async move {
                 tokio::time::sleep(std::time::Duration::from_millis(50)).await;
-                stream.write_all(b"220-hello\r\n220 go on\r\n").await.expect("somebody listens");
-                stream.write_all(b"250 more\r\n").await.expect("somebody listens");
+                stream.write_all(b"220-hello\r\n220 go on\r\n").await.expect("the connection is open");
+                stream.write_all(b"250 more\r\n").await.expect("the connection is open");
                 ends.send(stream.read(&mut [0]).await.map_err(|error| error.kind())).ok();
             }
         })
@@ -104,7 +104,7 @@ async fn a_server_that_greets_sees_the_connection_end_in_order() {
 async fn a_server_that_closes_without_a_word_lacks_what_is_expected() {
     let address = answering("").await;
     let tcp = json!({"address": address.to_string(), "send": "x\r\n\r\n", "expect": "PONG"});
-    assert_eq!(reason(find(json!({"tcp": tcp})).await), r#"the answer lacks "PONG": it is empty"#);
+    assert_eq!(reason(find(json!({"tcp": tcp})).await), r#"the response does not contain "PONG": it is empty"#);
 }
 
 #[tokio::test]
@@ -117,7 +117,7 @@ async fn a_server_that_resets_is_reported_as_such() {
     let tcp = json!({"address": address.to_string(), "send": "PING", "expect": "PONG"});
     assert_eq!(
         reason(find(json!({"tcp": tcp})).await),
-        format!("connection reset by {address} while waiting for the answer")
+        format!("connection reset by {address} while waiting for the response")
     );
 }
 
@@ -131,7 +131,7 @@ async fn a_silent_server_ends_at_the_deadline() {
     let tcp = json!({"address": address.to_string(), "expect": "PONG"});
     assert_eq!(
         reason(find_within(&probes(), json!({"tcp": tcp}), BRIEF).await),
-        format!("timed out while waiting for the answer ({address})")
+        format!("timed out while waiting for the response ({address})")
     );
 }
 
@@ -142,7 +142,7 @@ async fn a_server_that_never_stops_talking_is_cut_off() {
             .await;
     let tcp = json!({"address": address.to_string(), "expect": "PONG"});
     let reason = reason(find(json!({"tcp": tcp})).await);
-    assert!(reason.starts_with(r#"the answer lacks "PONG": it begins with "xxxx"#), "{reason}");
+    assert!(reason.starts_with(r#"the response does not contain "PONG": it begins with "xxxx"#), "{reason}");
 }
 
 #[tokio::test]
@@ -152,7 +152,7 @@ async fn a_dropped_probe_closes_its_connection() {
         let closed = closed.clone();
         async move {
             closed.send("open").expect("the test listens");
-            stream.read_u8().await.expect_err("the probe says nothing");
+            stream.read_u8().await.expect_err("the probe sends nothing");
             closed.send("closed").expect("the test listens");
         }
     })

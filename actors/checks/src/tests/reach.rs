@@ -1,4 +1,4 @@
-//! Checks at a node that closes its surroundings to those of the API. All that they could reach listens on loopback.
+//! Tests of the address policy for checks from the API. Every target is a listener on loopback.
 
 use std::{
     io::ErrorKind,
@@ -16,7 +16,7 @@ use crate::testing::{
     find_declared, guarded, miss, probes, serve,
 };
 
-/// Takes no connection: those that are made wait for it.
+/// A listener that never accepts, so connections stay in its backlog.
 struct Quiet(TcpListener);
 
 impl Quiet {
@@ -32,16 +32,16 @@ impl Quiet {
 
     fn assert_untouched(&self) {
         let waiting = self.0.accept().map_err(|error| error.kind());
-        assert_eq!(waiting.err(), Some(ErrorKind::WouldBlock), "somebody has connected");
+        assert_eq!(waiting.err(), Some(ErrorKind::WouldBlock), "a connection was made");
     }
 }
 
-/// A node with these exceptions.
+/// Builds a node with this allow list.
 fn node(allow: &[&str]) -> Probes {
     Probes::new(guarded(allow, &[]), &KINDS)
 }
 
-/// Why a check of the API is not permitted there.
+/// Asserts that the policy rejects a check from the API, and returns the detail.
 async fn refusal(node: &Probes, check: Value) -> String {
     let (why, detail) = miss(find_declared(node, Origin::Api, check.clone(), PATIENCE).await);
     assert_eq!(why, Miss::Permission, "{check}: {detail}");
@@ -68,7 +68,7 @@ async fn nothing_is_sent_to_an_address_that_is_closed() {
     }
 }
 
-/// A check of each kind that connects, and a server for it.
+/// Returns one check of each kind that connects, each with its own server.
 async fn welcome() -> [Value; 3] {
     let http = answering("HTTP/1.1 204 No Content\r\n\r\n").await;
     let tcp = serve(|stream| async { drop(stream) }).await;
@@ -93,7 +93,7 @@ async fn exceptions_and_the_configurations_own_checks_go_through() {
             assert_passed(&find_declared(&node, declared, check.clone(), PATIENCE).await);
         }
     }
-    // Without rules nothing is closed.
+    // Without a policy, every address is allowed.
     let check = checks[0].clone();
     assert_passed(&find_declared(&probes(), Origin::Api, check, PATIENCE).await);
 }
@@ -108,7 +108,7 @@ async fn of_a_name_the_addresses_that_are_open_are_used() {
 #[tokio::test]
 async fn a_redirect_leads_to_no_address_that_is_closed() {
     let (quiet, node) = (Quiet::new(), node(&["127.0.0.1"]));
-    // Whoever connects to 0.0.0.0 gets to loopback.
+    // A connection to 0.0.0.0 goes to loopback.
     let closed = format!("http://0.0.0.0:{}/", quiet.port());
     let open = answering(format!("HTTP/1.1 302 Found\r\nLocation: {closed}\r\n\r\n")).await;
     let check = json!({"http": {"url": format!("http://{open}/"), "follow_redirects": 1}});

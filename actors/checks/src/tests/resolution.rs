@@ -1,4 +1,4 @@
-//! Name resolution as checks report it.
+//! Tests of how checks report name resolution.
 
 #[path = "../../../../client/src/dns/tests/servers.rs"]
 #[expect(dead_code, reason = "the resolver's own tests use the rest")]
@@ -41,9 +41,9 @@ async fn a_dns_check_looks_a_short_name_up_as_other_checks_do_or_says_that_it_do
     let check = |name: &str| json!({"dns": {"name": name, "expect": ["127.0.0.9"]}});
     assert_passed(&find_within(&probes, check("db"), PATIENCE).await);
     for (name, hint) in [
-        ("gone", ", nor by the search list"),
-        // A name in a domain with a wildcard would otherwise exist for ever.
-        ("db.sub", "; the search list is for names with fewer dots"),
+        ("gone", "; the search list was also tried"),
+        // Otherwise a wildcard in a search domain would make a deleted name resolve forever.
+        ("db.sub", "; the search list applies only to names with fewer dots"),
         ("db.", ""),
     ] {
         let reason = reason(find_within(&probes, check(name), PATIENCE).await);

@@ -1,4 +1,4 @@
-//! What `tls` checks declare.
+//! Configuration keys and metrics of `tls` checks.
 
 use client::{timings, tls::ClientCertificate};
 use kit::{host_names, keys};
@@ -29,7 +29,7 @@ const fn verified() -> bool {
 }
 
 impl TlsCheck {
-    /// What to show a server that asks who comes.
+    /// Returns the client certificate to present if the server requests one.
     pub(super) fn client_certificate(&self) -> Option<ClientCertificate> {
         ClientCertificate::of(self.client_cert_file.clone(), self.client_key_file.clone())
     }
@@ -52,7 +52,7 @@ impl Check for TlsCheck {
         Key::new(
             "starttls",
             Takes::OneOf("protocol", PROTOCOLS),
-            "The protocol in which to ask for TLS (STARTTLS); TLS from the start if absent.",
+            "The protocol to upgrade to TLS (STARTTLS). If absent, the connection starts with TLS.",
         ),
         keys::CLIENT_CERT_FILE,
         keys::CLIENT_KEY_FILE,

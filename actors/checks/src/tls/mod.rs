@@ -1,4 +1,4 @@
-//! The TLS check: a handshake, who the certificate is for, and how long it lasts.
+//! The TLS check: performs a handshake, verifies the certificate, and reports its expiry.
 
 mod declared;
 mod starttls;
@@ -22,10 +22,10 @@ use self::starttls::StartTls;
 
 pub use self::declared::TlsCheck;
 
-/// Handshakes and certificates.
+/// The `tls` check kind.
 pub const KIND: CheckKind = CheckKind::of::<Tls>();
 
-/// Makes TLS probes.
+/// Builds TLS probes.
 struct Tls(Arc<Shared>);
 
 impl Prober for Tls {
@@ -40,7 +40,7 @@ impl Prober for Tls {
     }
 }
 
-/// A TLS check, prepared.
+/// The probe of one TLS check.
 struct TlsProbe {
     shared: Arc<Shared>,
     declared: Origin,
@@ -53,7 +53,7 @@ struct TlsProbe {
 }
 
 impl TlsProbe {
-    /// Prepares it, or says why it cannot be.
+    /// Builds the probe, or returns why the check is invalid.
     fn new(shared: Arc<Shared>, check: &TlsCheck, declared: Origin) -> Result<Self, String> {
         let endpoint = Endpoint::parse(&check.address)
             .ok_or_else(|| format!("{:?} is not host:port", check.address))?;
@@ -72,7 +72,7 @@ impl TlsProbe {
         metrics: &mut Metrics,
     ) -> Result<Outcome, ProbeError> {
         let tls = &self.shared.client.tls;
-        // Before the connection: what this host cannot read is no reason to disturb the target.
+        // Load credentials first, so that an unreadable file causes no connection to the target.
         let credentials = tls.credentials(&self.trust, self.client.as_ref(), budget).await?;
         let dialer = self.shared.client.dialer(self.declared);
         let (mut stream, peer) = dialer.dial(&self.endpoint, budget, timings).await?;
@@ -92,13 +92,13 @@ impl TlsProbe {
         Ok(expiry.map_or_else(Outcome::passed, |expiry| expiry.verdict(self.min_days)))
     }
 
-    /// A server that begins in clear text answers a handshake with its greeting.
+    /// Suggests `starttls`: a server that starts in plain text responds to a handshake with its greeting.
     fn hinted(&self, fault: ProbeError) -> ProbeError {
         match fault {
             ProbeError::Failed { severity, reason }
                 if self.starttls.is_none() && reason == NOT_TLS =>
             {
-                let reason = format!("{reason}; if the server begins in clear text, set starttls");
+                let reason = format!("{reason}; if the server starts in plain text, set starttls");
                 ProbeError::Failed { severity, reason }
             }
             other => other,

@@ -1,7 +1,7 @@
-//! How a server that begins in clear text is asked to go on in TLS.
+//! Upgrades a plain-text connection to TLS.
 //!
-//! Invariant: nothing is read beyond the answer that allows it. What follows in clear text is no part of the
-//! session, and ends it as bad TLS.
+//! Invariant: nothing is read beyond the response that accepts the upgrade. Plain text after it is not part of the
+//! session and fails the handshake.
 
 mod binary;
 mod lines;
@@ -14,7 +14,7 @@ use client::{Budget, Phase, ProbeError};
 use serde::Deserialize;
 use tokio::net::TcpStream;
 
-/// Protocols that begin in clear text and go on in TLS when they are asked to.
+/// Protocols that start in plain text and can be upgraded to TLS.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub(super) enum StartTls {
@@ -32,11 +32,11 @@ pub(super) enum StartTls {
     Mysql,
 }
 
-/// Why a server does not go on in TLS.
+/// The reason that the upgrade failed.
 enum Refusal {
     /// The connection broke.
     Broken(io::Error),
-    /// It said so, or something that the protocol does not have.
+    /// The server rejected the upgrade or violated the protocol.
     Said(String),
 }
 
@@ -46,7 +46,7 @@ impl From<io::Error> for Refusal {
     }
 }
 
-/// Speaks a protocol up to the point where TLS begins.
+/// Runs the protocol up to the start of the TLS handshake.
 pub(super) async fn ask(
     protocol: StartTls,
     stream: &mut TcpStream,
@@ -70,7 +70,7 @@ pub(super) async fn ask(
     };
     let late = || {
         ProbeError::failed(format!(
-            "timed out before TLS: no answer in {name}; if TLS speaks from the start, leave out starttls ({peer})"
+            "timed out before TLS: no response in {name}; if the port starts with TLS, leave out starttls ({peer})"
         ))
     };
     budget.run(asking, late).await

@@ -1,4 +1,4 @@
-//! TLS checks against certificates good and bad.
+//! Tests of TLS checks against valid and invalid certificates.
 
 use std::{net::SocketAddr, path::Path};
 
@@ -156,7 +156,7 @@ async fn a_server_that_does_not_speak_tls_is_named_as_such() {
     let file = authority.file();
     let found = reason(find(check(address, file.path())).await);
     assert!(
-        found.starts_with("TLS: the answer is not TLS; ") && found.contains("starttls"),
+        found.starts_with("TLS: the response is not TLS; ") && found.contains("starttls"),
         "{found}"
     );
 }
@@ -188,7 +188,7 @@ async fn a_server_that_hangs_up_in_the_handshake_is_named_as_such() {
     assert_eq!(reason, format!("connection closed by {address} in the TLS handshake"));
 }
 
-/// What a check says of a chain that begins with a certificate for 300 days.
+/// Returns the failure reason, or an empty string, for a chain whose leaf is valid for 300 days.
 async fn verdict_on(root: &Authority, middle: &[&Authority]) -> String {
     let issuer = middle.first().unwrap_or(&root);
     let leaf = issuer.issue_for_days("shop.example", 300);
@@ -220,7 +220,7 @@ async fn the_first_certificate_of_the_chain_that_ends_counts_and_is_named() {
 async fn a_certificate_that_nobody_needs_any_more_does_not_count() {
     let (root, former) = (Authority::named("new root"), Authority::named("former root"));
     let middle = root.intermediate("middle", 900);
-    // As where a new authority was vouched for by an older one, which browsers then came to need no longer.
+    // A new root cross-signed by an older one that browsers no longer need.
     let crossed = root.vouched_for_by("new root", &former, 3);
     assert_eq!(verdict_on(&root, &[&middle, &crossed]).await, "");
 }
@@ -233,7 +233,7 @@ async fn a_chain_without_its_intermediate_is_called_incomplete() {
     assert!(found.contains("\"middle\"") && found.contains("chain is incomplete"), "{found}");
 }
 
-/// Certificates that clients refuse, each with the reason where nobody has named it.
+/// The reasons for certificates that clients reject, when they are not in `ca_file`.
 const ODD: [&str; 3] = ["of an old version", "critical extension", "signed with SHA-1"];
 
 #[tokio::test]
@@ -253,7 +253,7 @@ async fn a_certificate_of_a_form_that_clients_refuse_is_taken_where_the_file_nam
         assert!(found.contains(wrong) || found.contains("self-signed"), "{found}");
         let url = format!("https://{address}/");
         let unjudged = find(json!({"http": {"url": url, "verify": false, "status": [500]}})).await;
-        assert!(metric(&unjudged, "tls_ms").is_some(), "the session stands: {unjudged:?}");
+        assert!(metric(&unjudged, "tls_ms").is_some(), "the handshake succeeds: {unjudged:?}");
         assert!(metric(&unjudged, "certificate_expiry_days").is_some_and(|days| days > 30_000.0));
     }
 }
@@ -277,9 +277,9 @@ async fn a_server_that_lets_in_only_who_it_knows_is_shown_a_certificate() {
     assert_passed(&find(with(&known)).await);
     let unknown = Authority::named("a stranger").issue("a monitor", GOOD).file();
     let found = reason(find(with(&unknown)).await);
-    assert!(found.starts_with("TLS: the server refuses the client certificate"), "{found}");
+    assert!(found.starts_with("TLS: the server rejected the client certificate"), "{found}");
     std::fs::write(known.path(), "nothing").expect("it can be written");
     let (why, detail) = miss(find(with(&known)).await);
     assert_eq!(why, Miss::Secret);
-    assert!(detail.ends_with("holds no certificate in PEM"), "{detail}");
+    assert!(detail.ends_with("contains no PEM certificate"), "{detail}");
 }

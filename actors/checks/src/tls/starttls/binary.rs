@@ -1,10 +1,10 @@
-//! Protocols of databases and directories.
+//! STARTTLS for LDAP, PostgreSQL and MySQL.
 
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 
 use super::Refusal;
 
-/// A greeting or a refusal is shorter.
+/// Maximum size of a greeting or an error message.
 const MAX_MESSAGE: usize = 16 * 1024;
 
 /// The request of RFC 4511, section 4.14.1: message 1, an extended request for 1.3.6.1.4.1.1466.20037.
@@ -13,11 +13,11 @@ const LDAP_SEQUENCE: u8 = 0x30;
 const LDAP_EXTENDED_RESPONSE: u8 = 0x78;
 const LDAP_ENUMERATED: u8 = 0x0a;
 
-/// `SSLRequest`: its length and its number ("Message Formats" in PostgreSQL's documentation).
+/// `SSLRequest`: its length and request code ("Message Formats" in PostgreSQL's documentation).
 const POSTGRESQL_REQUEST: [u8; 8] = [0, 0, 0, 8, 4, 210, 22, 47];
 
-/// "Protocol::SSLRequest" in MySQL's documentation: the protocol of 4.1 with TLS and its way to log in, packets of
-/// 16 MiB, and UTF-8.
+/// Capability flags of "Protocol::SSLRequest" in MySQL's documentation: protocol 4.1, TLS and 4.1 authentication. The
+/// request also specifies 16 MiB packets and UTF-8.
 const MYSQL_ABILITIES: u32 = 0x0200 | MYSQL_TLS | 0x8000;
 const MYSQL_TLS: u32 = 0x0800;
 const MYSQL_UTF8: u8 = 33;
@@ -30,20 +30,20 @@ pub(super) async fn ldap(
     stream.write_all(LDAP_REQUEST).await?;
     let (tag, length) = (stream.read_u8().await?, ldap_length(stream).await?);
     if tag != LDAP_SEQUENCE || length > MAX_MESSAGE {
-        return Err(Refusal::Said("the answer is not LDAP".to_owned()));
+        return Err(Refusal::Said("the response is not LDAP".to_owned()));
     }
     let mut message = vec![0; length];
     stream.read_exact(&mut message).await?;
     match ldap_result(&message).await {
         Some(0) => Ok(()),
         Some(code) => {
-            Err(Refusal::Said(format!("the server refuses with result {code} (RFC 4511)")))
+            Err(Refusal::Said(format!("the server rejected the request with result {code} (RFC 4511)")))
         }
-        None => Err(Refusal::Said("the answer is not one to the request".to_owned())),
+        None => Err(Refusal::Said("the response does not match the request".to_owned())),
     }
 }
 
-/// The result code of an extended response, behind the message's number.
+/// Returns the result code of an extended response, which follows the message id.
 async fn ldap_result(mut message: &[u8]) -> Option<u8> {
     element(&mut message).await?;
     let (response, mut content) = element(&mut message).await?;
@@ -52,7 +52,7 @@ async fn ldap_result(mut message: &[u8]) -> Option<u8> {
     code.first().copied().filter(|_| known)
 }
 
-/// The next element of BER: its tag and its content.
+/// Reads the next BER element and returns its tag and content.
 async fn element<'a>(rest: &mut &'a [u8]) -> Option<(u8, &'a [u8])> {
     let tag = rest.read_u8().await.ok()?;
     let length = ldap_length(rest).await.ok()?;
@@ -61,7 +61,7 @@ async fn element<'a>(rest: &mut &'a [u8]) -> Option<(u8, &'a [u8])> {
     Some((tag, content))
 }
 
-/// A length in BER, short or long (X.690, section 8.1.3): Active Directory sends long ones only.
+/// Reads a BER length in short or long form (X.690, section 8.1.3). Active Directory always uses the long form.
 async fn ldap_length(stream: &mut (impl AsyncRead + Unpin)) -> std::io::Result<usize> {
     let first = stream.read_u8().await?;
     if first < 0x80 {
@@ -81,7 +81,7 @@ pub(super) async fn postgresql(
     match stream.read_u8().await? {
         b'S' => Ok(()),
         b'N' => Err(Refusal::Said("the server has TLS switched off (`ssl = off`)".to_owned())),
-        _ => Err(Refusal::Said("the answer is not PostgreSQL's".to_owned())),
+        _ => Err(Refusal::Said("the response is not PostgreSQL's".to_owned())),
     }
 }
 
@@ -103,14 +103,14 @@ pub(super) async fn mysql(
     }
 }
 
-/// The lower half of what a server can do, from its greeting ("Protocol::HandshakeV10").
+/// Returns the lower 16 capability flags from the server's greeting ("Protocol::HandshakeV10").
 fn mysql_abilities(greeting: &[u8]) -> Result<u16, Refusal> {
     if let [MYSQL_ERROR, _, _, why @ ..] = greeting {
         let why = String::from_utf8_lossy(why);
-        return Err(Refusal::Said(format!("the server says {why:?}")));
+        return Err(Refusal::Said(format!("the server responded {why:?}")));
     }
     let after_version = greeting.split(|byte| *byte == 0).next().map(|version| version.len() + 1);
-    // The connection's number, the first part of the salt, and a zero stand before.
+    // Skip the connection id, the first part of the salt, and a filler byte.
     let at = after_version.unwrap_or_default() + 4 + 8 + 1;
     let abilities = greeting.get(at..at + 2).and_then(|both| <[u8; 2]>::try_from(both).ok());
     match abilities {

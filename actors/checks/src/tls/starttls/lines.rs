@@ -1,11 +1,11 @@
-//! Mail protocols, which speak in lines.
+//! STARTTLS for the line-based mail protocols.
 
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 
 use super::Refusal;
 
 const MAX_LINE: usize = 4_096;
-/// Greetings and lists of abilities are shorter.
+/// Maximum lines in a greeting or a capability list.
 const MAX_LINES: usize = 100;
 
 /// RFC 3207.
@@ -37,12 +37,12 @@ pub(super) async fn imap(
         if starts(&answer, "a1 OK") {
             return Ok(());
         }
-        // What the server tells of its own accord may come in between.
+        // Untagged responses may come first.
         if !answer.starts_with("* ") {
             return Err(said(&answer));
         }
     }
-    Err(Refusal::Said("the server's answer has no end".to_owned()))
+    Err(Refusal::Said("the server's response has too many lines".to_owned()))
 }
 
 /// RFC 2595, section 4.
@@ -61,7 +61,7 @@ pub(super) async fn pop3(
     Ok(())
 }
 
-/// All lines of a reply: those before the last have a hyphen behind their code (RFC 5321, section 4.2.1).
+/// Reads all lines of a reply. All but the last have a hyphen after the code (RFC 5321, section 4.2.1).
 async fn reply(stream: &mut (impl AsyncRead + Unpin)) -> Result<Vec<String>, Refusal> {
     let mut lines = Vec::new();
     while lines.len() < MAX_LINES {
@@ -76,7 +76,7 @@ async fn reply(stream: &mut (impl AsyncRead + Unpin)) -> Result<Vec<String>, Ref
             return Ok(lines);
         }
     }
-    Err(Refusal::Said("the server's answer has no end".to_owned()))
+    Err(Refusal::Said("the server's response has too many lines".to_owned()))
 }
 
 fn expect(reply: Vec<String>, code: &str) -> Result<Vec<String>, Refusal> {
@@ -91,10 +91,10 @@ fn starts(line: &str, word: &str) -> bool {
 }
 
 fn said(line: &str) -> Refusal {
-    Refusal::Said(format!("the server says {:?}", line.trim()))
+    Refusal::Said(format!("the server responded {:?}", line.trim()))
 }
 
-/// One line, byte by byte: what follows the last may be TLS.
+/// Reads one line byte by byte, because TLS may follow it.
 async fn line(stream: &mut (impl AsyncRead + Unpin)) -> Result<String, Refusal> {
     let mut line = Vec::new();
     while line.len() < MAX_LINE {
@@ -103,5 +103,5 @@ async fn line(stream: &mut (impl AsyncRead + Unpin)) -> Result<String, Refusal> 
             byte => line.push(byte),
         }
     }
-    Err(Refusal::Said("the server's answer is not one of a mail server".to_owned()))
+    Err(Refusal::Said("the response is not from a mail server".to_owned()))
 }

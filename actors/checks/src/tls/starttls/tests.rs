@@ -1,4 +1,4 @@
-//! Servers that begin in clear text, by the examples of their protocols.
+//! Tests of STARTTLS with servers scripted from the examples in each protocol's specification.
 
 use std::{net::SocketAddr, sync::Arc};
 
@@ -12,10 +12,10 @@ use crate::testing::{
     find, find_within, metric, probes, reason, serve,
 };
 
-/// What a server says, and then what it must hear.
+/// Pairs of bytes that the server sends and bytes that it then expects.
 type Script = &'static [(&'static [u8], &'static [u8])];
 
-/// A server that goes by its script and then speaks TLS.
+/// Starts a server that runs its script and then accepts TLS.
 async fn server(authority: &Authority, script: Script) -> SocketAddr {
     let rules = acceptor(authority.issue_for_days("mail.example", 3), None, &[]);
     let rules = Arc::new(rules);
@@ -60,7 +60,7 @@ const POP3: Script = &[(b"+OK POP3 ready\r\n", b"STLS\r\n"), (b"+OK Begin TLS\r\
 const LDAP_ASKED: &[u8] = b"\x30\x1d\x02\x01\x01\x77\x18\x80\x161.3.6.1.4.1.1466.20037";
 const LDAP: Script =
     &[(b"", LDAP_ASKED), (b"\x30\x0c\x02\x01\x01\x78\x07\x0a\x01\x00\x04\x00\x04\x00", b"")];
-/// With lengths as Active Directory writes them.
+/// Lengths in the long form, as Active Directory writes them.
 const ACTIVE_DIRECTORY: Script = &[
     (b"", LDAP_ASKED),
     (b"\x30\x84\0\0\0\x10\x02\x01\x01\x78\x84\0\0\0\x07\x0a\x01\x00\x04\x00\x04\x00", b""),
@@ -93,7 +93,7 @@ const REFUSALS: &[(&str, Script, &str)] = &[
     (
         "smtp",
         &[(b"554 5.7.1 you are not welcome\r\n", b"")],
-        "STARTTLS: the server says \"554 5.7.1 you are not welcome\"",
+        "STARTTLS: the server responded \"554 5.7.1 you are not welcome\"",
     ),
     (
         "smtp",
@@ -103,20 +103,20 @@ const REFUSALS: &[(&str, Script, &str)] = &[
     (
         "imap",
         &[(b"* OK ready\r\n", b"a1 STARTTLS\r\n"), (b"a1 BAD unknown command\r\n", b"")],
-        "STARTTLS: the server says \"a1 BAD unknown command\"",
+        "STARTTLS: the server responded \"a1 BAD unknown command\"",
     ),
-    ("pop3", &[(b"-ERR busy\r\n", b"")], "STARTTLS: the server says \"-ERR busy\""),
+    ("pop3", &[(b"-ERR busy\r\n", b"")], "STARTTLS: the server responded \"-ERR busy\""),
     (
         "ldap",
         &[(b"", LDAP_ASKED), (b"\x30\x0c\x02\x01\x01\x78\x07\x0a\x01\x35\x04\x00\x04\x00", b"")],
-        "STARTTLS: the server refuses with result 53 (RFC 4511)",
+        "STARTTLS: the server rejected the request with result 53 (RFC 4511)",
     ),
     (
         "postgresql",
         &[(b"", b"\0\0\0\x08\x04\xd2\x16\x2f"), (b"N", b"")],
         "STARTTLS: the server has TLS switched off (`ssl = off`)",
     ),
-    ("mysql", &[(b"\x0a\0\0\0\xff\x69\x04Go away", b"")], "STARTTLS: the server says \"Go away\""),
+    ("mysql", &[(b"\x0a\0\0\0\xff\x69\x04Go away", b"")], "STARTTLS: the server responded \"Go away\""),
 ];
 
 #[tokio::test]
@@ -140,5 +140,5 @@ async fn a_port_on_which_tls_speaks_from_the_start_says_what_to_do() {
 #[tokio::test]
 async fn what_a_server_says_in_clear_text_behind_its_consent_ends_the_check() {
     const INJECTED: Script = &[(b"+OK\r\n", b"STLS\r\n"), (b"+OK\r\n+OK more\r\n", b"")];
-    assert_eq!(reason(found("pop3", INJECTED).await), "TLS: the answer is not TLS");
+    assert_eq!(reason(found("pop3", INJECTED).await), "TLS: the response is not TLS");
 }
