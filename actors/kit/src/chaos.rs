@@ -1,18 +1,18 @@
-//! What strikes the fail points of kinds.
+//! The hook that triggers the fail points of checks, sources and sinks.
 
 use std::sync::OnceLock;
 
-/// Passes the point of a name, and says whether it is to have its own effect.
+/// Evaluates the named fail point. Returns a value if the caller should inject its fault.
 pub type Strike = fn(&'static str) -> Option<u64>;
 
 static STRIKE: OnceLock<Strike> = OnceLock::new();
 
-/// Has fail points struck so from now on. The first call counts.
+/// Installs the fail point hook. Only the first call has an effect.
 pub fn strike_by(strike: Strike) {
     STRIKE.get_or_init(|| strike);
 }
 
-/// Passes a point: see [`failpoint!`](crate::failpoint).
+/// Evaluates a fail point; see [`failpoint!`](crate::failpoint).
 pub fn strike(name: &'static str) -> Option<u64> {
     STRIKE.get()?(name)
 }

@@ -1,9 +1,9 @@
-//! Fail points of kinds: nothing at all without the feature `chaos`.
+//! Fail points for checks, sources and sinks. They compile to nothing without the `chaos` feature.
 //!
-//! The node has one plan for all of its fail points, and lends it here.
+//! The node has one plan for all its fail points and registers it here.
 
-/// Passes a fail point. Some value where the point is to have its own effect; without the
-/// feature `chaos` always `None`, and the name is not in the binary.
+/// Evaluates a fail point: `Some` if the caller should inject its fault. Without the `chaos` feature it is always
+/// `None`, and the name is not in the binary.
 #[cfg(feature = "chaos")]
 #[macro_export]
 macro_rules! failpoint {
@@ -12,8 +12,8 @@ macro_rules! failpoint {
     };
 }
 
-/// Passes a fail point. Some value where the point is to have its own effect; without the
-/// feature `chaos` always `None`, and the name is not in the binary.
+/// Evaluates a fail point: `Some` if the caller should inject its fault. Without the `chaos` feature it is always
+/// `None`, and the name is not in the binary.
 #[cfg(not(feature = "chaos"))]
 #[macro_export]
 macro_rules! failpoint {
@@ -22,7 +22,7 @@ macro_rules! failpoint {
     };
 }
 
-/// Whether a seeded bug is in force here; without the feature `chaos` never.
+/// True if the named seeded bug is enabled. Always false without the `chaos` feature.
 #[macro_export]
 macro_rules! bug {
     ($name:literal) => {

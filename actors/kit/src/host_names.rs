@@ -1,13 +1,13 @@
-//! Hosts that a check names although no host can have such a name.
+//! Warnings about invalid host names in checks.
 
 use model::kind::Findings;
 
-/// Tells of an impossible host of a key such as `address`, which may name a port, too.
+/// Warns if the host in the `address` key, which may include a port, is invalid.
 pub fn address(address: &str, found: &mut Findings) {
     host("address", without_port(address), found);
 }
 
-/// Tells of an impossible host that a key names.
+/// Warns if the host in `key` is invalid.
 pub fn host(key: &str, host: &str, found: &mut Findings) {
     if let Some(why) = why_no_name(host) {
         found.add(key, format!("{host:?} {why}"));
@@ -18,25 +18,25 @@ fn without_port(address: &str) -> &str {
     address.rsplit_once(':').map_or(address, |(host, _)| host)
 }
 
-/// The rules of RFC 1035, section 2.3.4, of what can be in no address either. Names with umlauts become longer when
-/// they are sent, which is left to the check.
+/// Applies those rules of RFC 1035, section 2.3.4, that no IP address violates either. Internationalized names grow
+/// when encoded, so their length is left to the probe.
 fn why_no_name(host: &str) -> Option<&'static str> {
     let name = host.strip_suffix('.').unwrap_or(host);
     if host == "." || host.contains('\\') {
         return None;
     }
     if host.contains(|c: char| c.is_whitespace() || c.is_control()) {
-        return Some("is no name of a host: it holds a space");
+        return Some("is not a valid host name: it contains a space");
     }
     if host.contains("://") {
-        return Some("is a URL; write the host alone");
+        return Some("is a URL; write only the host");
     }
     if name.split('.').any(str::is_empty) {
-        return Some("is no name of a host: there is nothing between two dots");
+        return Some("is not a valid host name: there is nothing between two dots");
     }
     let is_too_long = name.len() > 253 || name.split('.').any(|label| label.len() > 63);
     (is_too_long && host.is_ascii() && !host.contains(':')).then_some(
-        "is no name of a host: it has more than 63 characters between dots, or 253 in all",
+        "is not a valid host name: it has more than 63 characters between dots, or 253 in total",
     )
 }
 
@@ -55,7 +55,7 @@ mod tests {
             ("https://shop.example", "URL"),
             (&long, "63"),
         ] {
-            let why = why_no_name(host).unwrap_or_else(|| panic!("{host} is taken"));
+            let why = why_no_name(host).unwrap_or_else(|| panic!("{host} was accepted"));
             assert!(why.contains(word), "{host}: {why}");
         }
         for host in [

@@ -1,7 +1,6 @@
-//! What checks, sources and sinks are to the shard leader that runs them.
+//! The interfaces between checks, sources and sinks and the shard leader that runs them.
 //!
-//! Invariant: nothing here knows a kind of them by name, or how state is replicated, so that a
-//! kind compiles without RocksDB.
+//! Invariant: this crate depends neither on any specific kind nor on replication, so a kind compiles without RocksDB.
 
 #[cfg(feature = "chaos")]
 pub mod chaos;

@@ -1,4 +1,4 @@
-//! One check of one resource, as whoever runs it sees it.
+//! The probe interface: runs one check of one resource.
 
 use std::sync::Arc;
 
@@ -10,38 +10,39 @@ use tokio::time::Instant;
 
 use crate::source::Source;
 
-/// What a probe found.
+/// The result of one probe run.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub enum Finding {
-    /// The target was examined.
+    /// The target was checked.
     Concluded {
-        /// What is to be said of it.
+        /// The outcome of the check.
         outcome: Outcome,
-        /// What was measured on the way; times are in milliseconds.
+        /// The measurements; times are in milliseconds.
         metrics: Metrics,
     },
-    /// The monitor itself could not examine it (SEMANTICS 4).
+    /// The monitor itself could not check the target (SEMANTICS 4).
     Missed {
-        /// Why, for the coverage ledger.
+        /// The cause, for the coverage ledger.
         reason: Miss,
-        /// Why, for people.
+        /// The message for the user.
         detail: String,
     },
 }
 
-/// One check of one resource, prepared once (patterns compiled, TLS configured) and run often.
+/// One check of one resource, built once (patterns compiled, TLS configured) and run repeatedly.
 pub trait Probe: Send + Sync + 'static {
-    /// Examines the target. Never takes longer than until `deadline`, name resolution and
-    /// body included. May be dropped at any await.
+    /// Checks the target. Returns by `deadline`, including name resolution and reading a body. The future may be
+    /// dropped at any await.
     fn run(&self, deadline: Instant) -> BoxFuture<'_, Finding>;
 
-    /// What finds and feeds other resources for as long as this one is checked. Its probe then says how well it sees.
+    /// Returns the discovery source, if any, that runs for as long as this resource is checked. The probe then reports
+    /// the health of that source.
     fn source(&self) -> Option<Arc<dyn Source>> {
         None
     }
 }
 
-/// Converts the result of a probe to a finding, and sanitizes its texts and metrics.
+/// Converts an outcome or error to a [`Finding`], and sanitizes its texts and metrics.
 pub fn conclude(result: Result<Outcome, ProbeError>, metrics: Metrics) -> Finding {
     let outcome = match result {
         Ok(outcome) => outcome,

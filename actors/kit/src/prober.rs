@@ -1,4 +1,4 @@
-//! What a kind of check brings: its description, and what makes its probes.
+//! The interface of a check kind: its description and its probe factory.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -16,7 +16,7 @@ use crate::probe::Probe;
 pub struct Shared {
     /// Resolver, dialer, TLS and secrets.
     pub client: Arc<Client>,
-    /// The node's name: some checks are for one node alone.
+    /// The node's name. Some checks run only on one node.
     pub node: String,
     /// Configuration sections that belong to kinds of check, by name.
     pub sections: BTreeMap<&'static str, Map<String, Value>>,
@@ -25,7 +25,7 @@ pub struct Shared {
 }
 
 impl Shared {
-    /// Shares a client, without a node name, sections or kinds.
+    /// Creates the state from a client, without a node name, sections or kinds.
     #[must_use]
     pub fn new(client: impl Into<Arc<Client>>) -> Self {
         Self {
@@ -37,34 +37,35 @@ impl Shared {
     }
 }
 
-/// Makes the probes of one kind, and holds what they share.
+/// Builds the probes of one kind and holds their shared state.
 pub trait Prober: Send + Sync + Sized + 'static {
-    /// What they are made from.
+    /// The configuration type of the check.
     type Check: Check;
 
-    /// Prepares what they share. Opens no socket and reads no file.
+    /// Creates the shared state. Opens no socket and reads no file.
     fn new(shared: Arc<Shared>) -> Self;
 
-    /// Prepares a probe. Files are read when it runs, because they may appear later.
+    /// Builds a probe. Files are read when it runs, because they may appear later.
     ///
     /// # Errors
-    /// Says why there can be none: the resource is UNKNOWN with that reason.
+    ///
+    /// The probe cannot be built. The resource becomes UNKNOWN with the returned reason.
     fn probe(&self, check: Self::Check, declared: Declared<'_>) -> Result<Arc<dyn Probe>, String>;
 }
 
-/// What else is known of a check.
+/// The context in which a check was declared.
 #[derive(Debug, Clone, Copy)]
 pub struct Declared<'a> {
-    /// The resource that it is of.
+    /// The resource that the check belongs to.
     pub spec: &'a ResourceSpec,
-    /// Who declared it.
+    /// The origin of the declaration: configuration file or API.
     pub origin: Origin,
 }
 
-/// Prepares a probe from any check of the kind.
+/// A type-erased function that builds a probe of one kind.
 pub(crate) type Make = Box<dyn Fn(Declared<'_>) -> Result<Arc<dyn Probe>, String> + Send + Sync>;
 
-/// A kind, for the list of those that a build has.
+/// An entry in the list of check kinds in a build.
 #[derive(Clone, Copy)]
 pub struct CheckKind {
     pub(crate) description: Kind,
@@ -72,7 +73,7 @@ pub struct CheckKind {
 }
 
 impl CheckKind {
-    /// That of these probes.
+    /// Creates the entry for a prober.
     #[must_use]
     pub const fn of<P: Prober>() -> Self {
         Self {
@@ -85,7 +86,7 @@ impl CheckKind {
     }
 }
 
-/// What is known of kinds without running them.
+/// Returns the descriptions of the kinds, which need no running prober.
 #[must_use]
 pub const fn descriptions<const N: usize>(kinds: &[CheckKind]) -> [Kind; N] {
     let mut all = [kinds[0].description; N];

@@ -1,4 +1,4 @@
-//! Builds the probes of a node from the kinds of check that it has.
+//! Builds a node's probes from its registered check kinds.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -11,7 +11,7 @@ use crate::{
     prober::{CheckKind, Declared, Make, Shared},
 };
 
-/// Builds probes and holds what they share.
+/// Builds probes and holds their shared state.
 pub struct Probes {
     kinds: BTreeMap<&'static str, (CheckKind, Make)>,
 }
@@ -27,8 +27,8 @@ impl Probes {
         Self { kinds: begun.collect() }
     }
 
-    /// The probe of a resource, whose declaration comes from there. What cannot be prepared becomes a probe that says
-    /// so each time it runs; files are read when it runs, because they may appear later.
+    /// Builds the probe of a resource declared at `origin`. If that fails, the returned probe reports the error as a
+    /// miss on every run. Files are read when the probe runs, because they may appear later.
     #[must_use]
     pub fn build(&self, spec: &ResourceSpec, origin: Origin) -> Arc<dyn Probe> {
         self.make(Declared { spec, origin }).unwrap_or_else(|detail| {
@@ -41,7 +41,7 @@ impl Probes {
         let Some((kind, make)) = self.kinds.get(check.kind()) else {
             return Err(format!("this node's version does not know `{}` checks", check.kind()));
         };
-        // The API refuses it, too; this one may come from a member that does not.
+        // The API also rejects this, but the check may come from a cluster member that does not.
         if declared.origin == Origin::Api && kind.description.names_file(check) {
             return Err("only the configuration file may name files of the node".to_owned());
         }
@@ -49,7 +49,7 @@ impl Probes {
     }
 }
 
-/// A probe that examines nothing and always reports the same miss.
+/// A probe that checks nothing and always reports the same miss.
 pub struct Idle {
     /// The cause, for the coverage ledger.
     pub reason: Miss,

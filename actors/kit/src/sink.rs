@@ -1,8 +1,7 @@
-//! Where events go, and what every sink promises.
+//! The event sink interface and its guarantees.
 //!
-//! Invariant: a sink acknowledges only what is durable there and in order. Where publishing
-//! goes on is decided by what it holds, never by what anybody remembers having sent
-//! (SEMANTICS 10).
+//! Invariant: a sink acknowledges only events that it has stored durably and in order. Publishing resumes from what the
+//! sink holds, never from what a publisher remembers having sent (SEMANTICS 10).
 
 mod attributes;
 mod error;
@@ -20,30 +19,30 @@ pub use gap::Gap;
 pub use kind::{DeclaredSink, Opening, SinkKind};
 pub use subscription::{Subscription, SubscriptionChange, SubscriptionError, Subscriptions};
 
-/// How far a sink has acknowledged a shard's events, as the shard keeps it (SEMANTICS 9). The position is the
-/// sink's own name for that place.
+/// The position up to which a sink has acknowledged a shard's events, as stored in the shard (SEMANTICS 9). The
+/// position string is defined by the sink.
 pub type SinkCursor = model::delivery::SinkCursor<String>;
 
-/// One destination of all events of the shards that this node leads.
+/// A destination for all events of the shards that this node leads.
 pub trait EventSink: Send + Sync + 'static {
-    /// The name under which its cursors are kept; unique in the cluster.
+    /// The name under which the sink's cursors are stored; unique in the cluster.
     fn name(&self) -> &str;
 
-    /// What kind it is, for people and metrics, such as `file`.
+    /// The kind of sink, such as `file`, for display and metrics.
     fn kind(&self) -> &'static str;
 
-    /// Where it writes, as its configuration says it: a topic, or a path on this node.
+    /// The configured destination: a topic, or a path on this node.
     fn place(&self) -> String {
         String::new()
     }
 
-    /// Whether a person may say from where on it is sent events. One that goes on after what it
-    /// holds, whatever its cursor says, cannot be told.
+    /// Returns true if an operator may move the sink's cursor. A sink that always resumes after its own tail,
+    /// regardless of the cursor, cannot be reset.
     fn can_be_reset(&self) -> bool {
         true
     }
 
-    /// Its subscriptions, where it keeps any.
+    /// Returns the sink's subscriptions, if it supports them.
     fn subscriptions(&self) -> Option<&dyn Subscriptions> {
         None
     }
@@ -51,95 +50,98 @@ pub trait EventSink: Send + Sync + 'static {
     /// Opens a connection for one shard.
     ///
     /// # Errors
-    /// The sink cannot be reached: come back later.
+    ///
+    /// The sink is unreachable; retry later.
     fn connect(&self, shard: ShardId)
     -> BoxFuture<'_, Result<Box<dyn Connection + '_>, SinkError>>;
 
-    /// Writes what was handed over, and takes nothing more.
+    /// Flushes accepted events and stops accepting new ones.
     fn close(&self) -> BoxFuture<'_, ()> {
         ready(()).boxed()
     }
 }
 
-/// One way to a sink, which is never replaced: it works, or it has ended (decision 16).
+/// A connection to a sink. It never reconnects: it either works or has ended (decision 16).
 ///
-/// Of what was sent on it, in this order, the sink holds a beginning. A future of its that is dropped
-/// ends it, unless it says otherwise. What was sent by then may still become durable, but not after
-/// a [`Connection::read`] of the same shard that was asked later.
+/// The sink always holds a prefix of the events sent on this connection. Dropping one of its futures ends the
+/// connection, unless the method documents otherwise. Events sent before that may still become durable, but not after a
+/// later [`Connection::read`] of the same shard.
 pub trait Connection: Send {
-    /// What the sink itself holds: everything up to the answer, counted from the cursor on.
+    /// Reads what the sink holds: every event from the cursor up to the returned position.
     ///
     /// # Errors
-    /// It has ended.
+    ///
+    /// The connection has ended.
     fn read<'a>(&'a mut self, cursor: &'a SinkCursor) -> BoxFuture<'a, Result<Reach, SinkError>>;
 
-    /// Hands over events that follow those before them. Returns when they are on their way.
+    /// Sends the next events in order. Returns once they are in flight.
     ///
     /// # Errors
-    /// It has ended. Some may be durable.
+    ///
+    /// The connection has ended. Some events may be durable.
     fn send<'a>(&'a mut self, batch: &'a Batch) -> BoxFuture<'a, Result<(), SinkError>>;
 
-    /// Waits until the sink holds more of what was sent than it said before, or the connection has
-    /// ended. May be dropped, and then asked again.
+    /// Waits until the sink acknowledges more of the sent events, or the connection ends. Cancel-safe.
     ///
     /// # Errors
-    /// It has ended.
+    ///
+    /// The connection has ended.
     fn receipt(&mut self) -> BoxFuture<'_, Result<Held, SinkError>>;
 }
 
-/// How far a sink reaches, by what it says itself.
+/// The progress of a shard, as read from the sink itself.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Reach {
-    /// Where sending goes on.
+    /// The position after which sending resumes.
     pub held: Held,
-    /// Whether it has lost something that it had acknowledged, so that the cursor is to say less.
+    /// True if the sink has lost events that it had acknowledged, so the cursor must move back.
     pub lost: bool,
-    /// The furthest event of this life of the cluster that was found there, whatever a person has had sent again or
-    /// passed over since. Absent where there is none, or the sink does not say it.
+    /// The latest event of this cluster incarnation found in the sink, regardless of later cursor resets. `None` if
+    /// there is none or the sink does not report it.
     pub tail: Option<Tail>,
 }
 
-/// The last event or gap that a sink has of a shard.
+/// The last event or gap of a shard in a sink.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Tail {
-    /// Its place.
+    /// Its offset.
     pub offset: Offset,
-    /// Which event it is; absent where it is a gap.
+    /// The event's identity; `None` for a gap.
     pub told: Option<Told>,
 }
 
-/// What tells an event from another one at the same offset, which a shard that went back to an earlier state may have
-/// decided. The ids of both can be the same.
+/// Distinguishes an event from a different one at the same offset, which a shard may produce after reverting to an
+/// earlier state. Both may have the same id.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Told {
     /// The event's id.
     pub id: Uuid,
-    /// When it was decided.
+    /// The time at which the event was decided.
     pub time: WallTime,
 }
 
-/// How far a sink holds a shard's events.
+/// The position up to which a sink holds a shard's events.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Held {
-    /// Everything up to here.
+    /// The sink holds every event up to this offset.
     pub offset: Offset,
-    /// The sink's own name for that place; absent where it has none, and cannot tell a loss.
+    /// The sink's own position for that offset. `None` if the sink has no positions and so cannot detect loss.
     pub position: Option<String>,
 }
 
-/// Consecutive events of one shard, and what retention took just before them.
+/// Consecutive events of one shard, and the gap that retention left just before them.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Batch {
     /// The shard.
     pub shard: ShardId,
-    /// What is missing before the first event.
+    /// The events that are missing before the first one.
     pub gap: Option<Gap>,
     /// The events, by offset, without holes.
     pub events: Vec<Event>,
 }
 
 impl Batch {
-    /// The offset of its last event or, where there is none, of its gap.
+    /// Returns the offset of the last event or, without events, the end of the gap.
     #[must_use]
     pub fn last(&self) -> Option<Offset> {
         self.events.last().map(|event| event.offset).or(self.gap.map(|gap| gap.to))

@@ -1,99 +1,103 @@
-//! What a source is: it finds resources at one API, watches them, and says how each looks.
+//! The discovery source interface. A source discovers and watches the resources of one API and reports their state.
 //!
-//! A source is asked, and sends nothing: whoever feeds the shards asks for a resource once it is told that it may have
-//! changed, and writes only what differs from what the shards have. A storm of changes so costs one look each, and a
-//! source that starts anew repeats nothing.
+//! Sources are polled and push no state: the feeder looks up a resource after a change notification, and writes only
+//! what differs from the shards. A burst of changes therefore costs one lookup per resource, and a restarted source
+//! repeats nothing.
 //!
-//! Invariant: a source never says that a resource is gone unless it has seen a whole list without it.
+//! Invariant: a source reports a resource as gone only after a complete list that does not contain it.
 
 use std::{sync::Arc, time::Duration};
 
 use futures_util::future::BoxFuture;
 use model::{Resource, ResourceId, ResourceSpec, cost, sighting::Sighting};
 
-/// The label by which a machine of a cloud and what runs on it know each other: Kubernetes' provider id, in lower case.
+/// The label that links a cloud machine with what runs on it: the Kubernetes provider id, in lower case.
 pub const PROVIDER_ID: &str = "provider_id";
 
-/// Finds and watches the resources of one API.
+/// Discovers and watches the resources of one API.
 pub trait Source: Send + Sync + 'static {
-    /// Watches for as long as it is polled, and tells what may have changed. It tries again by itself, and never ends.
+    /// Watches the API for as long as the future is polled, and notifies `listener` of possible changes. Retries on
+    /// errors and never returns.
     fn watch<'a>(&'a self, listener: &'a dyn Listener) -> BoxFuture<'a, ()>;
 
-    /// How a resource looks now. Quick: it is asked often, and reads nothing but memory.
+    /// Returns the current state of a resource. It is called often, so it must read only memory.
     fn look(&self, id: &ResourceId) -> Look;
 
-    /// The feeds by which it sees, such as one for each kind of object. Each resource that it judges belongs to one.
+    /// Returns the source's feeds, such as one per object kind. Every resource whose health the source reports belongs
+    /// to one feed.
     fn feeds(&self) -> Vec<Feed>;
 
-    /// Takes note of what former starts have left in one shard. It is called once for each shard and start, before
-    /// or while the source watches.
+    /// Passes in the resources that previous runs left in one shard. Called once per shard and start, before or during
+    /// `watch`.
     fn inherit(&self, rows: &[Arc<Resource>]) {
         let _ = rows;
     }
 
-    /// From now on it makes no call that costs money, and only says what they would cost.
+    /// Switches to dry-run mode: billable API calls are skipped, and only their cost is reported.
     fn rehearse(&self) {}
 
-    /// Answers a question about money, if it knows of any. It may compute for a while.
+    /// Runs a cost query, if the source has cost data. This may be CPU-intensive.
     fn cost(&self, question: &cost::Question) -> Option<cost::Answer> {
         let _ = question;
         None
     }
 }
 
-/// Whoever asks a source.
+/// Receives change notifications from a source.
 pub trait Listener: Send + Sync {
-    /// A resource may be new, otherwise, or gone: it is asked for soon, once for however many changes.
+    /// A resource may have been added, changed or removed. It is looked up soon; repeated notifications are coalesced.
     fn changed(&self, id: ResourceId);
 
-    /// A feed sees again, or has become blind.
+    /// A feed has failed or recovered.
     fn turned(&self);
 }
 
-/// How a resource looks to its source.
+/// The state of a resource according to its source.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Look {
-    /// It is there.
+    /// The resource exists.
     There(Box<Found>),
-    /// It is there, and a check of its own says how it is. It belongs to no feed.
+    /// The resource exists and has its own check. It belongs to no feed.
     Checked(Box<ResourceSpec>),
-    /// There is none: a whole list lacks it.
+    /// The resource is missing from a complete list.
     Gone,
-    /// Nobody can say: it stays as it is.
+    /// The state is not known; the resource is left unchanged.
     Unsure,
 }
 
-/// A resource that a source has found.
+/// A resource that a source has discovered.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Found {
-    /// What it is; see [`ResourceSpec::fed`].
+    /// The resource's spec; see [`ResourceSpec::fed`].
     pub spec: ResourceSpec,
-    /// How it is.
+    /// Its observed health.
     pub sighting: Sighting,
-    /// When it may look otherwise by time alone. Steps of its faults need no look.
+    /// The delay after which its state may change through time alone. The scheduled steps of its faults need no lookup.
     pub again: Option<Duration>,
-    /// For how long it has yet to be there before it becomes a resource: what comes and goes at once is none.
+    /// The remaining time for which it must exist before it becomes a resource, so that short-lived objects are
+    /// ignored.
     pub early: Option<Duration>,
-    /// The [`PROVIDER_ID`] of the machine that it runs on. If another source has found that one, this depends on it.
+    /// The [`PROVIDER_ID`] of the machine that it runs on. If another source has discovered that machine, this resource
+    /// depends on it.
     pub machine: Option<String>,
 }
 
-/// One way in which a source sees.
+/// One stream of objects that a source watches.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Feed {
-    /// Its name, as [`ResourceSpec::fed`] has it.
+    /// Its name, as in [`ResourceSpec::fed`].
     pub name: String,
-    /// Whether it sees.
+    /// Its sync state.
     pub sight: Sight,
 }
 
-/// Whether a feed sees its resources.
+/// The sync state of a feed.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Sight {
-    /// It has not seen a whole list yet. Its resources stay as they are for a while.
+    /// No complete list has been received yet. Its resources are left unchanged for a while.
     Opening,
-    /// It knows all of its resources as they are.
+    /// The state of all its resources is current.
     Sees,
-    /// It knows nothing of them any more, for this reason: they are UNKNOWN, with what was known last.
+    /// The feed has failed for this reason. Its resources are UNKNOWN, with their last known state.
     Blind(String),
 }

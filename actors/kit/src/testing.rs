@@ -1,4 +1,4 @@
-//! What the tests of sinks and publishers share: events, batches, clusters.
+//! Test fixtures for sinks and publishers: events, batches and clusters.
 
 use futures_util::future::{BoxFuture, FutureExt, pending, ready};
 use model::{
@@ -11,12 +11,12 @@ use uuid::Uuid;
 
 use crate::sink::{Batch, Connection, EventSink, Held, Reach, SinkCursor, SinkError};
 
-/// A cluster; those with other numbers have the same name.
+/// Builds a cluster identity. All of them have the same name.
 pub fn cluster(number: u128, incarnation: u64) -> ClusterIdentity {
     ClusterIdentity { id: Uuid::from_u128(number), incarnation, name: "home".to_owned() }
 }
 
-/// The event at an offset of a shard.
+/// Builds the event at an offset of a shard.
 pub fn event(shard: u32, offset: u64) -> Event {
     Event {
         kind: EventKind::StatusUpdated,
@@ -38,23 +38,23 @@ pub fn event(shard: u32, offset: u64) -> Event {
     }
 }
 
-/// The events at some offsets of a shard.
+/// Builds a batch of the events at these offsets.
 pub fn batch(shard: u32, offsets: impl IntoIterator<Item = u64>) -> Batch {
     let events = offsets.into_iter().map(|offset| event(shard, offset)).collect();
     Batch { shard: ShardId(shard), gap: None, events }
 }
 
-/// Has a sink hold a batch, over a connection of its own.
+/// Sends a batch over a new connection and waits for the acknowledgement.
 pub async fn append(sink: &dyn EventSink, batch: &Batch) -> Result<Held, SinkError> {
     let mut connection = sink.connect(batch.shard).await?;
     connection.send(batch).await?;
     connection.receipt().await
 }
 
-/// A sink that takes all events and acknowledges none, and never closes.
+/// A sink that accepts all events, acknowledges none, and never finishes closing.
 #[derive(Default)]
 pub struct Silent {
-    /// Told when it has taken some.
+    /// Notified whenever the sink accepts a batch.
     pub taken: Notify,
 }
 

@@ -1,4 +1,4 @@
-//! The attributes that place an event and name its cluster, as a sink holds them.
+//! The CloudEvents attributes that identify an event, its position and its cluster in a sink.
 
 use std::borrow::Cow;
 
@@ -11,7 +11,7 @@ use super::{
     gap::{GAP_TYPE, gap_id},
 };
 
-/// See the module. Absent ones are empty where a gap has none.
+/// The attributes of a stored event or gap. Those that a gap does not have are empty.
 #[derive(Debug, Deserialize)]
 pub struct Attributes<'a> {
     /// The event's id, or the gap's.
@@ -23,29 +23,29 @@ pub struct Attributes<'a> {
     /// The resource.
     #[serde(default)]
     pub subject: String,
-    /// Which life of the resource.
+    /// The incarnation of the resource.
     #[serde(default)]
     pub incarnation: String,
-    /// The event's place among those of its resource.
+    /// The event's sequence number within its resource.
     #[serde(default)]
     pub sequence: String,
-    /// When it was decided.
+    /// The time at which the event was decided.
     #[serde(default)]
     pub time: String,
-    /// Which life of the cluster.
+    /// The incarnation of the cluster.
     #[serde(borrow)]
     pub clusterincarnation: Cow<'a, str>,
     /// The shard.
     pub shard: u32,
-    /// Its place in the shard's order.
+    /// The offset within the shard.
     #[serde(borrow)]
     pub offset: Cow<'a, str>,
 }
 
 impl Attributes<'_> {
-    /// Its place, if it is of this life of this cluster (SEMANTICS 12). The source only has the
-    /// cluster's name, which a cluster founded anew may share; the id is made from the cluster's own
-    /// id.
+    /// Returns the shard and offset if the event belongs to this incarnation of this cluster (SEMANTICS 12). This
+    /// checks the event id, which derives from the cluster id: `source` has only the cluster's name, which a newly
+    /// bootstrapped cluster may share.
     #[must_use]
     pub fn place(&self, cluster: &ClusterIdentity) -> Option<(ShardId, Offset)> {
         if self.clusterincarnation != cluster.incarnation.to_string() {
@@ -56,20 +56,20 @@ impl Attributes<'_> {
         (id == self.expected_id(cluster, shard, offset)).then_some((shard, offset))
     }
 
-    /// Which event it is; none where it is a gap.
+    /// Returns the event's identity, or `None` for a gap.
     #[must_use]
     pub fn told(&self) -> Option<Told> {
         let (id, time) = (self.id.parse().ok()?, WallTime::parse_rfc3339(&self.time)?);
         (!self.is_gap()).then_some(Told { id, time })
     }
 
-    /// Whether it stands for events that are gone.
+    /// Returns true if this is a gap, which stands for deleted events.
     #[must_use]
     pub fn is_gap(&self) -> bool {
         self.kind == GAP_TYPE
     }
 
-    /// As [`model::event::Event::id`] makes it.
+    /// Computes the id in the same way as [`model::event::Event::id`].
     fn expected_id(&self, cluster: &ClusterIdentity, shard: ShardId, offset: Offset) -> Uuid {
         if self.is_gap() {
             return gap_id(cluster, shard, offset);

@@ -1,50 +1,51 @@
-//! What can go wrong with a sink, by what is done next.
+//! Sink errors, grouped by how to recover from them.
 
 use std::{
     io::{Error, ErrorKind},
     path::{Path, PathBuf},
 };
 
-/// Why a sink did not do what it was asked.
+/// The reason that a sink operation failed.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum SinkError {
-    /// Nothing is acknowledged. Wait, ask for the tail, and send again from there.
-    #[error("{place} takes no events: {problem}; {remedy}")]
+    /// Nothing was acknowledged. Wait, read the sink's tail, and resend from there.
+    #[error("{place} is not accepting events: {problem}; {remedy}")]
     Unavailable {
-        /// Which file or address.
+        /// The file or address.
         place: String,
-        /// What went wrong.
+        /// The problem.
         problem: String,
-        /// What a person does about it.
+        /// The fix, for the operator.
         remedy: &'static str,
     },
-    /// It is not as it must be: waiting alone does not help.
+    /// The sink is misconfigured; retrying alone does not help.
     #[error("{place} cannot be a sink: {problem}; {remedy}")]
     Unfit {
-        /// Which address or topic.
+        /// The address or topic.
         place: String,
-        /// What is wrong with it.
+        /// The problem.
         problem: String,
-        /// What a person does about it.
+        /// The fix, for the operator.
         remedy: &'static str,
     },
-    /// Another sink writes there. Waiting helps once that one has stopped.
+    /// Another sink writes to this path. A retry succeeds once that sink has stopped.
     #[error("{0} is written by another sink or process; give each sink a path of its own")]
     InUse(PathBuf),
-    /// What is there was not written by a sink, and is left alone.
+    /// The file was not written by a sink and is left untouched.
     #[error(
-        "{0} holds something other than events; choose another path for the sink, or move it away"
+        "{0} contains something other than events; choose another path for the sink, or move it away"
     )]
     NotEvents(PathBuf),
-    /// A file that the sink needs for itself is somebody else's, and is left alone.
-    #[error("{0} was not made by a sink; choose another path for the sink, or move it away")]
+    /// An auxiliary file of the sink belongs to another program and is left untouched.
+    #[error("{0} was not created by a sink; choose another path for the sink, or move it away")]
     NotOurs(PathBuf),
-    /// Whoever laid it there would choose what is written to.
+    /// The path is an untrusted symlink, whose creator would control which file is written.
     #[error(
-        "{0} is a link that another user has put into a folder that others can write to; set the sink's path to the file itself"
+        "{0} is a symlink created by another user in a directory that others can write to; set the sink's path \
+         to the file itself"
     )]
     PlantedLink(PathBuf),
-    /// The sink has ended: nothing more will come of it.
+    /// The sink is closed permanently.
     #[error("sink {0} is closed")]
     Closed(String),
 }
@@ -56,7 +57,7 @@ impl From<client::tls::TlsFilesError> for SinkError {
 }
 
 impl SinkError {
-    /// A failed call on a file, with the remedy that its kind suggests.
+    /// Converts a file error, with a remedy that depends on its kind.
     #[must_use]
     pub fn io(path: &Path, error: &Error) -> Self {
         let place = path.display().to_string();
@@ -70,8 +71,8 @@ fn remedy(kind: ErrorKind) -> &'static str {
             "free space there, or choose another path for the sink"
         }
         ErrorKind::PermissionDenied => "let the node's user write the file and its directory",
-        ErrorKind::ReadOnlyFilesystem => "mount the file system for writing",
+        ErrorKind::ReadOnlyFilesystem => "mount the file system read-write",
         ErrorKind::NotFound | ErrorKind::NotADirectory => "create the directory",
-        _ => "check the disk; it is tried again by itself",
+        _ => "check the disk; retrying automatically",
     }
 }

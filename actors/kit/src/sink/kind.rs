@@ -1,4 +1,4 @@
-//! What a kind of sink brings: how it is declared, and how it is opened.
+//! The interface of a sink kind: its configuration and how it is opened.
 
 use std::{fmt, sync::Arc};
 
@@ -14,35 +14,35 @@ use serde_json::{Map, Value};
 
 use super::{EventSink, SinkError};
 
-/// The declaration of one kind of sink, as its document says it.
+/// The configuration of one kind of sink.
 pub trait DeclaredSink: DeserializeOwned + Send + 'static {
     /// The key that names the kind.
     const NAME: &'static str;
-    /// What it is, in a sentence.
+    /// A one-sentence description.
     const ABOUT: &'static str;
-    /// The keys of its document.
+    /// The configuration keys.
     const KEYS: &'static [Key];
 
-    /// Refuses keys that cannot be used together. A key with a value that was refused itself is `null`.
+    /// Rejects combinations of keys that conflict. A key whose own value was rejected is `null`.
     fn refuse(document: &Map<String, Value>, found: &mut Findings) {
         let _ = (document, found);
     }
 
-    /// The key in which two sinks would be in each other's way, and why.
+    /// Returns the key and the reason if this sink conflicts with another one.
     fn clash(&self, other: &Self) -> Option<(&'static str, &'static str)>;
 
     /// Opens the sink.
     fn open(self, opening: Opening) -> BoxFuture<'static, Result<Arc<dyn EventSink>, SinkError>>;
 }
 
-/// What a sink is opened for.
+/// The context in which a sink is opened.
 #[derive(Clone)]
 pub struct Opening {
-    /// Its name.
+    /// The sink's name.
     pub name: String,
-    /// Whose events it gets.
+    /// The cluster whose events the sink receives.
     pub cluster: ClusterIdentity,
-    /// How many shards there are.
+    /// The number of shards.
     pub shards: u32,
     /// Resolver, dialer, TLS and secrets, shared with the checks.
     pub client: Arc<Client>,
@@ -50,14 +50,14 @@ pub struct Opening {
 
 type Opened = BoxFuture<'static, Result<Arc<dyn EventSink>, SinkError>>;
 
-/// A kind, for the list of those that a build has.
+/// An entry in the list of sink kinds in a build.
 #[derive(Clone, Copy)]
 pub struct SinkKind {
-    /// The key that names it.
+    /// The key that names the kind.
     pub name: &'static str,
-    /// What it is, in a sentence.
+    /// A one-sentence description.
     pub about: &'static str,
-    /// The keys of its document.
+    /// The configuration keys.
     pub keys: &'static [Key],
     refuse: Refuse,
     clash: fn(&Value, &Value) -> Option<(&'static str, &'static str)>,
@@ -65,7 +65,7 @@ pub struct SinkKind {
 }
 
 impl SinkKind {
-    /// That of these declarations.
+    /// Creates the entry for a configuration type.
     #[must_use]
     pub const fn of<S: DeclaredSink>() -> Self {
         Self {
@@ -85,7 +85,7 @@ impl SinkKind {
         }
     }
 
-    /// Reads the document of a sink that stands at a pointer, and reports every problem.
+    /// Decodes a sink's configuration at a JSON pointer, and reports every problem.
     #[must_use]
     pub fn read(
         &self,
@@ -96,22 +96,23 @@ impl SinkKind {
         document(self.keys, self.refuse, context, at, problems)
     }
 
-    /// The JSON Schema of its document.
+    /// Returns the JSON Schema of the configuration.
     #[must_use]
     pub fn schema(&self) -> Value {
         of_keys(self.about, self.keys)
     }
 
-    /// The key in which two sinks of this kind would be in each other's way, and why.
+    /// Returns the key and the reason if two sinks of this kind conflict.
     #[must_use]
     pub fn clash(&self, one: &Value, other: &Value) -> Option<(&'static str, &'static str)> {
         (self.clash)(one, other)
     }
 
-    /// Opens the sink of a document that was read.
+    /// Opens a sink from its decoded configuration.
     ///
     /// # Errors
-    /// It cannot be opened.
+    ///
+    /// The sink cannot be opened.
     pub async fn open(
         &self,
         document: &Value,

@@ -1,63 +1,63 @@
-//! What those who consume a sink's events leave with it: how far each of them is.
+//! Subscriptions: the positions that a sink stores for its consumers.
 
 use futures_util::future::BoxFuture;
 use model::{WallTime, delivery::SubscribeFrom};
 
 use super::SinkError;
 
-/// One group of consumers, and how far it is.
+/// A group of consumers and its progress.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Subscription {
     /// Its name.
     pub name: String,
-    /// How its consumers share, as the sink calls it; absent while it never had one.
+    /// The subscription type, as the sink names it. `None` until a consumer has connected.
     pub kind: Option<String>,
-    /// How many are connected.
+    /// The number of connected consumers.
     pub consumers: u64,
-    /// Messages that it has not acknowledged.
+    /// The number of unacknowledged messages.
     pub backlog: u64,
-    /// When it acknowledged something last.
+    /// The time of the last acknowledgement.
     pub last_acknowledged: Option<WallTime>,
 }
 
-/// What is done with a subscription.
+/// An operation on a subscription.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum SubscriptionChange {
-    /// It begins to be, and messages are kept for it from there on.
+    /// Creates the subscription; messages are retained for it from this position.
     Create(SubscribeFrom),
-    /// It goes on elsewhere. Who is connected is disconnected, and comes again.
+    /// Moves the subscription to this position. Connected consumers are disconnected and reconnect.
     Reset(SubscribeFrom),
-    /// It is no more, and nothing is kept for it.
+    /// Deletes the subscription; messages are no longer retained for it.
     Delete,
 }
 
-/// Why nothing was done.
+/// The reason that a subscription operation failed.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum SubscriptionError {
-    /// There is none of this name.
+    /// No subscription has this name.
     #[error("there is no subscription {0}; see `bellwether subscriptions list`")]
     NoSuch(String),
-    /// As it is, that cannot be done.
+    /// The operation conflicts with the subscription's current state.
     #[error("{name}: {problem}; {remedy}")]
     Conflict {
         /// The subscription.
         name: String,
-        /// What is in the way.
+        /// The conflict.
         problem: String,
-        /// What a person does about it.
+        /// The fix, for the operator.
         remedy: &'static str,
     },
-    /// The sink did not do it, and nobody tries it again.
+    /// The sink did not perform the operation, and it is not retried.
     #[error("{place}: {problem}; {remedy}, and run this again")]
     Unavailable {
         /// The address.
         place: String,
-        /// What went wrong.
+        /// The problem.
         problem: String,
-        /// What a person does about it.
+        /// The fix, for the operator.
         remedy: &'static str,
     },
-    /// The sink cannot do it.
+    /// The sink cannot perform the operation.
     #[error(transparent)]
     Sink(SinkError),
 }
@@ -66,7 +66,7 @@ impl From<SinkError> for SubscriptionError {
     fn from(error: SinkError) -> Self {
         match error {
             SinkError::Unavailable { place, problem, remedy } => {
-                let remedy = remedy.trim_end_matches("; it is tried again by itself");
+                let remedy = remedy.trim_end_matches("; retrying automatically");
                 Self::Unavailable { place, problem, remedy }
             }
             error => Self::Sink(error),
@@ -74,12 +74,12 @@ impl From<SinkError> for SubscriptionError {
     }
 }
 
-/// A sink that keeps subscriptions.
+/// A sink that supports subscriptions.
 pub trait Subscriptions: Send + Sync {
-    /// All of them, by name.
+    /// Lists all subscriptions, sorted by name.
     fn list(&self) -> BoxFuture<'_, Result<Vec<Subscription>, SubscriptionError>>;
 
-    /// Changes one.
+    /// Creates, resets or deletes a subscription.
     fn change<'a>(
         &'a self,
         name: &'a str,
