@@ -147,8 +147,8 @@ async fn a_node_of_the_same_name_or_with_anothers_certificate_does_not_get_in() 
     eventually("the node with a duplicate name reports why it cannot join", SOON, async || {
         let said = client.get("/readyz").await?.text;
         ensure!(
-            said.contains("node 2 is already named n2")
-                || said.contains("node 3 is already named n2"),
+            said.contains("node 2 is named n2 already")
+                || said.contains("node 3 is named n2 already"),
             "{said}"
         );
         ensure!(said.contains("bellwether cluster replace n2"), "{said}");

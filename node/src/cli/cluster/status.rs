@@ -176,7 +176,7 @@ fn shards(cluster: &ClusterView) -> TableView {
     for (name, group, resources) in meta.chain(shards) {
         let voters = list(cluster, &group.voters);
         let changing = if group.changing { " (changing)" } else { "" };
-        let leader = group.leader.map_or_else(|| "none".to_owned(), |id| name_of(cluster, id));
+        let leader = group.leader.map_or_else(|| "nobody".to_owned(), |id| name_of(cluster, id));
         let told =
             [leader, voters + changing, list(cluster, &group.learners), group.term.to_string()];
         match rows.iter_mut().find(|(names, known, _)| *known == told && names[0] != "meta") {
@@ -239,7 +239,7 @@ mod tests {
         has("2     n2    away");
         has("meta    n1      n1 n2   -         4     -\n");
         has("0,2     n1      n1 n2   -         4     20\n");
-        has("1       none    n1 n2   -         4     10\n");
+        has("1       nobody  n1 n2   -         4     10\n");
         has("Moving:\n  shard 1: add a learner\n  meta, shards 0,2: blocked: full\n");
         has("\nn2 holds the restart lock since 2026-01-01T00:00:00Z\n\nWaiting to be restarted: n1\n");
     }
