@@ -120,7 +120,7 @@ impl Batcher {
                 quiet_since = Instant::now();
             }
             let paused = *self.paused.borrow() && leads;
-            let room = (in_flight.has_room() || !leads) && !paused;
+            let can_send = (in_flight.has_room() || !leads) && !paused;
             let idle = in_flight.is_empty() && leads && !paused;
             let until_due = self.until_due().min(IDLE.saturating_sub(quiet_since.elapsed()));
             tokio::select! {
@@ -143,13 +143,13 @@ impl Batcher {
                 Some((callers, landing)) = in_flight.landed(), if !in_flight.is_empty() => {
                     deliver(self.shard, callers, landing);
                 }
-                () = ready(()), if room && !waiting.is_empty() => {
+                () = ready(()), if can_send && !waiting.is_empty() => {
                     quiet_since = Instant::now();
                     if let Some(entry) = self.launch(fitting(&mut waiting)) {
                         in_flight.begin(entry);
                     }
                 }
-                count = self.inbox.recv_many(&mut waiting, MOST), if room => {
+                count = self.inbox.recv_many(&mut waiting, MOST), if can_send => {
                     if count == 0 {
                         break;
                     }

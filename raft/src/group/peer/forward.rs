@@ -80,7 +80,7 @@ impl Group {
                     may_be_done = true;
                     moved(&mut role, self.scale(AGAIN)).await;
                 }
-                // This error says nothing about the earlier attempt.
+                // A later error does not rule out that the earlier attempt was applied.
                 Err(_) if may_be_done => return Err(ProposeError::Unknown(self.shard)),
                 answered => return answered,
             }
