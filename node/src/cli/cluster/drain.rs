@@ -21,8 +21,9 @@ const LOOK: Duration = Duration::from_millis(500);
 const STANDSTILL: Duration = Duration::from_secs(10);
 /// The stall timeout while a replica or leadership is being moved, which can take this long.
 const STEP: Duration = Duration::from_secs(120);
-/// Marks a move that waits for a new replica to catch up. Such a move has no timeout.
-const LATE: &str = " is not level yet";
+/// Phrases that mark a move that waits for a new replica to catch up; older nodes use the second. Such a move has no
+/// timeout.
+const LATE: [&str; 2] = [" has not caught up yet", " is not level yet"];
 
 /// The progress of a drain.
 #[derive(Debug)]
@@ -67,7 +68,7 @@ impl Pace {
     fn see(&mut self, progress: &Progress, now: Instant) -> bool {
         let seen = Some((progress.leads, progress.votes));
         let is_news = self.seen != seen;
-        if is_news || progress.blocked.iter().any(|why| why.contains(LATE)) {
+        if is_news || progress.blocked.iter().any(|why| LATE.iter().any(|text| why.contains(text))) {
             self.since = now;
         }
         self.seen = seen;
@@ -164,7 +165,7 @@ mod tests {
     #[test]
     fn what_is_being_moved_is_waited_for() {
         assert_eq!(patience(&seen(3, &["shard 0: transfer to 1: n3 is draining"])), Some(121));
-        let late = "shard 0: blocked: n4 (node 4) is not level yet: n3 is draining";
+        let late = "shard 0: blocked: n4 (node 4) has not caught up yet: n3 is draining";
         assert_eq!(patience(&seen(1, &[late])), None);
     }
 }
