@@ -1,5 +1,5 @@
-//! Keeps the harness on time, and notes where it was not: what it saw late it cannot hold
-//! against the node.
+//! Raises the harness's priority and records when it is delayed anyway, so that its own delays are not blamed on the
+//! node.
 
 use std::{
     sync::Arc,
@@ -14,16 +14,16 @@ use tokio::task::JoinHandle;
 use crate::history::{Lag, Moment};
 
 const TICK: Duration = Duration::from_millis(20);
-/// A tick that comes so much later is noted.
+/// Minimum delay of a tick that is recorded.
 const NOTED: Duration = Duration::from_millis(100);
-/// How far the harness is put above the node.
+/// Niceness difference between the nodes and the harness.
 const ABOVE: i32 = 10;
 
-/// Puts the harness above the nodes, where it may be: targets that answer late would be called
-/// slow, and rightly so.
+/// Gives the harness a higher priority than the nodes, if permitted. Otherwise its targets could respond late and
+/// correctly be reported as slow.
 pub(crate) fn put_above(nodes: &mut [Node]) {
     let now = getpriority_process(None).unwrap_or(0);
-    // Raised once; the nodes must not inherit it.
+    // Raise the priority only once, and keep the nodes from inheriting it.
     if now <= -ABOVE || setpriority_process(None, now - ABOVE).is_ok() {
         for node in nodes {
             node.launcher().wrap(["nice", "-n", &ABOVE.to_string()]);
@@ -31,7 +31,7 @@ pub(crate) fn put_above(nodes: &mut [Node]) {
     }
 }
 
-/// Watches how late the harness is, until it is dropped.
+/// Records scheduling delays of the harness until dropped.
 #[derive(Debug)]
 pub(crate) struct Lags {
     noted: Arc<Mutex<Vec<Lag>>>,

@@ -1,13 +1,12 @@
-//! Holds the promises against faults: the real binary, real targets, an oracle outside of it.
+//! Chaos tests: inject faults into the real binary with real targets, and check invariants from outside.
 //!
-//! A **scenario** (`scenarios/`, one short file each) names a fault, how long it is looked at and
-//! which invariants must hold. A **mechanism** (`mechanism/`) is one way to hurt, and knows
-//! whether this machine has it. An **arena** is a node with its targets and clients, and records
-//! everything into a **history**. An **invariant** (`invariants/`) reads a history and nothing
-//! else, so that a recorded run can be judged again.
+//! A **scenario** (`scenarios/`, one short file each) defines a fault, its duration and the invariants that must hold.
+//! A **mechanism** (`mechanism/`) is one way to inject a fault, and detects whether this machine supports it.
+//! The **test bed** holds the nodes, targets and clients, and records everything in a **history**. An **invariant**
+//! checker (`invariants/`) reads only the history, so a recorded run can be checked again.
 //!
-//! Invariant: a verdict follows from the history alone, and what a machine cannot do is told as
-//! "not run", never as passed.
+//! Invariant: a verdict depends only on the history, and a scenario that this machine cannot run is reported as "not
+//! run", never as passed.
 
 pub mod arena;
 pub mod cli;

@@ -1,7 +1,7 @@
-//! Ways to hurt, one file each. A mechanism knows whether this machine has it.
+//! Fault injection mechanisms, one per file. Each detects whether this machine supports it.
 //!
-//! Invariant: whatever a mechanism sets up (a mount, a loop device, a cgroup, a tracer) is owned
-//! by a value that takes it away when it is dropped.
+//! Invariant: everything that a mechanism sets up (a mount, a loop device, a cgroup, a tracer) is owned by a value that
+//! removes it when dropped.
 
 pub(crate) mod cgroup;
 pub(crate) mod damage;
@@ -25,19 +25,20 @@ pub use power_cut::{POWER_CUT, cut};
 pub use small_fs::{Filler, SMALL_FS, SmallFs, free};
 pub use strace::{Injection, STRACE, Tracer};
 
-/// One way to hurt.
+/// One way to inject a fault.
 #[derive(Debug, Clone, Copy)]
 pub struct Mechanism {
-    /// What it is called.
+    /// Display name.
     pub name: &'static str,
-    /// Tries it in the small; says why it is not to be had, and the remedy.
+    /// Runs a small self-test. On failure, returns the reason and the remedy.
     pub probe: fn() -> Result<(), String>,
 }
 
-/// Runs a program to its end.
+/// Runs a command to completion.
 ///
 /// # Errors
-/// What it wrote to its standard error, or that it is missing.
+///
+/// Fails if the command is missing or unsuccessful, with its standard error.
 pub(crate) fn tool(program: &str, arguments: &[&str]) -> Result<()> {
     let output = Command::new(program).args(arguments).output();
     let output = output.with_context(|| format!("cannot run {program}"))?;
@@ -46,7 +47,7 @@ pub(crate) fn tool(program: &str, arguments: &[&str]) -> Result<()> {
     Ok(())
 }
 
-/// Why a mechanism that wants root is not to be had: who is not root needs no details.
+/// Explains why a mechanism that needs root is unavailable. The underlying error is included only for root.
 pub(crate) fn lacking(why: &anyhow::Error, needs: &str) -> String {
     if rustix::process::geteuid().is_root() {
         format!("{why:#}; it needs {needs}")

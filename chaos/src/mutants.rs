@@ -1,8 +1,8 @@
-//! Known bugs, one line each behind the node's feature `chaos`, and the scenario that has to
-//! catch each: a suite that lets one through proves nothing.
+//! Mutation testing: known one-line bugs behind the node's `chaos` feature, each with the scenario that must catch it.
+//! A suite that misses one proves nothing.
 //!
-//! Invariant: a bug counts as caught only where the same scenario holds on the same build of
-//! the node, under the same help, without the bug.
+//! Invariant: a bug counts as caught only if the same scenario passes without it, on the same build and with the same
+//! helper fail points.
 
 use std::collections::BTreeMap;
 
@@ -17,20 +17,20 @@ use crate::{
     scenarios,
 };
 
-/// One seeded bug, and what brings it to light.
+/// One seeded bug and the scenario that exposes it.
 #[derive(Debug, Clone, Copy)]
 pub struct Mutant {
-    /// What it does wrong.
+    /// Name that describes the bug.
     pub name: &'static str,
-    /// The node's fail point that is the bug.
+    /// The fail point that enables the bug.
     pub bug: &'static str,
-    /// Harmless fail points that widen its window; empty where it needs none.
+    /// Harmless fail points that widen the bug's window; empty if none are needed.
     pub with: &'static str,
     /// The scenario that has to catch it.
     pub scenario: &'static str,
 }
 
-/// All of them.
+/// All seeded bugs.
 pub const ALL: &[Mutant] = &[
     Mutant {
         name: "acknowledge-before-the-fsync",
@@ -65,7 +65,7 @@ pub const ALL: &[Mutant] = &[
     Mutant {
         name: "publish-before-commit-into-a-topic",
         bug: "bug-publish-before-commit=return(200)",
-        // A broker takes longer than a file.
+        // Publishing to a broker takes longer than writing a file.
         with: "before-sync=sleep(80)",
         scenario: "broker-of-one",
     },
@@ -125,26 +125,27 @@ pub const ALL: &[Mutant] = &[
     },
 ];
 
-/// What came of all of them.
+/// The result of running the mutants.
 #[derive(Debug)]
 pub struct Outcome {
-    /// The table for people.
+    /// The human-readable table.
     pub text: String,
-    /// Whether every bug was caught.
+    /// True if every bug was caught.
     pub all_caught: bool,
 }
 
-/// Scenario and help, and what came of them without a bug.
+/// Baseline verdicts without a bug, by scenario and helper fail points.
 type Sound = BTreeMap<(&'static str, &'static str), Verdict>;
 
-/// Runs each bug's scenario on the binary that has it, after the same without the bug.
+/// Runs each bug's scenario, first without the bug as a baseline and then with it.
 ///
 /// # Errors
-/// Where a name is unknown, or there is no build with fail points.
+///
+/// Fails if a name is unknown or there is no build with fail points.
 pub async fn run(wanted: &[String], options: &Options) -> Result<Outcome> {
     if let Some(unknown) = wanted.iter().find(|w| !ALL.iter().any(|m| m.name == **w)) {
         let known: Vec<&str> = ALL.iter().map(|mutant| mutant.name).collect();
-        bail!("no bug is called {unknown}; there are {}", known.join(", "));
+        bail!("unknown bug {unknown}; choose from {}", known.join(", "));
     }
     let binary = Some(fail_points::binary(options.binary.as_deref())?);
     let options = Options { binary, ..options.clone() };
@@ -160,7 +161,7 @@ pub async fn run(wanted: &[String], options: &Options) -> Result<Outcome> {
         let verdict = one(mutant, &joined(mutant.with, mutant.bug), &options).await?;
         all_caught &= is_caught(&verdict);
         let row = row(mutant, &verdict);
-        // The table comes at the end, which is an hour away.
+        // Report progress, because the final table may be an hour away.
         let [name, _, _, caught, round, ..] = &row;
         say(&format!("{name}: {caught}, round {round}"));
         rows.push(row);
@@ -192,7 +193,7 @@ async fn one(mutant: &Mutant, points: &str, options: &Options) -> Result<Verdict
     Ok(runner::run(&scenario, &Options { points, ..options.clone() }).await.0)
 }
 
-/// Only a broken invariant catches; a run that could not be made does not.
+/// Returns true if an invariant was violated. A run that failed for another reason does not count.
 fn is_caught(verdict: &Verdict) -> bool {
     verdict.broken().next().is_some()
 }
@@ -213,7 +214,7 @@ fn row(mutant: &Mutant, verdict: &Verdict) -> [String; 7] {
     ]
 }
 
-/// The scenario itself does not hold, or cannot be run: it would prove nothing.
+/// Returns the row for a bug whose baseline failed or could not run, so that the result would prove nothing.
 fn not_shown(mutant: &Mutant, without: &Verdict) -> [String; 7] {
     let (word, why) = match &without.not_run {
         Some(why) => ("not run", why.clone()),

@@ -1,5 +1,4 @@
-//! Tells a person what goes on, on standard error: one line that is redrawn on a terminal, one
-//! line per scenario elsewhere.
+//! Progress output on standard error: one line that is redrawn on a terminal, separate lines otherwise.
 
 use std::{
     cell::Cell,

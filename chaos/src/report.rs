@@ -1,4 +1,4 @@
-//! The table at the end, and the files beside it.
+//! The final table and the result files.
 
 use std::{fs, path::Path};
 
@@ -7,24 +7,25 @@ use comfy_table::{ContentArrangement, Table, presets::NOTHING};
 
 use crate::{history::History, invariants::Judgement, runner::Verdict};
 
-/// Violations that are shown of one invariant; the file has all.
+/// Maximum number of violations printed per invariant. The verdict file has all of them.
 const SHOWN: usize = 5;
 
-/// Makes the folder, and tries whether it can be written before minutes are spent on what is to
-/// go there.
+/// Creates the output directory and checks that it is writable, before minutes are spent on the run.
 ///
 /// # Errors
-/// Where it cannot.
+///
+/// Fails if it is not writable.
 pub fn prepare(dir: &Path) -> Result<()> {
     let tried = fs::create_dir_all(dir).and_then(|()| tempfile::tempfile_in(dir));
-    let remedy = || format!("cannot write to {}; choose a folder by --out", dir.display());
+    let remedy = || format!("cannot write to {}; choose another directory with --out", dir.display());
     tried.map(drop).with_context(remedy)
 }
 
-/// Writes the history and the verdict of a run as JSON; answers the history's path.
+/// Writes the history and the verdict of a run as JSON, and returns the history's path.
 ///
 /// # Errors
-/// Where the folder cannot be written.
+///
+/// Fails if the directory is not writable.
 pub fn write(dir: &Path, verdict: &Verdict, history: &History) -> Result<String> {
     let base = format!("{:02}-{}-{}", verdict.row, verdict.scenario, verdict.seed);
     let path = dir.join(format!("{base}.history.json"));
@@ -33,7 +34,7 @@ pub fn write(dir: &Path, verdict: &Verdict, history: &History) -> Result<String>
     Ok(path.display().to_string())
 }
 
-/// Columns that line up, every line ending in a line break.
+/// Renders a table with aligned columns. Every line ends in a newline.
 pub(crate) fn aligned<const N: usize>(
     headings: [&str; N],
     rows: impl IntoIterator<Item = [String; N]>,
@@ -48,8 +49,7 @@ pub(crate) fn aligned<const N: usize>(
     table.lines().map(|line| line.trim_end().to_owned() + "\n").collect()
 }
 
-/// Scenario × invariant × rounds × verdict × seconds, and below it why some were not run, or not
-/// judged in full.
+/// Renders one row per scenario, followed by the reasons for any that were not run or not fully checked.
 #[must_use]
 pub fn table(verdicts: &[Verdict]) -> String {
     let reasons = verdicts.iter().filter_map(|v| Some((v.scenario.as_str(), v.not_run.clone()?)));
@@ -69,14 +69,14 @@ pub fn table(verdicts: &[Verdict]) -> String {
     table + &not_here(reasons) + &not_judged(verdicts)
 }
 
-/// What could not be judged, with the reason.
+/// Lists the invariants that could not be checked, with the reasons.
 fn not_judged(verdicts: &[Verdict]) -> String {
     let of = |verdict: &Verdict| -> String {
         let line = |(letter, why)| format!("  {} {letter}: {why}\n", verdict.scenario);
         verdict.not_judged().map(line).collect()
     };
     let lines: String = verdicts.iter().map(of).collect();
-    if lines.is_empty() { lines } else { format!("\nnot judged:\n{lines}") }
+    if lines.is_empty() { lines } else { format!("\nnot checked:\n{lines}") }
 }
 
 /// Scenarios that this machine cannot run, each with the reason.
@@ -86,7 +86,7 @@ pub(crate) fn not_here<'a>(reasons: impl Iterator<Item = (&'a str, String)>) -> 
     if lines.is_empty() { lines } else { format!("\nnot run on this machine:\n{lines}") }
 }
 
-/// The letters, marked where one is broken or not judged.
+/// Returns the invariants' letters, marked `!` if violated and `?` if not checked.
 fn letters(verdict: &Verdict) -> String {
     let mark = |(letter, found): &(char, Judgement)| match found {
         Judgement { broken, .. } if !broken.is_empty() => format!("{letter}!"),
@@ -104,12 +104,12 @@ fn outcome(verdict: &Verdict) -> String {
         verdict if verdict.broke() => "BROKEN".to_owned(),
         verdict => {
             let letters: String = verdict.not_judged().map(|(letter, _)| letter).collect();
-            format!("{letters} not judged")
+            format!("{letters} not checked")
         }
     }
 }
 
-/// What went wrong, for people.
+/// Describes the failures and violations of a run.
 #[must_use]
 pub fn details(verdict: &Verdict) -> String {
     let mut lines: Vec<String> = verdict.failed.iter().cloned().collect();
@@ -170,8 +170,8 @@ mod tests {
         verdict.invariants[1].1.not_judged = Some("there is no Go".to_owned());
         assert!(!verdict.held() && !verdict.broke());
         let table = table(&[verdict]);
-        assert!(table.contains("A E?        3       E not judged  4"), "{table}");
-        assert!(table.ends_with("not judged:\n  kill E: there is no Go\n"), "{table}");
+        assert!(table.contains("A E?        3       E not checked  4"), "{table}");
+        assert!(table.ends_with("not checked:\n  kill E: there is no Go\n"), "{table}");
         assert!(!table.contains("held"));
     }
 

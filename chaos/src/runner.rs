@@ -1,7 +1,6 @@
-//! Runs one scenario: rounds of a fault, and after each a look at everything.
+//! Runs one scenario: injects its fault in rounds and checks the invariants after each round.
 //!
-//! Invariant: the first round in which an invariant is broken ends the run, so that what is
-//! written down ends with the cause.
+//! Invariant: the run stops at the first round that violates an invariant, so that the history ends with the cause.
 
 mod prepare;
 
@@ -22,25 +21,25 @@ use crate::{
 
 pub(crate) use prepare::prepare;
 
-/// Lines of each node's log that a broken run keeps.
+/// Number of lines of each node's log that are saved after a failed run.
 const LOG_KEPT: usize = 2_000;
 
-/// How to run.
+/// Run options.
 #[derive(Debug, Clone)]
 pub struct Options {
     /// Rounds of each scenario.
     pub rounds: u32,
-    /// The seed of all choices.
+    /// The random seed.
     pub seed: u64,
-    /// Tell each fault as it happens.
+    /// Print each fault as it is injected.
     pub verbose: bool,
-    /// Another build of the node.
+    /// The node binary to test, if not the default.
     pub binary: Option<PathBuf>,
     /// Fail points of the node; needs a build that has them.
     pub points: String,
 }
 
-/// What came of a run.
+/// The result of a run.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct Verdict {
     /// The row of the fault matrix.
@@ -49,39 +48,39 @@ pub struct Verdict {
     pub scenario: String,
     /// The seed.
     pub seed: u64,
-    /// Rounds that were run, the broken one included.
+    /// Number of rounds run, including a failed one.
     pub rounds: u32,
-    /// How long it took.
+    /// Duration of the run.
     pub seconds: f64,
-    /// Why it was not run, if so.
+    /// The reason the scenario was not run, if any.
     pub not_run: Option<String>,
-    /// What could not be done although it must: a node that does not come back, for one.
+    /// The error, if a required step failed, such as restarting a node.
     pub failed: Option<String>,
-    /// By invariant, in the order of the matrix: its letter, and what came of it.
+    /// Each invariant's letter and result, in matrix order.
     pub invariants: Vec<(char, Judgement)>,
 }
 
 impl Verdict {
-    /// Whether something did not hold.
+    /// Returns true if a step failed or an invariant was violated.
     #[must_use]
     pub fn broke(&self) -> bool {
         self.failed.is_some() || self.broken().next().is_some()
     }
 
-    /// Whether it was run, everything was judged, and everything held.
+    /// Returns true if the scenario ran and every invariant was checked and held.
     #[must_use]
     pub fn held(&self) -> bool {
         let all = self.invariants.iter().all(|(_, judgement)| judgement.held());
         self.not_run.is_none() && self.failed.is_none() && all
     }
 
-    /// The letters of broken invariants, each with what breaks it.
+    /// Returns the letters of the violated invariants, with their violations.
     pub fn broken(&self) -> impl Iterator<Item = (char, &[String])> + Clone {
         let all = self.invariants.iter().map(|(letter, found)| (*letter, &found.broken[..]));
         all.filter(|(_, broken)| !broken.is_empty())
     }
 
-    /// The letters of invariants that could not be judged, each with the reason.
+    /// Returns the letters of the invariants that could not be checked, with the reasons.
     pub fn not_judged(&self) -> impl Iterator<Item = (char, &str)> + Clone {
         let all = self.invariants.iter();
         all.filter_map(|(letter, found)| Some((*letter, found.not_judged.as_deref()?)))
@@ -91,7 +90,7 @@ impl Verdict {
         Self { not_run: Some(why), ..Self::begun(scenario, seed) }
     }
 
-    /// One of a run that has just begun.
+    /// Creates the initial verdict of a run.
     pub(crate) fn begun(scenario: &Scenario, seed: u64) -> Self {
         Self {
             row: scenario.row,
@@ -110,14 +109,14 @@ impl Verdict {
     }
 }
 
-/// Judges a history by the invariants with these letters.
+/// Runs the checkers of the invariants that the history lists.
 #[must_use]
 pub fn judge(history: &History) -> Vec<(char, Judgement)> {
     let judged = invariants::select(&history.invariants).into_iter();
     judged.map(|invariant| (invariant.letter, (invariant.check)(history))).collect()
 }
 
-/// Runs a scenario, and returns what was seen beside the verdict.
+/// Runs a scenario, and returns its verdict and history.
 pub async fn run(scenario: &Scenario, options: &Options) -> (Verdict, History) {
     if let Some(why) = scenario.missing(options.binary.as_deref()) {
         let verdict = Verdict::not_run(scenario, options.seed, why);
@@ -127,7 +126,7 @@ pub async fn run(scenario: &Scenario, options: &Options) -> (Verdict, History) {
     let mut verdict = Verdict::begun(scenario, options.seed);
     let history = match prepare(scenario, options, scenario.begin).await {
         Err(why) => {
-            verdict.failed = Some(format!("cannot begin: {why:#}"));
+            verdict.failed = Some(format!("cannot set up the scenario: {why:#}"));
             History::default()
         }
         Ok((mut arena, mut fault)) => {
@@ -144,8 +143,7 @@ pub async fn run(scenario: &Scenario, options: &Options) -> (Verdict, History) {
     (verdict, history)
 }
 
-/// Takes everything away, in this order: the processes, what the fault has mounted, the directories
-/// below that.
+/// Tears down a run in this order: the processes, the fault's mounts, the directories under them.
 pub(crate) fn end<F>(mut arena: Arena, fault: F) {
     for node in &mut arena.cluster.nodes {
         let _ = node.kill();
@@ -154,7 +152,7 @@ pub(crate) fn end<F>(mut arena: Arena, fault: F) {
     drop(arena);
 }
 
-/// The end of each node's log.
+/// Returns the tail of each node's log.
 pub(crate) fn logs(arena: &Arena) -> String {
     let log = |(n, node): (usize, &Node)| format!("== {}\n{}\n", name(n), node.log(LOG_KEPT));
     arena.nodes().iter().enumerate().map(log).collect()
@@ -182,7 +180,7 @@ async fn rounds(
         let done = done.await.unwrap_or_else(|_| bail!("the round took over {limit:?}"));
         if let Err(why) = done {
             verdict.failed = Some(format!("round {round}: {why:#}"));
-            // What was noted before may tell more.
+            // Save the probes recorded so far, which may help the diagnosis.
             arena.history.targets = arena.crowd.logs(arena.began);
             return;
         }

@@ -1,4 +1,4 @@
-//! A scenario: a fault, what goes on meanwhile, and what must hold.
+//! A scenario: a fault, a workload, and the invariants that must hold.
 
 use std::{net::IpAddr, path::Path, time::Duration};
 
@@ -23,63 +23,63 @@ use crate::{
 pub struct Scenario {
     /// The row of the fault matrix.
     pub row: u32,
-    /// A short name, as the command line takes it.
+    /// Short name, as used on the command line.
     pub name: &'static str,
-    /// What is done, in one sentence.
+    /// One-sentence description of the fault.
     pub fault: &'static str,
     /// The letters of the invariants that must hold.
     pub invariants: &'static str,
-    /// How many nodes it runs on.
+    /// Number of nodes.
     pub nodes: usize,
-    /// Whether each of them is on a network of its own, whose links can be cut.
+    /// True if each node runs in its own network namespace, whose links can be cut.
     pub network: bool,
-    /// What goes on meanwhile.
+    /// The workload during the fault.
     pub workload: Workload,
-    /// What a gap between two checks may exceed the interval by, in milliseconds; where `G` is
-    /// among the invariants.
+    /// Maximum amount by which a gap between two checks may exceed the interval, in milliseconds. Used by invariant
+    /// `G`.
     pub gap: u64,
-    /// The most resident memory of each node, in MiB.
+    /// Maximum resident memory of each node, in MiB.
     pub memory: u64,
-    /// Whether the nodes' wall clock is moved.
+    /// True if the nodes' wall clocks are changed.
     pub clock_moves: bool,
-    /// Whether leads move only in order, so that no slot may be missed.
+    /// True if all leadership transfers are graceful, so that no slot may be missed.
     pub planned: bool,
-    /// Whether the broker refuses messages in the middle of others, so that their order is lost.
+    /// True if the broker rejects messages in mid-stream, which breaks their order.
     pub refusals: bool,
-    /// Whether it needs the build of the node that has fail points.
+    /// True if the scenario needs the node build with fail points.
     pub fail_points: bool,
-    /// The longest that one round may take, with the check of the invariants.
+    /// Time limit for one round, including the final inspection.
     pub round_timeout: Duration,
-    /// What it needs of the machine.
+    /// The mechanisms that the machine must support.
     pub needs: &'static [Mechanism],
-    /// Prepares the place where the nodes will run, before their first start.
+    /// Sets up the fault before the nodes' first start.
     pub begin: fn(&mut Site<'_>) -> Result<Box<dyn Fault>>,
 }
 
-/// Where the nodes will run: a disk (`node.disk()`) may be mounted over, a launcher wrapped, the
-/// configuration extended.
+/// The environment before the nodes start. A scenario may mount over a disk (`node.disk()`), wrap a launcher or extend
+/// the configuration.
 pub struct Site<'a> {
     /// The nodes, not started yet.
     pub nodes: &'a mut [Node],
-    /// What their configurations have in common; written before the first start.
+    /// The configuration shared by all nodes, written before the first start.
     pub config: Config,
-    /// Where the harness is, for the nodes.
+    /// The harness's address, as reachable from the nodes.
     pub host: IpAddr,
     /// The seed of the run.
     pub seed: u64,
-    /// The fail points that are armed whatever the scenario adds.
+    /// Fail points that must stay armed in addition to the scenario's own.
     pub points: String,
-    /// Who reads the events from outside, if anybody does.
+    /// An external consumer of the events, if any.
     pub consumer: Option<Consumer>,
 }
 
 impl Site<'_> {
-    /// The node; of several the first.
+    /// Returns the first node.
     pub fn node(&mut self) -> &mut Node {
         &mut self.nodes[0]
     }
 
-    /// Starts each node in a control group of its own.
+    /// Configures each node to start in its own cgroup.
     pub(crate) fn confined(&mut self, controller: Controller) -> Result<Vec<Group>> {
         let mut groups = Vec::new();
         for node in self.nodes.iter_mut() {
@@ -91,15 +91,14 @@ impl Site<'_> {
     }
 }
 
-/// A fault in action. What it holds (a mount, a cgroup) is given back when it is dropped, after
-/// the node has ended.
+/// A fault injector. Its resources (a mount, a cgroup) are released when it is dropped, after the nodes have exited.
 pub trait Fault: Send {
-    /// One round: hurts, heals, and leaves nodes that are ready. Everything is looked at after it.
+    /// Runs one round: injects the fault, heals it, and leaves the nodes ready. The invariants are checked afterwards.
     fn round<'a>(&'a mut self, arena: &'a mut Arena) -> BoxFuture<'a, Result<()>>;
 }
 
 impl Scenario {
-    /// What most scenarios say; a scenario names what differs.
+    /// Defaults. A scenario overrides the fields that differ.
     pub const USUAL: Self = Self {
         row: 0,
         name: "",
@@ -131,7 +130,7 @@ impl Scenario {
         }
     }
 
-    /// Why this machine cannot run it, if so; `binary` is a build of the node that was asked for.
+    /// Returns the reason this machine cannot run the scenario, if any. `binary` is the requested node build.
     #[must_use]
     pub fn missing(&self, binary: Option<&Path>) -> Option<String> {
         let mut needs = self.needs.iter().chain(self.network.then_some(&NETWORK));

@@ -104,14 +104,15 @@ pub const ALL: &[Scenario] = &[
     exhausted::THREADS_OF_THREE,
 ];
 
-/// Those whose row or name is asked for; all where nothing is.
+/// Returns the scenarios with the given rows or names, or all if none is given.
 ///
 /// # Errors
-/// Names what no scenario answers to.
+///
+/// Fails if a name or row matches no scenario.
 pub fn select(wanted: &[String]) -> Result<Vec<Scenario>, String> {
     for word in wanted {
         if !ALL.iter().any(|scenario| answers(scenario, word)) {
-            return Err(format!("no scenario is called {word}; `bellwether-chaos list` shows all"));
+            return Err(format!("unknown scenario {word}; run `bellwether-chaos list` to list the scenarios"));
         }
     }
     let asked = |scenario: &&Scenario| {

@@ -1,16 +1,16 @@
-//! **M**: memory is bounded, and the node neither ends by itself nor fails to come back.
+//! **M**: memory is bounded, and a node never exits unexpectedly or fails to restart.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::history::{End, History, Pressure, Resident, Steady};
 
-/// How long none may go through while reads are refused, in ms: longer than a client waits for a node that has just
-/// lost its lead before it asks another.
+/// Maximum time without a successful write while reads are being shed, in ms. Longer than a client waits for a
+/// just-deposed leader before it tries another node.
 const WITHOUT_WRITES: u64 = 3_000;
 
 pub(super) fn violations(history: &History) -> Vec<String> {
     let ends = history.ends.iter().filter(|end| !end.expected);
-    let told = |end: &End| format!("{} ended by itself at {} ms: {}", end.node, end.at, end.how);
+    let told = |end: &End| format!("{} exited unexpectedly at {} ms: {}", end.node, end.at, end.how);
     let mut wrong: Vec<String> = ends.map(told).collect();
     let peak = history.memory.iter().max_by_key(|resident| resident.1);
     if let Some(Resident(at, bytes, node)) = peak.filter(|peak| peak.1 > history.bounds.memory) {
@@ -26,17 +26,17 @@ pub(super) fn violations(history: &History) -> Vec<String> {
     wrong
 }
 
-/// Elections for which nobody was away.
+/// Finds elections in a period in which all nodes were up.
 fn spurious(steady: &Steady) -> Vec<String> {
     let Steady { from, until, before, after } = steady;
     let changed = before.iter().filter_map(|(group, term)| {
         let now = after.get(group).filter(|now| *now != term)?;
-        Some(format!("{group} went from term {term} to {now} from {from} to {until} ms"))
+        Some(format!("{group} went from term {term} to {now} between {from} and {until} ms"))
     });
     changed.collect()
 }
 
-/// Reads are shed so that writes go on, all the time.
+/// Finds write stalls under memory pressure. Reads are shed so that writes can always continue.
 fn writes_that_stopped(history: &History) -> Vec<String> {
     let stopped = |pressure: &Pressure| {
         let Pressure { from, until, refused, .. } = *pressure;
@@ -44,7 +44,7 @@ fn writes_that_stopped(history: &History) -> Vec<String> {
         let acknowledged = history.writes.iter().filter_map(|write| write.acknowledged);
         let mut moments: Vec<u64> = acknowledged.filter(within).chain([from, until]).collect();
         moments.sort_unstable();
-        // Where the clients themselves were held up, they asked nothing.
+        // The clients sent no requests while the harness itself was delayed.
         let held_up =
             |from, until| history.lags.iter().any(|lag| lag.from <= until && lag.until >= from);
         let none = moments
@@ -52,14 +52,14 @@ fn writes_that_stopped(history: &History) -> Vec<String> {
             .find(|pair| pair[1] - pair[0] > WITHOUT_WRITES && !held_up(pair[0], pair[1]))?;
         let (from, until) = (none[0], none[1]);
         Some(format!(
-            "no write went through from {from} to {until} ms; {refused} reads were refused"
+            "no write succeeded from {from} to {until} ms; {refused} reads were rejected"
         ))
     };
     history.pressures.iter().filter_map(stopped).collect()
 }
 
-/// A single voter has one term for each start. Of several, each one that comes, goes, or is
-/// otherwise disturbed may cost an election, or a lead that is handed on: terms count all of them.
+/// Finds excess elections. A single voter has one term per start. In a cluster, each start, exit or fault may cause one
+/// election or leadership transfer, and each of those adds a term.
 fn elections(history: &History) -> Vec<String> {
     let mut terms: BTreeMap<u64, BTreeSet<u64>> = BTreeMap::new();
     for event in &history.state.events {
@@ -72,7 +72,7 @@ fn elections(history: &History) -> Vec<String> {
         let highest = terms.last().copied().and_then(|term| usize::try_from(term).ok());
         (shard, if several { highest.unwrap_or(usize::MAX) } else { terms.len() })
     });
-    let told = |(shard, terms)| format!("shard {shard} had {terms} terms, at most {most} are well");
+    let told = |(shard, terms)| format!("shard {shard} had {terms} terms, expected at most {most}");
     terms.filter(|(_, terms)| *terms > most).map(told).collect()
 }
 

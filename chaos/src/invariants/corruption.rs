@@ -1,11 +1,11 @@
-//! **D**: damage is found and named, and never served.
+//! **D**: corruption is detected and identified, and never served.
 //!
-//! Either the node shows exactly what it had acknowledged before (the damage hit nothing that
-//! counts), or it refuses and says where.
+//! Either the node serves exactly what it had acknowledged (the corruption hit no live data), or it fails with an error
+//! that locates the corruption.
 
 use crate::history::{Damage, History};
 
-/// Words with which a record, a key or a file is named.
+/// Keywords by which an error identifies a corrupt record, key or file.
 const NAMES: [&str; 6] =
     ["key", "record", "checksum", "corrupt", "damaged", "has lost acknowledged entries"];
 
@@ -17,13 +17,13 @@ fn violation(damage: &Damage) -> Option<String> {
     let Damage { round, what, .. } = damage;
     match &damage.refused {
         None if damage.differences.is_empty() => None,
-        None => Some(format!("round {round}: {what}: served: {}", damage.differences.join("; "))),
-        // That it was noticed by something else was luck.
+        None => Some(format!("round {round}: {what}: corrupt data was served: {}", damage.differences.join("; "))),
+        // Detection by any other check was a coincidence.
         Some(words) if damage.found_by.as_ref().is_some_and(|by| !words.contains(by)) => {
-            Some(format!("round {round}: {what}: found by chance: {words}"))
+            Some(format!("round {round}: {what}: detected only by chance: {words}"))
         }
         Some(words) if names(words, &damage.file) => None,
-        Some(words) => Some(format!("round {round}: {what}: refused without a name: {words}")),
+        Some(words) => Some(format!("round {round}: {what}: the error does not identify the corruption: {words}")),
     }
 }
 

@@ -1,6 +1,6 @@
-//! **T**: a consumer of the topic that drops what it has had has every event, in order, each once. How many
-//! were in the topic more than once is told, and no fault where something was hurt. A broker that refuses one
-//! message and takes the next has them in another order; nothing may be lost even then.
+//! **T**: a deduplicating consumer of the topic gets every event, in order, exactly once. Duplicates in the topic are
+//! reported, but are a violation only if no fault was injected. A broker that rejects one message and accepts the next
+//! reorders them; even then, none may be lost.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -13,7 +13,7 @@ use super::Judgement;
 pub(super) fn judge(history: &History) -> Judgement {
     match &history.state.topic {
         None => {
-            let why = "there was no consumer of a topic".to_owned();
+            let why = "the run had no topic consumer".to_owned();
             Judgement { broken: Vec::new(), not_judged: Some(why) }
         }
         Some(topic) => {
@@ -23,7 +23,7 @@ pub(super) fn judge(history: &History) -> Judgement {
             }
             if history.bounds.planned && history.state.repeats > 0 {
                 let repeats = history.state.repeats;
-                wrong.push(format!("{repeats} messages were sent again, and nothing was hurt"));
+                wrong.push(format!("{repeats} messages were duplicated although no fault was injected"));
             }
             wrong.into()
         }
@@ -36,14 +36,14 @@ fn disorder(topic: &[Told]) -> Vec<String> {
     for event in topic {
         let before = last.entry(event.shard).or_default();
         if event.offset <= *before {
-            wrong.push(format!("in the topic after offset {before}: {event}"));
+            wrong.push(format!("out of order in the topic, after offset {before}: {event}"));
         }
         *before = event.offset.max(*before);
     }
     wrong
 }
 
-/// Whole events are compared: the id says which event of a resource it is, and not what it tells.
+/// Compares complete events, because the id gives an event's position for its resource but not its content.
 fn violations(decided: &[Told], topic: &[Told]) -> Vec<String> {
     let place = |event: &Told| (event.shard, event.offset);
     let by_place: BTreeMap<_, _> = decided.iter().map(|event| (place(event), event)).collect();
@@ -51,9 +51,9 @@ fn violations(decided: &[Told], topic: &[Told]) -> Vec<String> {
     let missing = decided.iter().filter(|event| !told.contains(&place(event)));
     let missing = missing.map(|event| format!("not in the topic: {event}"));
     let wrong = topic.iter().filter_map(|event| match by_place.get(&place(event)) {
-        None => Some(format!("in the topic, and never decided: {event}")),
+        None => Some(format!("in the topic, but never committed: {event}")),
         Some(decided) if *decided != event => {
-            Some(format!("in the topic is {event}, decided was {decided}"))
+            Some(format!("the topic has {event}, but {decided} was committed"))
         }
         Some(_) => None,
     });

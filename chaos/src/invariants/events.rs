@@ -1,5 +1,5 @@
-//! **E**: events per resource are gapless, ordered and unique, and none is missing at the end. Two
-//! files may tell the same event, one never does twice.
+//! **E**: each resource's events are gapless, ordered and unique, and none is missing at the end. The same event may be
+//! in two files, but never twice in one.
 
 use std::collections::BTreeMap;
 
@@ -18,7 +18,7 @@ pub(super) fn violations(history: &History) -> Vec<String> {
     for row in &state.rows {
         let last = told.get(&(row.id.clone(), row.incarnation.clone())).copied();
         if last != Some(row.sequence) {
-            wrong.push(format!("{} is at sequence {}, told is {last:?}", row.id, row.sequence));
+            wrong.push(format!("{} is at sequence {}, but its last event is {last:?}", row.id, row.sequence));
         }
     }
     wrong.extend(terms_that_fall(history));
@@ -26,7 +26,7 @@ pub(super) fn violations(history: &History) -> Vec<String> {
     wrong
 }
 
-/// A node leads a shard again and again, and goes on behind what it has told.
+/// Finds duplicates within a file. A node that regains leadership of a shard must resume after the last event it wrote.
 fn repeats_within_a_file(history: &History) -> Vec<String> {
     let mut wrong = Vec::new();
     for (file, places) in &history.state.files {
@@ -41,14 +41,14 @@ fn repeats_within_a_file(history: &History) -> Vec<String> {
     wrong
 }
 
-/// A deposed leader's event after one of its successor.
+/// Finds events of a deposed leader that follow an event of its successor.
 fn terms_that_fall(history: &History) -> Vec<String> {
     let mut terms: BTreeMap<u64, u64> = BTreeMap::new();
     let mut wrong = Vec::new();
     for event in &history.state.events {
         let highest = terms.entry(event.shard).or_default();
         if event.term < *highest {
-            wrong.push(format!("after term {highest}, of term {}: {event}", event.term));
+            wrong.push(format!("event of term {} after term {highest}: {event}", event.term));
         }
         *highest = event.term.max(*highest);
     }

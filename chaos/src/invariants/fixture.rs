@@ -1,4 +1,4 @@
-//! A history in which everything went well, for the tests to doctor.
+//! A valid history for the tests to tamper with.
 
 use harness::oracle::{Ledger, Told};
 
@@ -6,7 +6,8 @@ use crate::history::{
     Bounds, End, History, ReadNote, Resident, Row, Start, State, TargetLog, WriteNote,
 };
 
-/// A target that fell and recovered, one that was always up, and two writes of a client.
+/// Returns a history with a target that failed and recovered, one that was always up, and two acknowledged client
+/// writes.
 pub(super) fn well() -> History {
     History {
         bounds: Bounds { interval: 1_000, gap: 500, memory: 1 << 30, ..Bounds::default() },

@@ -1,5 +1,5 @@
-//! **F**: what a source has found is what its API has, once all is healed. Whatever is there was never
-//! removed, and nothing was CRITICAL: no scenario makes an object so bad.
+//! **F**: after all faults are healed, a source's discovered resources match its API. No existing object was ever
+//! removed, and none was CRITICAL, because no scenario puts an object in that state.
 
 use std::collections::BTreeMap;
 
@@ -8,38 +8,38 @@ use crate::history::{History, Objects, Row};
 
 pub(super) fn judge(history: &History) -> Judgement {
     let Some(objects) = &history.objects else {
-        let not_judged = Some("nobody has read what the API has".to_owned());
+        let not_judged = Some("the API's objects were not recorded".to_owned());
         return Judgement { not_judged, ..Judgement::default() };
     };
     let mut wrong = differences(objects, &history.state.rows);
     for event in history.state.events.iter().filter(|event| objects.include(&event.subject)) {
         let object = objects.there.get(&event.subject);
         if event.kind == "removed" && object.is_some_and(|object| !object.reborn) {
-            wrong.push(format!("it was there all the time: {event}"));
+            wrong.push(format!("removed although the object always existed: {event}"));
         }
         if event.status == "CRITICAL" {
-            wrong.push(format!("it was never so bad: {event}"));
+            wrong.push(format!("reported as CRITICAL although no object was: {event}"));
         }
     }
     wrong.into()
 }
 
-/// What is shown otherwise than the API has it.
+/// Returns the differences between the rows and the API's objects.
 pub(crate) fn differences(objects: &Objects, rows: &[Row]) -> Vec<String> {
     let shown = rows.iter().filter(|row| objects.include(&row.id));
     let mut shown: BTreeMap<&str, &Row> = shown.map(|row| (row.id.as_str(), row)).collect();
     let mut wrong = Vec::new();
     for (id, object) in &objects.there {
         match shown.remove(id.as_str()) {
-            None => wrong.push(format!("{id} is not there")),
+            None => wrong.push(format!("{id} is missing")),
             Some(row) if object.well.is_some_and(|well| well != (row.health == "HEALTHY")) => {
-                let truth = if object.well == Some(true) { "well" } else { "not well" };
-                wrong.push(format!("{id} is {truth}, and shown {} ({})", row.health, row.reason));
+                let truth = if object.well == Some(true) { "healthy" } else { "unhealthy" };
+                wrong.push(format!("{id} is {truth}, but reported as {} ({})", row.health, row.reason));
             }
             Some(_) => {}
         }
     }
-    wrong.extend(shown.keys().map(|id| format!("{id} is shown, and the API has no such object")));
+    wrong.extend(shown.keys().map(|id| format!("{id} is reported, but the API has no such object")));
     wrong
 }
 
@@ -51,7 +51,7 @@ mod tests {
         invariants::fixture::{told, well},
     };
 
-    /// A pod that is well, one that is not, and one that nobody can judge, as they are shown.
+    /// Returns a history with a healthy pod, an unhealthy one and one of undetermined health, each reported correctly.
     fn seen() -> History {
         let pods = [("pod:c:a", Some(true)), ("pod:c:b", Some(false)), ("pod:c:d", None)];
         let object = |well| Object { well, reborn: false };

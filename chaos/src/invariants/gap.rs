@@ -1,7 +1,7 @@
-//! **G**: two checks of a resource are at most its interval and a bound apart, as its target saw
-//! them. A resource that the fault hits is spared; that the others are not is the point. While the
-//! harness itself did not run, no target could answer: that much longer a gap may be. So it may be
-//! for as long as a fault lasts for which no bound is promised.
+//! **G**: as measured at the target, two checks of a resource are at most its interval plus a bound apart. Resources
+//! that the fault affects directly are exempt; the point is that the others are not. The allowed gap is extended by any
+//! time in which the harness was not running (so no target could respond), and by the duration of any fault that has no
+//! bound.
 
 use crate::history::{History, Moment};
 
@@ -13,7 +13,7 @@ pub(super) fn violations(history: &History) -> Vec<String> {
             continue;
         };
         let mut before = first.0;
-        // The look at the end closes the last gap.
+        // The final inspection closes the last gap.
         for at in target.probes.iter().map(|(at, _)| *at).chain([history.state.settled]) {
             wrong.extend(violation(history, &target.id, before, at));
             before = at;
@@ -33,13 +33,13 @@ fn violation(history: &History, id: &str, before: Moment, at: Moment) -> Option<
     let free = overlap(unbounded, before, at);
     (gap > most + late + free).then(|| {
         format!(
-            "{id}: {gap} ms without a check from {before} ms on, the harness was late by {late}, \
-             {free} had no bound"
+            "{id}: no check for {gap} ms starting at {before} ms; the harness lagged for {late} ms, and {free} \
+             ms had no bound"
         )
     })
 }
 
-/// How much of a span these take.
+/// Returns the total overlap of `spans` with the range from `begin` to `end`.
 fn overlap(spans: impl Iterator<Item = (Moment, Moment)>, begin: Moment, end: Moment) -> u64 {
     spans.map(|(from, until)| until.min(end).saturating_sub(from.max(begin))).sum()
 }

@@ -1,11 +1,11 @@
-//! **L**: linearizable reads are linearizable. All operations are judged by porcupine
-//! ([`super::porcupine`]); where that cannot be had, they are not judged.
+//! **L**: linearizable reads are linearizable. All operations are checked with porcupine ([`super::porcupine`]); if it
+//! is unavailable, they are reported as not checked.
 //!
-//! What needs no search is judged here, too: some resources have one writer, whose versions
-//! rise; then a read is linearizable if it shows at least what was acknowledged, or read, before it
-//! was asked, and nothing that was not yet asked for when it was answered. It does not matter which
-//! node was asked, nor how many were tried for one write: the writer goes on only when one has
-//! acknowledged, so that a late repeat of an older write would show as a version that goes back.
+//! This module also checks the cases that need no search. Some resources have a single writer, whose versions increase.
+//! A read of such a resource is linearizable if it returns at least the version that was acknowledged or read before it
+//! started, and no version that was first sent after it returned. It does not matter which node served it, or how many
+//! nodes a write was retried on: the writer proceeds only after an acknowledgement, so a delayed retry of an older
+//! write would show as a decreasing version.
 
 use std::collections::BTreeMap;
 
@@ -46,7 +46,7 @@ fn of_resource(reads: &[&ReadNote], writes: &[&WriteNote]) -> Vec<String> {
         let most = writes.iter().filter(|w| w.asked <= read.answered).map(|w| w.version).max();
         if read.version < least || read.version > most {
             wrong.push(format!(
-                "{}: a read at {} ms shows version {:?}, must be {least:?} to {most:?}",
+                "{}: a read at {} ms returned version {:?}, expected {least:?} to {most:?}",
                 read.id, read.asked, read.version
             ));
         }

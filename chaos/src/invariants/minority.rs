@@ -1,14 +1,14 @@
-//! Part of **L**: a node without a majority says nothing as if it were fresh, takes no write, tells
-//! how old its answers are, and that it is not ready.
+//! Part of **L**: a node without a quorum serves no linearizable read, accepts no write, states the age of its stale
+//! responses, and reports that it is not ready.
 
 use crate::history::{Asked, History, Minority, Question};
 
-/// After this, in ms, it must have refused a read and a write that came when it knew that it is
-/// alone, each of which it may hold for 2 s. The first that comes then comes by 1.6 s.
+/// Deadline in ms for the node to reject a read and a write sent after it detected the loss of quorum. The first is
+/// sent by 1.6 s, and the node may hold each for 2 s.
 const REFUSES: u64 = 3_700;
-/// After this, in ms, it must have said that it is not ready: it gives an election 2 s.
+/// Deadline in ms for the node to report that it is not ready. It allows 2 s for an election.
 const UNREADY: u64 = 2_500;
-/// Two clocks in whole milliseconds, of the same machine.
+/// Rounding tolerance between two millisecond clocks on the same machine.
 const ROUNDED: u64 = 5;
 
 pub(super) fn violations(history: &History) -> Vec<String> {
@@ -22,11 +22,11 @@ fn of_minority(history: &History, minority: &Minority) -> Vec<String> {
     let span = until - from;
     let late = unready.map_or(span, |at| at.saturating_sub(*from));
     if late > UNREADY {
-        wrong.push(format!("{node} was alone for {span} ms, and ready for {late} of them"));
+        wrong.push(format!("{node} had no quorum for {span} ms, and reported ready for {late} ms of that"));
     }
     for what in [Question::Fresh, Question::Write, Question::Stale] {
         if span > REFUSES && !asked.iter().any(|asked| asked.what == what) {
-            wrong.push(format!("{node} was alone for {span} ms, and no {what:?} was answered"));
+            wrong.push(format!("{node} had no quorum for {span} ms, and responded to no {what:?} request"));
         }
     }
     wrong
@@ -41,13 +41,13 @@ fn answer(minority: &Minority, asked: &Asked) -> Option<String> {
     };
     (!right && answered <= &minority.until).then(|| {
         format!(
-            "{} was alone for {alone} ms when asked for a {what:?} at {at} ms: {status}, age {age:?}",
+            "{} had no quorum for {alone} ms when it got a {what:?} request at {at} ms: status {status}, age {age:?}",
             minority.node
         )
     })
 }
 
-/// What clients were told that asked meanwhile.
+/// Finds client operations that succeeded while there was no quorum.
 fn clients(history: &History, from: u64, until: u64) -> Vec<String> {
     let within = |asked: u64, answered: u64| asked > from && answered < until;
     let reads = history.reads.iter().filter(|read| within(read.asked, read.answered));
@@ -55,7 +55,7 @@ fn clients(history: &History, from: u64, until: u64) -> Vec<String> {
     let written =
         writes.filter(|write| write.acknowledged.is_some_and(|at| within(write.asked, at)));
     let told = |what: &str, id: &str, at: u64| {
-        format!("{what} of {id} at {at} ms was answered, from {from} to {until} nobody could")
+        format!("{what} of {id} at {at} ms succeeded, although there was no quorum from {from} to {until} ms")
     };
     let reads = reads.map(|read| told("a read", &read.id, read.asked));
     reads.chain(written.map(|write| told("a write", &write.id, write.asked))).collect()

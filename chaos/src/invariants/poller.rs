@@ -1,6 +1,5 @@
-//! **P**: a slot takes one result, every slot ends, and no result is counted that no target saw
-//! (SEMANTICS 6, 7, 22); where leads
-//! move only in order, each slot has a result (SEMANTICS 23).
+//! **P**: a slot accepts one result, every slot ends, and every counted result has a probe at the target (SEMANTICS 6,
+//! 7, 22). If all leadership transfers are graceful, every slot has a result (SEMANTICS 23).
 
 use harness::oracle::Ledger;
 
@@ -8,12 +7,12 @@ use crate::history::{History, TargetLog};
 
 /// Reasons with which a slot ends before its probe is sent.
 const NEVER_SENT: [&str; 2] = ["restart", "takeover"];
-/// What a process that ended had sent may be read by its target a moment later, in ms.
+/// Time in ms after a process exits in which a probe that it sent may still reach the target.
 pub(crate) const IN_THE_SOCKET: u64 = 500;
-/// How long a leader that was cut off or frozen may go on to touch targets, in ms: until it knows.
+/// Time in ms for which a partitioned or paused leader may keep probing before it learns that it is deposed.
 pub(crate) const UNTIL_IT_KNOWS: u64 = 2_000;
 
-/// Over how many slots probes are counted.
+/// Window, in slots, over which probes are counted.
 const SLOTS: usize = 3;
 
 pub(super) fn violations(history: &History) -> Vec<String> {
@@ -35,12 +34,12 @@ fn counts(history: &History, target: &TargetLog, ledger: &Ledger) -> Vec<String>
         wrong.push(format!("{id}: {} slots expected, {recorded} recorded", ledger.expected));
     }
     if history.bounds.planned && ledger.missed_total() > 0 {
-        wrong.push(format!("{id}: slots were missed, {:?}, and nothing has failed", ledger.missed));
+        wrong.push(format!("{id}: slots were missed although no fault was injected: {:?}", ledger.missed));
     }
     let (up, down) = (count(target, |_, up| up), count(target, |_, up| !up));
     for (what, counted, seen) in [("passed", ledger.ok, up), ("failed", ledger.failed, down)] {
         if counted > seen {
-            wrong.push(format!("{id}: {counted} {what} results, the target answered {seen} so"));
+            wrong.push(format!("{id}: {counted} {what} results, but the target sent only {seen} such responses"));
         }
     }
     if !history.bounds.clock_moves {
@@ -50,8 +49,8 @@ fn counts(history: &History, target: &TargetLog, ledger: &Ledger) -> Vec<String>
     wrong
 }
 
-/// Twice as many probes as there are slots, evenly spread: two nodes take themselves for the poller, long after one of
-/// them has to know better.
+/// Detects two concurrent pollers: twice as many probes as slots, evenly spread, long after a deposed leader should
+/// have stopped.
 fn too_often(history: &History, target: &TargetLog) -> Option<String> {
     let interval = history.bounds.interval;
     let mut moments: Vec<u64> = target.probes.iter().map(|(at, _)| *at).collect();
@@ -67,17 +66,17 @@ fn too_often(history: &History, target: &TargetLog) -> Option<String> {
         2 * (last - first) <= (2 * SLOTS as u64 - 1) * interval && !explained(first, last)
     })?;
     let (id, count, first) = (&target.id, crowded.len(), crowded[0]);
-    Some(format!("{id}: {count} probes from {first} ms on, in the time of {SLOTS} slots"))
+    Some(format!("{id}: {count} probes within {SLOTS} slots, starting at {first} ms"))
 }
 
-/// Probes that reached the target and are in no slot.
+/// Detects probes that reached the target but belong to no slot.
 fn unaccounted(history: &History, target: &TargetLog, ledger: &Ledger) -> Option<String> {
     let never: u64 = NEVER_SENT.iter().map(|reason| ledger.missed_for(reason)).sum();
     let settled = count(target, |at, _| at <= history.state.settled);
     let in_flight = count(target, |at, _| was_in_flight(history, at));
     let most = ledger.ok + ledger.failed + (ledger.missed_total() - never) + in_flight;
     (settled > most)
-        .then(|| format!("{}: {settled} probes arrived, slots and ends explain {most}", target.id))
+        .then(|| format!("{}: {settled} probes arrived, but slots and process exits explain only {most}", target.id))
 }
 
 fn was_in_flight(history: &History, at: u64) -> bool {

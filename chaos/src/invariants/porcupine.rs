@@ -1,9 +1,9 @@
-//! Part of **L**: a checker that others wrote, [porcupine], searches for an order of all operations
-//! on a register that explains every answer. Operations whose outcome is unknown may stand anywhere
-//! after their call.
+//! Part of **L**: [porcupine], a third-party linearizability checker, searches for an order of all operations on a
+//! register that explains every response. An operation with an unknown outcome may take effect at any time after its
+//! call.
 //!
-//! It runs as a program of its own (`scripts/components porcupine`), which gets one operation a
-//! line and answers one verdict.
+//! It runs as a separate binary (`scripts/components porcupine`) that reads one operation per line and prints one
+//! verdict.
 //!
 //! [porcupine]: https://github.com/anishathalye/porcupine
 
@@ -22,9 +22,9 @@ use serde_json::{Value, json};
 use super::Judgement;
 use crate::history::{Did, History, Operation, ReadNote, State};
 
-/// How long it may search.
+/// Time limit of the search.
 const LIMIT: &str = "60s";
-/// Registers of which no order could be found in time, that are told by name.
+/// Maximum number of undecided registers to list by name.
 const NAMED: usize = 5;
 
 #[derive(Deserialize)]
@@ -37,11 +37,11 @@ struct Verdict {
 #[derive(Deserialize)]
 struct Offence {
     key: String,
-    /// How many operations the longest order has.
+    /// Length of the longest linearizable prefix.
     ordered: usize,
-    /// Those of which none can come next.
+    /// Operations none of which can extend that prefix.
     stuck: Vec<usize>,
-    /// The end of that order.
+    /// The last operations of that prefix.
     last: Vec<usize>,
 }
 
@@ -62,8 +62,7 @@ pub(super) fn judge(history: &History) -> Judgement {
     }
 }
 
-/// What clients did that share a register, and those that have one for themselves; and the look at
-/// the end.
+/// Returns the operations on shared and single-writer registers, and the final reads.
 fn all(history: &History) -> Vec<Operation> {
     let writes = history.writes.iter().map(Operation::of_write);
     let reads = history.reads.iter().map(Operation::of_read);
@@ -71,7 +70,7 @@ fn all(history: &History) -> Vec<Operation> {
     history.operations.iter().cloned().chain(own).chain(last_reads(history)).collect()
 }
 
-/// All rows are read at the end: each resource that clients share is, also where it is gone.
+/// Converts the final inspection into a read of each shared resource, including deleted ones.
 fn last_reads(history: &History) -> Vec<Operation> {
     let State { asked, answered, rows, .. } = &history.state;
     if *answered == 0 {
@@ -94,16 +93,16 @@ fn ask(program: &Path, limit: &str, operations: &[Operation]) -> Result<Verdict>
     command.args(["-limit", limit]).stdin(Stdio::piped()).stdout(Stdio::piped());
     let mut child = command.stderr(Stdio::piped()).spawn().context("cannot run porcupine")?;
     let mut input = child.stdin.take().context("porcupine has no standard input")?;
-    // It reads all of it before it writes.
+    // porcupine reads all input before it writes, so this cannot deadlock.
     let written = input.write_all(lines(operations).as_bytes());
     drop(input);
     let output = child.wait_with_output()?;
     let words = String::from_utf8_lossy(&output.stderr);
-    ensure!(output.status.success(), "porcupine ended with {}: {}", output.status, words.trim());
-    written.context("porcupine did not read everything")?;
-    let verdict: Verdict = serde_json::from_slice(&output.stdout).context("no verdict")?;
+    ensure!(output.status.success(), "porcupine exited with {}: {}", output.status, words.trim());
+    written.context("porcupine did not read all input")?;
+    let verdict: Verdict = serde_json::from_slice(&output.stdout).context("cannot parse porcupine's verdict")?;
     let (sent, counted) = (operations.len(), verdict.operations);
-    ensure!(counted == sent, "porcupine has counted {counted} of {sent} operations");
+    ensure!(counted == sent, "porcupine counted {counted} of {sent} operations");
     Ok(verdict)
 }
 
@@ -131,8 +130,8 @@ fn told(offence: &Offence, operations: &[Operation]) -> String {
         found.collect::<Vec<_>>().join(", ")
     };
     format!(
-        "{key} is not linearizable: {ordered} operations can be ordered, at the end {}; then none \
-         of these can follow: {}",
+        "{key} is not linearizable: {ordered} operations can be ordered, ending with {}; none of these can \
+         follow: {}",
         list(last),
         list(stuck)
     )
@@ -160,7 +159,7 @@ mod tests {
         Operation { client: called, key: "push:a".to_owned(), did, called, returned }
     }
 
-    /// A history whose last read shows this.
+    /// Returns a history whose last read returns `last`.
     fn shows(last: Option<u64>) -> History {
         let operations = vec![
             operation(Did::Put(1), 0, Some(10)),
@@ -172,7 +171,7 @@ mod tests {
         History { operations, ..History::default() }
     }
 
-    /// Whether the real checker is to be had; a test of it says so where it is not.
+    /// Returns true if porcupine is available. Otherwise reports the test as skipped.
     fn is_here() -> bool {
         let found = component::find_now("porcupine");
         if let Err(why) = &found {
@@ -234,7 +233,7 @@ mod tests {
 
     #[test]
     fn a_checker_that_fails_or_counts_otherwise_has_judged_nothing() {
-        for (program, why) in [("/nowhere", "cannot run"), ("/bin/false", "ended with")] {
+        for (program, why) in [("/nowhere", "cannot run"), ("/bin/false", "exited with")] {
             let failed = ask(Path::new(program), LIMIT, &all(&shows(None))).err().unwrap();
             assert!(format!("{failed:#}").contains(why), "{failed:#}");
         }

@@ -1,14 +1,13 @@
-//! **S**: what happens to one shard, load or a move, costs the writes of others little: their 99th
-//! percentile is at most a fifth above what it is before or after, or above by what a machine with
-//! few processors adds.
+//! **S**: overloading or moving one shard has little effect on writes to other shards. Their p99 latency exceeds the
+//! baseline (before or after) by at most 20%, or by a fixed allowance for machines with few CPUs.
 //!
-//! Where before and after are further apart than that themselves, the machine has other things to
-//! do, and a difference says nothing: then it is not judged.
+//! If the two baselines differ by more than that, the machine is too noisy and the invariant is reported as not
+//! checked.
 
 use super::Judgement;
 use crate::history::{History, Spared};
 
-/// Of fewer writes there is no such percentile.
+/// Minimum number of writes for a meaningful p99.
 const LEAST: usize = 200;
 
 pub(super) fn judge(history: &History) -> Judgement {
@@ -37,24 +36,24 @@ fn violation(spared: &Spared) -> Option<String> {
     let [before, now, after] = [before, meanwhile, after].map(|taken| p99(taken));
     (now > most(before.max(after), spared)).then(|| {
         format!(
-            "{under}: the 99th percentile of other shards' writes was {before} us before, \
-             {now} us meanwhile, {after} us after it"
+            "{under}: the p99 of writes to other shards was {before} us before, {now} us during and {after} us \
+             after the fault"
         )
     })
 }
 
-/// Whether the machine by itself makes a difference as large as one that counts.
+/// Returns true if the two baselines differ by as much as a violation would.
 fn is_noisy(spared: &Spared) -> bool {
     let (before, after) = (p99(&spared.before), p99(&spared.after));
     before.max(after) > most(before.min(after), spared)
 }
 
-/// What is well, beside this.
+/// Returns the maximum allowed latency for a baseline.
 fn most(beside: u64, spared: &Spared) -> u64 {
     beside + (beside / 5).max(spared.floor)
 }
 
-/// The smallest that 99 of 100 do not exceed (nearest rank).
+/// Returns the 99th percentile (nearest rank).
 fn p99(taken: &[u64]) -> u64 {
     let mut sorted = taken.to_vec();
     sorted.sort_unstable();

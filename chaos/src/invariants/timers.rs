@@ -1,5 +1,5 @@
-//! Part of **C**: a threshold with a holding time is told when its time has come, restart or
-//! not: neither before (SEMANTICS 3), nor later than the next observation allows.
+//! Part of **C**: a threshold with a hold time is reported on time, even across a restart: not early (SEMANTICS 3), and
+//! no later than the next observation allows.
 
 use crate::history::{History, TimerNote};
 
@@ -12,14 +12,14 @@ fn violation(timer: &TimerNote) -> Option<String> {
     let latest = since + hold + slack;
     match told {
         Some(told) if told < &(asked + hold) => {
-            Some(format!("{id}: told after {} ms, must hold for {hold}", told - asked))
+            Some(format!("{id}: reported after {} ms, but the hold time is {hold} ms", told - asked))
         }
         Some(told) if *told > latest => Some(format!(
-            "{id}: told {} ms after the first violation, must be after {hold}",
+            "{id}: reported {} ms after the first violation, expected after {hold} ms",
             told - since
         )),
         None if *until > latest => {
-            Some(format!("{id}: not told {} ms after the first violation", until - since))
+            Some(format!("{id}: still not reported {} ms after the first violation", until - since))
         }
         _ => None,
     }

@@ -1,6 +1,6 @@
-//! Limits on a whole process tree by control groups, version 1 (cgroups(7)).
+//! Resource limits on a process tree, using cgroups v1 (cgroups(7)).
 //!
-//! Invariant: a group is removed when it is dropped; what still runs in it is moved up first.
+//! Invariant: a group is removed when dropped. Its remaining processes are first moved to the parent group.
 
 use std::{
     fs,
@@ -18,7 +18,7 @@ use super::{Mechanism, lacking};
 /// A limit on memory.
 pub(crate) const MEMORY: Mechanism =
     Mechanism { name: "cgroup memory", probe: || probe(Controller::Memory) };
-/// A share of the processors.
+/// A CPU quota.
 pub(crate) const CPU: Mechanism =
     Mechanism { name: "cgroup cpu", probe: || probe(Controller::Cpu) };
 /// A limit on threads.
@@ -26,62 +26,66 @@ pub(crate) const PIDS: Mechanism =
     Mechanism { name: "cgroup pids", probe: || probe(Controller::Pids) };
 
 static NEXT: AtomicU32 = AtomicU32::new(0);
-/// How often a group that is still busy is tried again.
+/// Number of attempts to remove a busy group.
 const TRIES: u32 = 50;
 
-/// What a group limits.
+/// The resource that a group limits.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Controller {
     /// Memory, page cache included.
     Memory,
-    /// Processor time.
+    /// CPU time.
     Cpu,
     /// Threads.
     Pids,
 }
 
-/// A group of its own, empty at first.
+/// A dedicated cgroup, initially empty.
 #[derive(Debug)]
 pub(crate) struct Group {
     folder: PathBuf,
 }
 
 impl Group {
-    /// Makes one.
+    /// Creates a group.
     ///
     /// # Errors
-    /// Where the controller is not mounted or this process may not make groups.
+    ///
+    /// Fails if the controller is not mounted or this process may not create groups.
     pub(crate) fn new(controller: Controller) -> Result<Self> {
         let parent = parent(controller)?;
         let number = NEXT.fetch_add(1, Ordering::SeqCst);
         let folder = parent.join(format!("bellwether-chaos-{}-{number}", process::id()));
-        fs::create_dir(&folder).with_context(|| format!("cannot make {}", folder.display()))?;
+        fs::create_dir(&folder).with_context(|| format!("cannot create {}", folder.display()))?;
         Ok(Self { folder })
     }
 
-    /// Sets one of its files, such as `pids.max`.
+    /// Writes a control file, such as `pids.max`.
     ///
     /// # Errors
-    /// Where the kernel refuses the value.
+    ///
+    /// Fails if the kernel rejects the value.
     pub(crate) fn set(&self, file: &str, value: &impl ToString) -> Result<()> {
         let path = self.folder.join(file);
         fs::write(&path, value.to_string())
             .with_context(|| format!("cannot write {}", path.display()))
     }
 
-    /// Reads one of its files that holds a number.
+    /// Reads a control file that holds a number.
     ///
     /// # Errors
-    /// Where there is no such file or number.
+    ///
+    /// Fails if the file is missing or holds no number.
     pub(crate) fn read(&self, file: &str) -> Result<u64> {
         let text = fs::read_to_string(self.folder.join(file))?;
         text.trim().parse().with_context(|| format!("{file} holds {text:?}"))
     }
 
-    /// Reads one count out of a file of names and counts, such as `cpu.stat`.
+    /// Reads one counter from a key-value file, such as `cpu.stat`.
     ///
     /// # Errors
-    /// Where there is no such file or name.
+    ///
+    /// Fails if the file or the key is missing.
     pub(crate) fn count(&self, file: &str, name: &str) -> Result<u64> {
         let text = fs::read_to_string(self.folder.join(file))?;
         let mut lines = text.lines().filter_map(|line| line.split_once(' '));
@@ -90,7 +94,7 @@ impl Group {
         found.trim().parse().with_context(|| format!("{name} is {found}"))
     }
 
-    /// Starts the node in this group from now on.
+    /// Makes the launcher start the node in this group.
     pub(crate) fn confine(&self, launcher: &mut Launcher) {
         let script = "echo $$ > \"$0\" && exec \"$@\"";
         let members = self.members().display().to_string();
@@ -133,19 +137,19 @@ impl Controller {
     }
 }
 
-/// This process's own group of the controller, below which others may be made.
+/// Returns this process's group for the controller, under which new groups are created.
 fn parent(controller: Controller) -> Result<PathBuf> {
     let mounts = fs::read_to_string("/proc/self/mounts")?;
     let name = controller.name();
     let Some(mount) = mount_of(&mounts, name) else {
-        bail!("the controller {name} of cgroup version 1 is not mounted");
+        bail!("the cgroup v1 controller {name} is not mounted");
     };
     let own = own_group(&fs::read_to_string("/proc/self/cgroup")?, name).unwrap_or_default();
     let folder = Path::new(&mount).join(own.trim_start_matches('/'));
     Ok(if folder.is_dir() { folder } else { PathBuf::from(mount) })
 }
 
-/// The mount point of a controller in the form of proc_mounts(5).
+/// Finds a controller's mount point in text in proc_mounts(5) format.
 fn mount_of(mounts: &str, controller: &str) -> Option<String> {
     mounts.lines().find_map(|line| {
         let fields: Vec<&str> = line.split(' ').collect();
@@ -165,7 +169,7 @@ fn own_group(groups: &str, controller: &str) -> Option<String> {
 
 fn probe(controller: Controller) -> Result<(), String> {
     let made = Group::new(controller);
-    made.map(drop).map_err(|why| lacking(&why, "control groups of version 1"))
+    made.map(drop).map_err(|why| lacking(&why, "cgroups v1"))
 }
 
 #[cfg(test)]

@@ -1,7 +1,7 @@
-//! Bytes on the disk change while nobody looks: a flipped bit, a lost tail, garbage behind.
+//! Silent disk corruption: a flipped bit, a truncated or zeroed tail, or appended garbage.
 //!
-//! Invariant: a wound is done to the files of a node that does not run: to a copy of them, or to
-//! those of one of several nodes, which is replaced after it.
+//! Invariant: only the files of a stopped node are corrupted. They are either a copy, or belong to one node of a
+//! cluster, which is replaced afterwards.
 
 use std::{
     fs,
@@ -12,58 +12,60 @@ use std::{
 use anyhow::{Context, Result, ensure};
 use rand::{Rng, RngExt};
 
-/// One damage to one file, which is named relative to the copy's root.
+/// One corruption of one file, whose path is relative to the root of the copy.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Wound {
-    /// None: shows that the comparison finds nothing where nothing is.
+    /// No corruption. A control case, in which the comparison must find no difference.
     Nothing,
     /// A bit flips.
     Flip {
         /// The file.
         file: PathBuf,
-        /// The byte, from the file's beginning.
+        /// Offset of the byte.
         byte: u64,
         /// The bit, from 0 to 7.
         bit: u8,
     },
-    /// The end is gone.
+    /// The file is truncated.
     Cut {
         /// The file.
         file: PathBuf,
-        /// How many bytes; all where there are fewer.
+        /// Number of bytes to remove, up to the whole file.
         bytes: u64,
     },
-    /// The end reads as zeros, as blocks do that were assigned and not written.
+    /// The tail reads as zeros, like blocks that were allocated but never written.
     Zeros {
         /// The file.
         file: PathBuf,
-        /// From this byte on.
+        /// Offset of the first zeroed byte.
         from: u64,
     },
-    /// Something stands behind the end that nobody wrote.
+    /// Garbage is appended.
     Garbage {
         /// The file.
         file: PathBuf,
-        /// It.
+        /// The bytes to append.
         bytes: Vec<u8>,
     },
 }
 
 impl Wound {
-    /// A bit of a file, any of them.
+    /// Chooses a random bit of a file to flip.
     ///
     /// # Errors
-    /// The file is empty or cannot be measured.
+    ///
+    /// Fails if the file is empty or its size cannot be read.
     pub(crate) fn any_bit(root: &Path, file: PathBuf, random: &mut impl Rng) -> Result<Self> {
         let len = fs::metadata(root.join(&file))?.len();
         ensure!(len > 0, "{} is empty", file.display());
         Ok(Self::Flip { file, byte: random.random_range(0..len), bit: random.random_range(0..8) })
     }
 
-    /// Does it to the files below `root`.
+    /// Applies the corruption to the files under `root`.
     ///
     /// # Errors
-    /// What the system says.
+    ///
+    /// Returns the I/O error.
     pub(crate) fn inflict(&self, root: &Path) -> Result<()> {
         match self {
             Self::Nothing => Ok(()),
@@ -85,7 +87,7 @@ impl Wound {
         }
     }
 
-    /// The file; absent where none is damaged.
+    /// Returns the affected file, if any.
     #[must_use]
     pub(crate) fn file(&self) -> Option<&Path> {
         match self {
@@ -101,25 +103,26 @@ impl Wound {
 impl std::fmt::Display for Wound {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match self {
-            Self::Nothing => write!(f, "nothing is damaged"),
+            Self::Nothing => write!(f, "no corruption"),
             Self::Flip { file, byte, bit } => {
                 write!(f, "{}: bit {bit} of byte {byte} flipped", file.display())
             }
-            Self::Cut { file, bytes } => write!(f, "{}: {bytes} bytes cut off", file.display()),
+            Self::Cut { file, bytes } => write!(f, "{}: truncated by {bytes} bytes", file.display()),
             Self::Zeros { file, from } => {
-                write!(f, "{}: zeros from byte {from} on", file.display())
+                write!(f, "{}: zeroed from byte {from}", file.display())
             }
             Self::Garbage { file, bytes } => {
-                write!(f, "{}: {} bytes of garbage at its end", file.display(), bytes.len())
+                write!(f, "{}: {} bytes of garbage appended", file.display(), bytes.len())
             }
         }
     }
 }
 
-/// Copies a directory with everything in it into another that is there.
+/// Recursively copies a directory's contents into an existing directory.
 ///
 /// # Errors
-/// What the system says.
+///
+/// Returns the I/O error.
 pub(crate) fn copy(from: &Path, to: &Path) -> Result<()> {
     for entry in fs::read_dir(from)? {
         let entry = entry?;
@@ -134,10 +137,11 @@ pub(crate) fn copy(from: &Path, to: &Path) -> Result<()> {
     Ok(())
 }
 
-/// All files below a directory, as paths relative to it, in order.
+/// Returns the sorted relative paths of all files under a directory.
 ///
 /// # Errors
-/// What the system says.
+///
+/// Returns the I/O error.
 pub(crate) fn files(root: &Path) -> Result<Vec<PathBuf>> {
     let mut found = Vec::new();
     walk(root, root, &mut found)?;

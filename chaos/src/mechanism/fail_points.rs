@@ -1,4 +1,4 @@
-//! The build of the node that can be told to die, to panic or to be wrong at named places.
+//! The node build with fail points: named locations where it can be made to crash, panic or misbehave.
 
 use std::{
     path::{Path, PathBuf},
@@ -12,11 +12,11 @@ const REMEDY: &str = "run: cargo build --profile chaos -p bellwether-node --bin 
                       --features chaos";
 const VARIABLE: &str = "FAILPOINTS";
 
-/// The build with fail points: the one that was asked for, or `chaos/bellwether` beside the
-/// folder of this program's profile.
+/// Returns the binary with fail points: the requested one, or `chaos/bellwether` in this binary's target directory.
 ///
 /// # Errors
-/// Says what to build where there is none.
+///
+/// Fails with the build command if there is no such binary.
 pub(crate) fn binary(asked: Option<&Path>) -> Result<PathBuf> {
     let binary = match asked {
         Some(binary) => binary.to_owned(),
@@ -30,12 +30,12 @@ pub(crate) fn binary(asked: Option<&Path>) -> Result<PathBuf> {
     Ok(binary)
 }
 
-/// Arms points, such as `before-sync=sleep(20);probe-panics=5%panic`, at the next start.
+/// Arms fail points for the next start, such as `before-sync=sleep(20);probe-panics=5%panic`.
 pub(crate) fn arm(launcher: &mut Launcher, points: &str) {
     launcher.set(VARIABLE, points);
 }
 
-/// Two lists of points as one.
+/// Concatenates two lists of fail points.
 #[must_use]
 pub(crate) fn joined(one: &str, other: &str) -> String {
     let parts = [one, other].into_iter().filter(|part| !part.is_empty());
@@ -43,10 +43,10 @@ pub(crate) fn joined(one: &str, other: &str) -> String {
 }
 
 fn beside() -> Result<PathBuf> {
-    let own = std::env::current_exe().context("the program's own path is unknown")?;
-    // Of the program itself, or of a test below `deps`.
+    let own = std::env::current_exe().context("cannot determine the path of this binary")?;
+    // Skip `deps`, where test binaries are.
     let mut folders = own.ancestors().skip(1).skip_while(|folder| folder.ends_with("deps"));
-    let target = folders.nth(1).context("the program does not lie in a target directory")?;
+    let target = folders.nth(1).context("this binary is not in a Cargo target directory")?;
     Ok(target.join("chaos").join("bellwether"))
 }
 

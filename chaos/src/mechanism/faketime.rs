@@ -1,6 +1,5 @@
-//! A wall clock that can be moved while the node runs: libfaketime, told by a file that it reads
-//! at every look at the clock. Monotonic clocks are left alone, as a machine's own are when
-//! somebody sets its wall clock.
+//! Changes a running node's wall clock with libfaketime, which rereads an offset file on every clock call. Monotonic
+//! clocks are unaffected, as they are when a real machine's wall clock is set.
 
 use std::{fs, path::PathBuf};
 
@@ -12,7 +11,7 @@ use harness::{
 
 use super::{Mechanism, tool};
 
-/// A movable wall clock.
+/// An adjustable wall clock.
 pub(crate) const FAKETIME: Mechanism = Mechanism { name: "libfaketime", probe };
 
 /// The wall clock of one node.
@@ -22,10 +21,11 @@ pub(crate) struct Clock {
 }
 
 impl Clock {
-    /// Puts the node under a clock that is right at first.
+    /// Configures the node to run with an adjustable clock, initially at offset zero.
     ///
     /// # Errors
-    /// Where the library is missing.
+    ///
+    /// Fails if the library is missing.
     pub(crate) fn of(node: &mut Node) -> Result<Self> {
         let clock = Self { file: node.dir().join("clock") };
         clock.set(0)?;
@@ -43,12 +43,13 @@ impl Clock {
         Ok(clock)
     }
 
-    /// Moves the clock so far from the right time, in milliseconds.
+    /// Sets the offset from the real time, in milliseconds.
     ///
     /// # Errors
-    /// Where the file cannot be written.
+    ///
+    /// Fails if the file cannot be written.
     pub(crate) fn set(&self, offset: i64) -> Result<()> {
-        // Renamed into place, because the library may read at any moment.
+        // Replace the file atomically, because the library may read it at any time.
         let next = self.file.with_extension("next");
         fs::write(&next, seconds(offset))?;
         Ok(fs::rename(&next, &self.file)?)
@@ -66,7 +67,7 @@ fn probe() -> Result<(), String> {
     let script = "test \"$(date +%Y)\" -gt 2100";
     let library = format!("LD_PRELOAD={}", library.display());
     let moved = tool("env", &[&library, "FAKETIME=+36500d", "sh", "-c", script]);
-    moved.map_err(|why| format!("it moves no clock here: {why:#}; {remedy}"))
+    moved.map_err(|why| format!("libfaketime has no effect on this machine: {why:#}; {remedy}"))
 }
 
 #[cfg(test)]

@@ -1,4 +1,4 @@
-//! The limit of open files of a running process (prlimit(2)).
+//! Changes the open file limit of a running process (prlimit(2)).
 
 use anyhow::{Context, Result};
 use harness::Node;
@@ -6,42 +6,43 @@ use rustix::process::{Pid, Resource, Rlimit, getrlimit, prlimit, setrlimit};
 
 use super::Mechanism;
 
-/// Limits of a process that runs.
+/// Resource limits of a running process.
 pub(crate) const LIMITS: Mechanism = Mechanism { name: "prlimit", probe };
 
-/// Sets how many files the node may have open from now on; answers what it was.
+/// Sets the node's open file limit and returns the previous one.
 ///
 /// # Errors
-/// Where the node does not run, or the limit may not be set.
+///
+/// Fails if the node is not running or the limit cannot be set.
 pub(crate) fn open_files(node: &Node, most: u64) -> Result<u64> {
     let pid = node.pid().and_then(|pid| Pid::from_raw(i32::try_from(pid).ok()?));
-    let pid = pid.context("the node does not run")?;
+    let pid = pid.context("the node is not running")?;
     let hard = getrlimit(Resource::Nofile).maximum;
-    // The hard limit stays, so that no privilege is needed to raise the other one again.
+    // Leave the hard limit unchanged, so that restoring the soft limit needs no privilege.
     let limit = Rlimit { current: Some(most), maximum: hard };
     let before = prlimit(Some(pid), Resource::Nofile, limit).context("cannot set the limit")?;
     Ok(before.current.unwrap_or(u64::MAX))
 }
 
-/// How many files the node has open.
+/// Returns the number of files that the node has open.
 ///
 /// # Errors
-/// Where it does not run.
+///
+/// Fails if it is not running.
 pub(crate) fn opened(node: &Node) -> Result<u64> {
-    let pid = node.pid().context("the node does not run")?;
+    let pid = node.pid().context("the node is not running")?;
     Ok(std::fs::read_dir(format!("/proc/{pid}/fd"))?.count() as u64)
 }
 
-/// Lets the harness itself have as many files open as the system allows: each probe that reaches a
-/// target is one.
+/// Raises the harness's own open file limit to the maximum, because each probe of a target uses a descriptor.
 pub(crate) fn raise_own() {
     let limit = getrlimit(Resource::Nofile);
-    // Where that is refused, a burst of probes may find nobody, and the run says so.
+    // If this fails, a burst of probes may be unable to connect, which the run reports.
     let _ = setrlimit(Resource::Nofile, Rlimit { current: limit.maximum, ..limit });
 }
 
 fn probe() -> Result<(), String> {
     let now = getrlimit(Resource::Nofile);
     let set = prlimit(None, Resource::Nofile, now);
-    set.map(drop).map_err(|why| format!("the system refuses it: {why}; allow prlimit"))
+    set.map(drop).map_err(|why| format!("prlimit failed: {why}; allow this system call"))
 }

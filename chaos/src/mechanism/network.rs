@@ -1,8 +1,7 @@
-//! Nodes on a network of their own: a bridge, where the harness is, and a namespace for each
-//! node. Links between nodes are cut by rules in the namespaces; those to the bridge never are.
+//! An isolated network: a bridge with the harness on it, and one namespace per node. nftables rules in the namespaces
+//! cut the links between nodes; the links to the bridge are never cut.
 //!
-//! Invariant: names and addresses are of this process and this network alone, and all of it is
-//! gone after a drop.
+//! Invariant: names and addresses are unique to this process and network, and everything is removed on drop.
 
 use std::{
     net::{IpAddr, Ipv4Addr},
@@ -16,44 +15,45 @@ use serde_json::Value;
 
 use super::{Mechanism, lacking, tool};
 
-/// Network namespaces with rules.
+/// Network namespaces with nftables rules.
 pub const NETWORK: Mechanism = Mechanism { name: "network namespaces", probe };
-/// The same with links that let little through.
-pub(crate) const NARROW: Mechanism = Mechanism { name: "narrow links", probe: probe_narrow };
+/// Network namespaces with bandwidth limits.
+pub(crate) const NARROW: Mechanism = Mechanism { name: "bandwidth limits", probe: probe_narrow };
 
 static NEXT: AtomicU32 = AtomicU32::new(0);
-/// How many subnets are tried.
+/// Number of candidate subnets to try.
 const SUBNETS: u32 = 64;
-/// What a narrow link lets through at once, in bytes, and how much waits before it.
+/// Burst size and queue length of a throttled link, in bytes.
 const BURST: u32 = 16 << 10;
 const QUEUE: u32 = 64 << 10;
 
-/// What a rule drops of that which comes in.
+/// The incoming packets that a rule drops.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Dropped {
     /// Everything.
     All,
-    /// So many of a hundred packets, at random.
+    /// This percentage of packets, at random.
     Percent(u32),
 }
 
-/// See the module.
+/// The bridge and the nodes' namespaces.
 #[derive(Debug)]
 pub struct Network {
-    /// What the names of all its parts begin with.
+    /// Prefix of the names of all its devices and namespaces.
     name: String,
-    /// The first three numbers of its addresses.
+    /// The first three octets of its addresses.
     subnet: [u8; 3],
     nodes: usize,
-    /// What takes away what is there, latest last.
+    /// Cleanup commands, run in reverse order.
     undo: Vec<String>,
 }
 
 impl Network {
-    /// Makes one for so many nodes.
+    /// Creates a network for `nodes` nodes.
     ///
     /// # Errors
-    /// Where this process may not.
+    ///
+    /// Fails if this process is not permitted to.
     pub fn new(nodes: usize) -> Result<Self> {
         let number = NEXT.fetch_add(1, Ordering::SeqCst);
         let name = format!("bw{}-{number}", process::id());
@@ -67,27 +67,28 @@ impl Network {
         Ok(network)
     }
 
-    /// Where the harness and its targets are.
+    /// Returns the address of the harness and its targets.
     #[must_use]
     pub fn host(&self) -> IpAddr {
         self.address(1)
     }
 
-    /// Where a node is.
+    /// Returns the address of a node.
     #[must_use]
     pub fn of(&self, n: usize) -> IpAddr {
         self.address(u8::try_from(10 + n).unwrap_or(u8::MAX))
     }
 
-    /// Starts a node in its namespace from now on.
+    /// Makes the launcher start node `n` in its namespace.
     pub fn confine(&self, n: usize, launcher: &mut Launcher) {
         launcher.wrap(["nsenter".to_owned(), self.entrance(n), "--".to_owned()]);
     }
 
-    /// Drops what comes in at one node from another, beside what is dropped already.
+    /// Adds a rule that drops packets arriving at node `n` from node `from`.
     ///
     /// # Errors
-    /// Where the kernel refuses the rule.
+    ///
+    /// Fails if the kernel rejects the rule.
     pub fn drop_at(&self, n: usize, from: usize, what: Dropped) -> Result<()> {
         let chance = match what {
             Dropped::All => String::new(),
@@ -96,18 +97,20 @@ impl Network {
         self.nft(n, &format!("add rule inet cut input ip saddr {} {chance}drop", self.of(from)))
     }
 
-    /// Drops what comes in at one node from a port of the harness's: what it sends there arrives.
+    /// Drops packets arriving at node `n` from a port of the harness. Packets to that port still arrive.
     ///
     /// # Errors
+    ///
     /// As [`Network::drop_at`].
     pub fn drop_from_port(&self, n: usize, port: u16) -> Result<()> {
         let host = self.host();
         self.nft(n, &format!("add rule inet cut input ip saddr {host} tcp sport {port} drop"))
     }
 
-    /// Cuts the links between a node and these others, both ways.
+    /// Cuts the links between node `n` and `others` in both directions.
     ///
     /// # Errors
+    ///
     /// As [`Network::drop_at`].
     pub fn part(&self, n: usize, others: &[usize]) -> Result<()> {
         others.iter().try_for_each(|other| {
@@ -116,18 +119,20 @@ impl Network {
         })
     }
 
-    /// Takes all rules away.
+    /// Removes all drop rules.
     ///
     /// # Errors
-    /// Where the kernel refuses.
+    ///
+    /// Fails if the kernel rejects the change.
     pub fn heal(&self) -> Result<()> {
         (0..self.nodes).try_for_each(|n| self.nft(n, "flush chain inet cut input"))
     }
 
-    /// How many packets the rules at a node have dropped.
+    /// Returns the number of packets that a node's rules have dropped.
     ///
     /// # Errors
-    /// Where the rules cannot be read.
+    ///
+    /// Fails if the counter cannot be read.
     pub fn dropped(&self, n: usize) -> Result<u64> {
         let entrance = self.entrance(n);
         let mut list = Command::new("nsenter");
@@ -143,7 +148,7 @@ impl Network {
         let (space, bridge) = (self.space(n), self.bridge());
         let (outside, inside) = (format!("{}v{n}", self.name), self.inside(n));
         ip(&format!("netns add {space}"))?;
-        // The ends of its link go with it.
+        // Deleting the namespace also deletes its veth pair.
         self.undo.push(format!("netns del {space}"));
         ip(&format!("link add {outside} type veth peer name {inside} netns {space}"))?;
         ip(&format!("link set {outside} master {bridge} up"))?;
@@ -164,12 +169,12 @@ impl Network {
         tool("nsenter", &[entrance.as_str(), "--", "nft", &command])
     }
 
-    /// What the names of its parts begin with.
+    /// Returns the prefix of its device and namespace names.
     pub(super) fn name(&self) -> &str {
         &self.name
     }
 
-    /// Where a router may be.
+    /// Returns the address reserved for a router.
     pub(super) fn router(&self) -> IpAddr {
         self.address(2)
     }
@@ -180,10 +185,11 @@ impl Network {
         (0..nodes).flat_map(move |a| (0..nodes).filter(move |b| *b != a).map(move |b| (a, b)))
     }
 
-    /// Lets no more than so many kbit a second through to a node from each other one.
+    /// Limits the bandwidth from each other node to node `to`, in kbit/s.
     ///
     /// # Errors
-    /// Where the kernel refuses.
+    ///
+    /// Fails if the kernel rejects the change.
     pub fn narrow(&self, to: usize, kbit: u32) -> Result<()> {
         for from in (0..self.nodes).filter(|from| *from != to) {
             let link = format!("dev {}", self.inside(from));
@@ -203,10 +209,11 @@ impl Network {
         Ok(())
     }
 
-    /// Ends that. Answers how many packets were held back.
+    /// Removes the bandwidth limit and returns the number of throttled packets.
     ///
     /// # Errors
-    /// Where the kernel refuses.
+    ///
+    /// Fails if the kernel rejects the change.
     pub fn widen(&self, to: usize) -> Result<u64> {
         let mut held_back = 0;
         for from in (0..self.nodes).filter(|from| *from != to) {
@@ -217,16 +224,16 @@ impl Network {
         Ok(held_back)
     }
 
-    /// How often the bucket of a node was empty, or its queue full.
+    /// Returns how often a node's token bucket was empty or its queue was full.
     fn held_back(&self, n: usize) -> Result<u64> {
         let (space, inside) = (self.space(n), self.inside(n));
         let mut show = Command::new("tc");
         show.args(["-n", &space, "-s", "-j", "qdisc", "show", "dev", &inside]);
         let output = show.output().context("cannot run tc")?;
-        let shown: Value = serde_json::from_slice(&output.stdout).context("tc shows nothing")?;
+        let shown: Value = serde_json::from_slice(&output.stdout).context("cannot parse the output of tc")?;
         let bucket = shown.as_array().into_iter().flatten().find(|qdisc| qdisc["kind"] == "tbf");
         let count = |name: &str| bucket.and_then(|bucket| bucket[name].as_u64());
-        Ok(count("overlimits").context("there is no bucket")? + count("drops").unwrap_or(0))
+        Ok(count("overlimits").context("there is no tbf qdisc")? + count("drops").unwrap_or(0))
     }
 
     fn tc(&self, n: usize, arguments: &str) -> Result<()> {
@@ -261,13 +268,13 @@ impl Drop for Network {
     fn drop(&mut self) {
         for command in self.undo.iter().rev() {
             if let Err(why) = ip(command) {
-                crate::progress::say(&format!("a network stays behind: {why:#}"));
+                crate::progress::say(&format!("cannot clean up the network: {why:#}"));
             }
         }
     }
 }
 
-/// One that no interface of this machine has.
+/// Finds a subnet that no interface of this machine uses.
 fn free_subnet(number: u32) -> Result<[u8; 3]> {
     let output = Command::new("ip").args(["-4", "-o", "addr", "show"]).output();
     let taken = String::from_utf8_lossy(&output.context("cannot run ip")?.stdout).into_owned();
@@ -277,20 +284,20 @@ fn free_subnet(number: u32) -> Result<[u8; 3]> {
         [10, 128 | high, low]
     });
     let mut free = subnets.filter(|[a, b, c]| !taken.contains(&format!(" {a}.{b}.{c}.")));
-    free.next().context("all subnets that were tried are taken")
+    free.next().context("all candidate subnets are in use")
 }
 
 pub(super) fn ip(arguments: &str) -> Result<()> {
     tool("ip", &arguments.split(' ').collect::<Vec<_>>())
 }
 
-/// Makes a small one, cuts a link and heals it.
+/// Creates a small network, cuts a link and heals it.
 fn probe() -> Result<(), String> {
     let tried = || {
         let network = Network::new(2)?;
         network.part(0, &[1])?;
         network.drop_at(0, 1, Dropped::Percent(10))?;
-        ensure!(network.dropped(0)? == 0, "packets were dropped that nobody sent");
+        ensure!(network.dropped(0)? == 0, "packets were dropped although none were sent");
         network.heal()
     };
     tried().map_err(|why| lacking(&why, "ip, nft and nsenter (iproute2, nftables, util-linux)"))
@@ -300,7 +307,7 @@ fn probe_narrow() -> Result<(), String> {
     let tried = || {
         let network = Network::new(2)?;
         network.narrow(0, 1_000)?;
-        ensure!(network.widen(0)? == 0, "packets were held back that nobody sent");
+        ensure!(network.widen(0)? == 0, "packets were throttled although none were sent");
         Ok(())
     };
     tried().map_err(|why| lacking(&why, "tc with htb and tbf (iproute2), nft and nsenter"))

@@ -1,7 +1,7 @@
-//! The power of a file system is cut: what was not synced is gone, and nothing more is written.
+//! Simulates a power cut of a file system: unsynced data is lost and nothing more is written.
 //!
-//! ext4's own shutdown (`EXT4_IOC_SHUTDOWN` in the kernel's `fs/ext4/ext4.h`) does it, without
-//! flushing its journal. Written blocks that were not synced may be there or not, as after a cut.
+//! It uses ext4's shutdown ioctl (`EXT4_IOC_SHUTDOWN` in the kernel's `fs/ext4/ext4.h`) without flushing the journal.
+//! As in a real power cut, blocks that were written but not synced may or may not survive.
 
 use std::{fs, path::Path};
 
@@ -9,15 +9,15 @@ use anyhow::{Result, ensure};
 
 use super::{Mechanism, SmallFs, lacking, tool};
 
-/// The shutdown of ext4.
+/// ext4's shutdown ioctl.
 pub const POWER_CUT: Mechanism = Mechanism { name: "power cut", probe };
 
-/// `_IOR('X', 125, __u32)`, and the flag that leaves the journal unflushed. Another program asks
-/// for it, because a raw ioctl is beyond what safe Rust can say.
+/// Python script that issues `_IOR('X', 125, __u32)` with the flag that skips the journal flush. Safe Rust cannot issue
+/// a raw ioctl.
 ///
-/// A sync that is under way while ext4 shuts down may report success although its commit was
-/// thrown away. The process is stopped first, so that it never learns of it: what it was told
-/// before is true, and after a cut nobody is told anything.
+/// A sync in progress during the shutdown may report success although its commit was discarded. The script therefore
+/// stops the process first, so that it never gets that result. As in a real power cut, every sync result that it did
+/// get is true.
 const SHUTDOWN: &str = "import fcntl, os, signal, struct, sys
 disk = os.open(sys.argv[1], os.O_RDONLY)
 for pid in sys.argv[2:]:
@@ -25,11 +25,12 @@ for pid in sys.argv[2:]:
 fcntl.ioctl(disk, 0x8004587d, struct.pack('I', 2))";
 const PROBED: u64 = 32 << 20;
 
-/// Cuts the power of the file system that is mounted at `at`, and with it stops the process that
-/// works on it, which is left to be killed.
+/// Cuts the power of the file system mounted at `at`, and stops the process that uses it. The caller must kill that
+/// process.
 ///
 /// # Errors
-/// What the system says.
+///
+/// Fails if the script fails.
 pub fn cut(at: &Path, process: Option<u32>) -> Result<()> {
     let (at, pid) = (at.to_string_lossy(), process.map(|pid| pid.to_string()));
     let mut words = vec!["-I", "-S", "-c", SHUTDOWN, &at];
@@ -50,12 +51,12 @@ fn try_it() -> Result<()> {
     synced.sync_all()?;
     fs::write(at.join("not synced"), "text")?;
     cut(&at, None)?;
-    ensure!(fs::write(at.join("after"), "text").is_err(), "the file system lives on");
+    ensure!(fs::write(at.join("after"), "text").is_err(), "the file system is still writable");
     drop(synced);
     made.unmount()?;
     made.mount()?;
-    ensure!(at.join("synced").exists(), "what was synced is gone");
+    ensure!(at.join("synced").exists(), "synced data was lost");
     let lost = fs::read(at.join("not synced")).unwrap_or_default().is_empty();
-    ensure!(lost, "what was not synced is there");
+    ensure!(lost, "unsynced data survived");
     Ok(())
 }

@@ -1,7 +1,7 @@
-//! A name server that behaves, fails, is slow or lies, and a node that has no other: its
-//! `/etc/resolv.conf` is another one in a mount namespace of its own.
+//! A mock DNS server that can work, fail, be slow or send spoofed responses. It is the node's only resolver, through a
+//! private `/etc/resolv.conf` in a mount namespace.
 //!
-//! Invariant: an answer is noted before it is sent.
+//! Invariant: an answer is recorded before it is sent.
 
 mod message;
 
@@ -21,44 +21,44 @@ use tokio::task::JoinHandle;
 use self::message::Question;
 use super::{Mechanism, lacking, tool};
 
-/// A name server of our own on the port that resolvers ask.
-pub(crate) const RESOLVER: Mechanism = Mechanism { name: "own resolver", probe };
+/// A mock DNS server on port 53.
+pub(crate) const RESOLVER: Mechanism = Mechanism { name: "mock resolver", probe };
 
 const PORT: u16 = 53;
-/// Where lies point to: nothing listens there.
+/// The address in spoofed responses. Nothing listens on it.
 const NOWHERE: Ipv4Addr = Ipv4Addr::new(127, 66, 66, 66);
 
-/// How the name server behaves.
+/// Behaviour of the DNS server.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Mode {
-    /// Every name is this machine.
+    /// Resolves every name to localhost.
     Well,
-    /// The same, so much later.
+    /// Resolves every name to localhost after this delay.
     Slow(Duration),
-    /// It fails (SERVFAIL).
+    /// Returns SERVFAIL.
     Failing,
-    /// It refuses to answer.
+    /// Returns REFUSED.
     Refusing,
-    /// It says nothing.
+    /// Does not respond.
     Silent,
-    /// Somebody else is first with an answer that was not asked for; it says nothing.
+    /// Sends only spoofed responses that do not match the query.
     Poisoned,
-    /// No name exists (NXDOMAIN).
+    /// Returns NXDOMAIN.
     NoSuchName,
 }
 
-/// One answer that says whether a name exists.
+/// A recorded answer on whether a name exists.
 #[derive(Debug, Clone)]
 pub(crate) struct Said {
-    /// When.
+    /// When it was sent.
     pub(crate) at: Instant,
-    /// The name that was asked for, in lower case.
+    /// The queried name, in lower case.
     pub(crate) name: String,
-    /// Whether it exists.
+    /// True if the name exists.
     pub(crate) exists: bool,
 }
 
-/// A name server. It ends when this is dropped.
+/// A running DNS server. Stops when dropped.
 #[derive(Debug)]
 pub(crate) struct Resolver {
     address: SocketAddr,
@@ -73,11 +73,11 @@ struct Shared {
 }
 
 impl Resolver {
-    /// Starts one on an address of the loopback network that no other has; `number` tells
-    /// those of one run apart.
+    /// Starts a server on a unique loopback address. `number` distinguishes the servers of one run.
     ///
     /// # Errors
-    /// Where this process may not listen on port 53.
+    ///
+    /// Fails if this process may not listen on port 53.
     pub(crate) fn start(number: u8) -> Result<Self> {
         let socket = listen(number)?;
         socket.set_nonblocking(true)?;
@@ -88,30 +88,31 @@ impl Resolver {
         Ok(Self { address, shared, task })
     }
 
-    /// Where it listens.
+    /// Returns the listen address.
     pub(crate) fn address(&self) -> SocketAddr {
         self.address
     }
 
-    /// Behaves so from now on.
+    /// Sets the behaviour.
     pub(crate) fn behave(&self, mode: Mode) {
         *self.shared.mode.lock() = mode;
     }
 
-    /// How it behaves.
+    /// Returns the current behaviour.
     pub(crate) fn mode(&self) -> Mode {
         *self.shared.mode.lock()
     }
 
-    /// What it said of the IPv4 address of a name.
+    /// Returns the recorded answers to A queries for a name.
     pub(crate) fn said(&self, name: &str) -> Vec<Said> {
         self.shared.said.lock().iter().filter(|said| said.name == name).cloned().collect()
     }
 
-    /// Lets the node ask nobody else; its `/etc/resolv.conf` is kept in `dir`.
+    /// Makes this the node's only resolver. The node's `/etc/resolv.conf` is stored in `dir`.
     ///
     /// # Errors
-    /// Where that file cannot be written.
+    ///
+    /// Fails if that file cannot be written.
     pub(crate) fn alone(&self, launcher: &mut Launcher, dir: &Path) -> Result<()> {
         let file = dir.join("resolv.conf");
         let ip = self.address.ip();
@@ -172,7 +173,7 @@ async fn answers(question: &Question, shared: &Shared) -> Vec<Vec<u8>> {
     }
 }
 
-/// A probe by name asks for both families; one of them counts.
+/// Records an answer. A probe queries both A and AAAA, so only A is counted.
 fn note(question: &Question, shared: &Shared, exists: bool) {
     if question.is_for_ipv4() {
         let name = question.name.clone();

@@ -1,10 +1,9 @@
-//! A router between nodes that holds packets back, sends some twice, and lets some be overtaken: a
-//! namespace on the network's bridge, through which the nodes reach each other, and in it a TUN
-//! device from which a program of ours ([`forward`]) takes every packet and puts it back later.
-//! What goes to and from the harness does not pass it.
+//! A router between the nodes that delays, duplicates and reorders packets. It is a namespace on the network's bridge,
+//! with a TUN device from which a child process ([`forward`]) reads every packet and writes it back later. Traffic to
+//! and from the harness bypasses it.
 //!
-//! Invariant: the program ends with its standard input, and so with the harness; its namespace and
-//! the routes to it go with a drop.
+//! Invariant: the child exits when its standard input closes, and so with the harness. Its namespace and routes are
+//! removed on drop.
 
 mod forward;
 
@@ -24,50 +23,51 @@ pub(crate) use forward::forward;
 pub(crate) const ROUTER: Mechanism = Mechanism { name: "router in user space", probe };
 
 const DEVICE: &str = "late0";
-/// The table of the routes of what comes from nodes.
+/// Routing table for packets that come from nodes.
 const TABLE: u32 = 100;
 
-/// What happens to packets between nodes.
+/// The impairments applied to packets between nodes.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Weather {
-    /// How long each is held back, in milliseconds.
+    /// Delay of each packet, in milliseconds.
     pub(crate) delay: u64,
-    /// By how much more or less, at most, in milliseconds; those of two nodes keep their order.
+    /// Maximum deviation from the delay, in milliseconds. Jitter does not reorder the packets between two nodes.
     pub(crate) jitter: u64,
-    /// How many of a hundred come twice.
+    /// Percentage of packets that are duplicated.
     pub(crate) twice: u32,
-    /// How many of a hundred are held back longer, so that others overtake them.
+    /// Percentage of packets that are delayed further, so that they are reordered.
     pub(crate) overtaken: u32,
 }
 
-/// What the router has done.
+/// The router's counters.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Routed {
-    /// Packets that came.
+    /// Packets received.
     pub(crate) packets: u64,
-    /// Those that came twice.
+    /// Packets duplicated.
     pub(crate) twice: u64,
-    /// Those that were held back longer.
+    /// Packets reordered.
     pub(crate) overtaken: u64,
-    /// Those that were thrown away because too many were held back.
+    /// Packets dropped because the queue was full.
     pub(crate) lost: u64,
 }
 
-/// See the module.
+/// A running router.
 #[derive(Debug)]
 pub(crate) struct Router {
     child: Child,
     orders: ChildStdin,
     answers: Lines<BufReader<ChildStdout>>,
-    /// What takes away what is there, latest last.
+    /// Cleanup commands, run in reverse order.
     undo: Vec<String>,
 }
 
 impl Router {
-    /// Lets the nodes of a network reach each other through it from now on.
+    /// Starts a router and routes the traffic between the network's nodes through it.
     ///
     /// # Errors
-    /// Where this process may not, or the program does not start.
+    ///
+    /// Fails if this process is not permitted to, or the child does not start.
     pub(crate) fn between(network: &Network, seed: u64) -> Result<Self> {
         let space = format!("{}r", network.name());
         let mut undo = Vec::new();
@@ -80,7 +80,7 @@ impl Router {
             }
         };
         let mut router = Self { child, orders, answers, undo };
-        // It answers once its device is there.
+        // The child responds only after it has created its device.
         router.set(Weather::default())?;
         ip(&format!("-n {space} link set {DEVICE} up"))?;
         ip(&format!("-n {space} route add default dev {DEVICE} table {TABLE}"))?;
@@ -94,15 +94,16 @@ impl Router {
         Ok(router)
     }
 
-    /// Changes the weather. Answers what was done up to now.
+    /// Sets the impairments and returns the counters so far.
     ///
     /// # Errors
-    /// Where the program has ended.
+    ///
+    /// Fails if the child has exited.
     pub(crate) fn set(&mut self, weather: Weather) -> Result<Routed> {
         writeln!(self.orders, "{}", serde_json::to_string(&weather)?)
-            .context("the router has ended")?;
-        let answer = self.answers.next().context("the router has ended")??;
-        serde_json::from_str(&answer).with_context(|| format!("the router says {answer}"))
+            .context("the router has exited")?;
+        let answer = self.answers.next().context("the router has exited")??;
+        serde_json::from_str(&answer).with_context(|| format!("invalid response from the router: {answer}"))
     }
 }
 
@@ -116,7 +117,7 @@ impl Drop for Router {
 
 type Begun = (Child, ChildStdin, Lines<BufReader<ChildStdout>>);
 
-/// The namespace, its link to the bridge, and the program in it.
+/// Creates the namespace and its link to the bridge, and starts the child in it.
 fn begin(network: &Network, space: &str, seed: u64, undo: &mut Vec<String>) -> Result<Begun> {
     let (outside, inside) = (format!("{}vr", network.name()), inside(network));
     ip(&format!("netns add {space}"))?;
@@ -128,14 +129,14 @@ fn begin(network: &Network, space: &str, seed: u64, undo: &mut Vec<String>) -> R
     let entrance = format!("--net=/run/netns/{space}");
     let switches = [
         "net.ipv4.ip_forward=1",
-        // What comes from the device has addresses that are elsewhere.
+        // Packets from the TUN device have source addresses that belong to other interfaces.
         "net.ipv4.conf.all.rp_filter=0",
         "net.ipv4.conf.default.rp_filter=0",
         "net.ipv4.conf.all.send_redirects=0",
     ];
     tool("nsenter", &[&[&entrance, "--", "sysctl", "-q", "-w"][..], &switches].concat())?;
     tool("nsenter", &[&entrance, "--", "sysctl", "-q", "-w", &redirects(&inside)])?;
-    let own = std::env::current_exe().context("the program's own path is unknown")?;
+    let own = std::env::current_exe().context("cannot determine the path of this binary")?;
     let mut command = Command::new("nsenter");
     command.args([entrance.as_str(), "--"]).arg(own).args(["forward", DEVICE]);
     command.arg(seed.to_string()).stdin(Stdio::piped()).stdout(Stdio::piped());
@@ -156,12 +157,12 @@ fn inside(network: &Network) -> String {
 fn take_away(undo: &[String]) {
     for command in undo.iter().rev() {
         if let Err(why) = ip(command) {
-            crate::progress::say(&format!("a router stays behind: {why:#}"));
+            crate::progress::say(&format!("cannot clean up the router: {why:#}"));
         }
     }
 }
 
-/// Sends a packet through it.
+/// Sends a test packet through a router.
 fn probe() -> Result<(), String> {
     let tried = || {
         let network = Network::new(2)?;
@@ -170,7 +171,7 @@ fn probe() -> Result<(), String> {
         let entrance = format!("--net=/run/netns/{}", network.space(0));
         tool("nsenter", &[&entrance, "--", "bash", "-c", &script])?;
         let routed = router.set(Weather::default())?;
-        ensure!(routed.packets > 0, "no packet comes to it");
+        ensure!(routed.packets > 0, "no packet reached the router");
         Ok(())
     };
     tried().map_err(|why| lacking(&why, "/dev/net/tun, ip, sysctl, nsenter and bash"))

@@ -1,8 +1,8 @@
-//! An ext4 file system of its own, on a file, through a loop device: it may be full, or lose its
-//! power, without anything else on the machine noticing.
+//! A dedicated ext4 file system on a loop device, which can fill up or lose power without affecting the rest of the
+//! machine.
 //!
-//! Invariant: the mount goes with its value, also while the file system is in use; the loop
-//! device goes with the mount, because `mount` has set it up so.
+//! Invariant: dropping the value unmounts the file system, even while it is in use. `mount` sets up the loop device to
+//! be released with the mount.
 
 use std::{
     fs,
@@ -18,13 +18,13 @@ use rustix::{
 use super::{Mechanism, lacking, tool};
 
 /// Loop devices and ext4.
-pub const SMALL_FS: Mechanism = Mechanism { name: "a file system of its own", probe };
+pub const SMALL_FS: Mechanism = Mechanism { name: "loop-mounted file system", probe };
 
 const PROBED: u64 = 32 << 20;
-/// What the file system gives out at once.
+/// Allocation unit of the file system.
 const BLOCK: u64 = 4 << 10;
 
-/// See the module.
+/// A loop-mounted ext4 file system.
 #[derive(Debug)]
 pub struct SmallFs {
     image: PathBuf,
@@ -33,15 +33,15 @@ pub struct SmallFs {
 }
 
 impl SmallFs {
-    /// Makes a file system of `bytes` and mounts it at the directory `at`. Its file lies beside
-    /// that directory and takes the space that is used.
+    /// Creates a file system of `bytes` and mounts it at `at`. Its sparse image file is next to that directory.
     ///
     /// # Errors
-    /// What `mkfs.ext4` or `mount` says.
+    ///
+    /// Fails if `mkfs.ext4` or `mount` fails.
     pub fn create(at: &Path, bytes: u64) -> Result<Self> {
         let image = at.with_extension("ext4");
         fs::File::create(&image)?.set_len(bytes)?;
-        // Nothing is kept back for root, as whom the node may run.
+        // Reserve no blocks for root, because the node may run as root.
         let image_name = image.to_string_lossy();
         tool("mkfs.ext4", &["-q", "-F", "-m", "0", &image_name])?;
         let mut made = Self { image, at: at.to_owned(), mounted: false };
@@ -49,16 +49,17 @@ impl SmallFs {
         Ok(made)
     }
 
-    /// Where it is mounted.
+    /// Returns the mount point.
     #[must_use]
     pub fn at(&self) -> &Path {
         &self.at
     }
 
-    /// Mounts it, which replays its journal.
+    /// Mounts the file system, which replays its journal.
     ///
     /// # Errors
-    /// What `mount` says.
+    ///
+    /// Fails if `mount` fails.
     pub fn mount(&mut self) -> Result<()> {
         ensure!(!self.mounted, "{} is mounted already", self.at.display());
         if is_held(&self.image) {
@@ -70,18 +71,19 @@ impl SmallFs {
         Ok(())
     }
 
-    /// Takes the mount away; nobody may use it any more.
+    /// Unmounts the file system, which must not be in use.
     ///
     /// # Errors
-    /// What `umount` says.
+    ///
+    /// Fails if `umount` fails.
     pub fn unmount(&mut self) -> Result<()> {
         tool("umount", &[&self.at.to_string_lossy()])?;
         self.mounted = false;
         Ok(())
     }
 
-    /// Goes on with a copy, because whoever holds the file holds the file system in memory, too,
-    /// and would hand that out again: a mount namespace that was made meanwhile, for one.
+    /// Replaces the image with a copy. While something still holds the old image (such as a mount namespace created in
+    /// the meantime), mounting it would return the file system that is cached in memory.
     fn replace(&self) -> Result<()> {
         let copy = self.image.with_extension("copy");
         tool("cp", &["--sparse=always", &self.image.to_string_lossy(), &copy.to_string_lossy()])?;
@@ -92,14 +94,14 @@ impl SmallFs {
 impl Drop for SmallFs {
     fn drop(&mut self) {
         if self.mounted {
-            // Whoever still uses it keeps what he has open, and nobody finds it any more.
+            // Lazy unmount: open files stay valid, but the mount point disappears.
             let _ = tool("umount", &["-l", &self.at.to_string_lossy()]);
         }
         let _ = fs::remove_file(&self.image);
     }
 }
 
-/// A file that takes the room away. It gives it back when it is dropped.
+/// A file that uses up the disk space. Dropping it frees the space.
 #[derive(Debug)]
 pub struct Filler {
     path: PathBuf,
@@ -107,10 +109,11 @@ pub struct Filler {
 }
 
 impl Filler {
-    /// Takes all room of the file system at `at` but `left` bytes.
+    /// Fills the file system at `at`, leaving `left` bytes free.
     ///
     /// # Errors
-    /// What the system says, other than that there is no room.
+    ///
+    /// Returns any I/O error other than `ENOSPC`.
     pub fn fill(at: &Path, left: u64) -> Result<Self> {
         let path = at.join("filler");
         let file = fs::File::create(&path)?;
@@ -119,10 +122,11 @@ impl Filler {
         Ok(filler)
     }
 
-    /// Takes what was given back meanwhile, too.
+    /// Also uses up any space that was freed since the last fill.
     ///
     /// # Errors
-    /// What the system says, other than that there is no room.
+    ///
+    /// Returns any I/O error other than `ENOSPC`.
     pub fn fill_again(&self, left: u64) -> Result<()> {
         let (mut taken, mut piece) = (self.file.metadata()?.len(), u64::MAX);
         while piece >= BLOCK {
@@ -132,7 +136,7 @@ impl Filler {
             }
             match fallocate(&self.file, FallocateFlags::empty(), taken, piece) {
                 Ok(()) => taken += piece,
-                // Its own tables of blocks take room, too.
+                // The file's own extent tables also need space.
                 Err(Errno::NOSPC) => piece /= 2,
                 Err(error) => return Err(error.into()),
             }
@@ -147,16 +151,17 @@ impl Drop for Filler {
     }
 }
 
-/// What may still be written to the file system that holds `at`, in bytes.
+/// Returns the available bytes of the file system that contains `at`.
 ///
 /// # Errors
-/// What the system says.
+///
+/// Returns the I/O error.
 pub fn free(at: &Path) -> Result<u64> {
     let found = statvfs(at)?;
     Ok(found.f_bavail * found.f_frsize)
 }
 
-/// Whether a loop device still stands on the file.
+/// Returns true if a loop device is still backed by the image.
 fn is_held(image: &Path) -> bool {
     let Ok(devices) = fs::read_dir("/sys/block") else { return false };
     devices.flatten().any(|device| {
@@ -174,5 +179,5 @@ fn try_it() -> Result<()> {
     let at = dir.path().join("disk");
     fs::create_dir(&at)?;
     let made = SmallFs::create(&at, PROBED)?;
-    fs::write(made.at().join("file"), "text").context("cannot write to it")
+    fs::write(made.at().join("file"), "text").context("cannot write to the mounted file system")
 }

@@ -1,6 +1,6 @@
-//! System calls of a live process fail or take their time: `strace` attached, or in front of it.
+//! Injects errors or delays into the system calls of a process, by attaching `strace` or starting the process under it.
 //!
-//! Invariant: a tracer that is dropped has let go of the process, which goes on unhurt.
+//! Invariant: dropping a tracer detaches it, and the process continues unaffected.
 
 use std::{
     fs,
@@ -19,18 +19,18 @@ use super::Mechanism;
 /// Injection by `strace`.
 pub const STRACE: Mechanism = Mechanism { name: "strace", probe };
 
-/// How long attaching and letting go may take.
+/// Time limit for attaching and detaching.
 const PATIENCE: Duration = Duration::from_secs(10);
 const PAUSE: Duration = Duration::from_millis(2);
 
-/// What is done to which calls.
+/// A fault to inject into system calls.
 #[derive(Debug, Clone)]
 pub struct Injection {
     /// The calls, separated by commas.
     pub calls: &'static str,
-    /// What strace does to them, such as `error=EIO:when=3`: the third of each thread.
+    /// strace's injection expression, such as `error=EIO:when=3` for the third call of each thread.
     pub effect: String,
-    /// Only those on these files; on all where none is named.
+    /// Restricts the injection to calls on these files. If empty, it applies to all.
     pub paths: Vec<PathBuf>,
 }
 
@@ -45,35 +45,37 @@ impl Injection {
         words
     }
 
-    /// The words to put in front of a program, so that it is hurt from its first call on.
+    /// Returns the command prefix that injects the fault from a program's first system call.
     #[must_use]
     pub fn wrapper(&self) -> Vec<String> {
-        // The tracer stands aside, so that the program is the child of whoever starts it.
+        // With -D the tracer detaches, so that the program stays the caller's child.
         let mut words: Vec<String> = ["strace", "-D", "-f"].map(str::to_owned).into();
         words.extend(self.arguments());
         words
     }
 }
 
-/// A strace that is attached. See the module.
+/// An attached strace. Detaches when dropped.
 #[derive(Debug)]
 pub struct Tracer {
     child: Child,
 }
 
 impl Tracer {
-    /// Hurts all threads of a process, once this returns.
+    /// Injects the fault into all threads of a process. It is active when this returns.
     ///
     /// # Errors
-    /// What strace says.
+    ///
+    /// Returns strace's error.
     pub fn of_process(pid: u32, injection: &Injection) -> Result<Self> {
         Self::attach(pid, &["-f".to_owned(), format!("-p{pid}")], injection, |_| true)
     }
 
-    /// Hurts only the threads with these names; the others keep their speed.
+    /// Injects the fault only into the threads with these names. The others run at full speed.
     ///
     /// # Errors
-    /// There is no such thread, or what strace says.
+    ///
+    /// Fails if there is no such thread or strace fails.
     pub fn of_threads(pid: u32, names: &[&str], injection: &Injection) -> Result<Self> {
         let wanted = |name: &str| names.contains(&name);
         let threads = threads(pid)?;
@@ -97,7 +99,7 @@ impl Tracer {
         let started = Instant::now();
         while !threads(pid)?.iter().all(|thread| thread.tracer == by || !wanted(&thread.name)) {
             if tracer.child.try_wait()?.is_some() {
-                bail!("strace ended: {}", tracer.words());
+                bail!("strace exited: {}", tracer.words());
             }
             ensure!(started.elapsed() < PATIENCE, "strace is not attached after {PATIENCE:?}");
             thread::sleep(PAUSE);
@@ -116,7 +118,7 @@ impl Tracer {
 
 impl Drop for Tracer {
     fn drop(&mut self) {
-        // Interrupted, it lets go in order; killed, the kernel does that.
+        // On SIGINT strace detaches cleanly. If it has to be killed, the kernel detaches it.
         let _ = kill_process(Pid::from_child(&self.child), Signal::INT);
         let started = Instant::now();
         while started.elapsed() < PATIENCE {
@@ -136,7 +138,7 @@ struct Thread {
     tracer: u32,
 }
 
-/// The threads of a process; those that end meanwhile are left out.
+/// Lists the threads of a process, skipping those that exit meanwhile.
 fn threads(pid: u32) -> Result<Vec<Thread>> {
     let mut found = Vec::new();
     for entry in fs::read_dir(format!("/proc/{pid}/task")).context("the process is gone")? {
@@ -153,7 +155,7 @@ fn threads(pid: u32) -> Result<Vec<Thread>> {
 }
 
 fn probe() -> Result<(), String> {
-    try_it().map_err(|why| format!("{why:#}; it needs strace and the right to trace (root)"))
+    try_it().map_err(|why| format!("{why:#}; it needs strace and permission to trace (root)"))
 }
 
 fn try_it() -> Result<()> {
@@ -164,7 +166,7 @@ fn try_it() -> Result<()> {
     let _ = sleeper.kill();
     let _ = sleeper.wait();
     attached?;
-    ensure!(!gone, "strace has ended the process");
+    ensure!(!gone, "strace terminated the traced process");
     Ok(())
 }
 

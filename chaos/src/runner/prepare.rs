@@ -1,4 +1,4 @@
-//! The place of a run before its first round: nodes, targets, clients.
+//! Sets up the nodes, targets and clients before the first round.
 
 use std::{net::Ipv4Addr, time::Instant};
 
@@ -16,10 +16,11 @@ use crate::{
     workload::{Clients, Crowd, since},
 };
 
-/// Prepares the place, with what `begin` makes of it, and starts the nodes in it.
+/// Builds the test bed, lets `begin` customise it, and starts the nodes.
 ///
 /// # Errors
-/// Where they do not start, or do not take the targets.
+///
+/// Fails if the nodes do not start or reject the targets.
 pub(crate) async fn prepare<F>(
     scenario: &Scenario,
     options: &Options,
@@ -74,7 +75,7 @@ fn config(scenario: &Scenario) -> Config {
     Config::new().timing(&format!("{interval}ms"), &format!("{}ms", interval * 9 / 10))
 }
 
-/// The nodes, where they will run.
+/// Creates the nodes without starting them.
 fn nodes(
     scenario: &Scenario,
     options: &Options,
@@ -105,7 +106,7 @@ fn nodes(
     Ok(cluster)
 }
 
-/// The first start of all of them.
+/// Starts all nodes for the first time.
 async fn start(cluster: &mut Cluster) -> Result<Vec<Start>> {
     let began = Instant::now();
     if let [node] = &mut cluster.nodes[..] {

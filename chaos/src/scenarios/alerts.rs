@@ -1,5 +1,5 @@
-//! Row 1 with alerts: in each round 500 fire and resolve, each in a group of its own, while the node that sends them is
-//! killed, cut off, or has its clock moved. A receiver counts.
+//! Row 1 with alerts. In each round, 500 alerts fire and resolve, each in its own group, while the node that sends the
+//! notifications is killed, partitioned or has its clock changed. A receiver counts the notifications.
 
 use std::{
     collections::BTreeMap,
@@ -32,7 +32,7 @@ use crate::{
 pub(super) const ALERTS: Scenario = Scenario {
     row: 1,
     name: "alerts",
-    fault: "500 alerts fire and resolve while the node that sends them is killed, cut off, or has its clock moved",
+    fault: "500 alerts fire and resolve while the node that notifies is killed, partitioned or has its clock changed",
     nodes: 3,
     network: true,
     clock_moves: true,
@@ -43,7 +43,7 @@ pub(super) const ALERTS: Scenario = Scenario {
 };
 
 const PATIENCE: Duration = Duration::from_secs(120);
-/// So many alerts are those of resources that fail; clients send the others.
+/// Number of alerts that come from failing resources. Clients post the rest.
 const RESOURCES: usize = 50;
 const ALL: usize = 500;
 
@@ -51,14 +51,14 @@ struct Paged {
     receiver: Receiver,
     is_down: Arc<AtomicBool>,
     clocks: Vec<Clock>,
-    /// How often all have fired or resolved.
+    /// Number of times that all alerts have fired or resolved.
     turns: usize,
 }
 
 fn begin(site: &mut Site<'_>) -> Result<Box<dyn Fault>> {
     let is_down = Arc::new(AtomicBool::new(false));
     let seen = Arc::clone(&is_down);
-    // It takes its time, so that messages are under way when the fault comes.
+    // Respond slowly, so that notifications are in flight when the fault is injected.
     let receiver = Receiver::listen(site.host, move |call| match &*call.path {
         "/target" => Reply::of(if seen.load(Relaxed) { 503 } else { 200 }, ""),
         _ => Reply { delay: Duration::from_millis(60), ..Reply::of(200, "") },
@@ -109,12 +109,12 @@ impl Paged {
                 .await?
                 .success()
         };
-        eventually("the alerts are taken", PATIENCE, post).await?;
+        eventually("the alerts are accepted", PATIENCE, post).await?;
         let moment = before + arena.random().random_range(0..ALL * 4 / 5);
         let has_come = async || {
             if self.receiver.calls("/page").len() >= moment { Ok(()) } else { Err("not yet") }
         };
-        eventually("messages are under way", PATIENCE, has_come).await?;
+        eventually("notifications are in flight", PATIENCE, has_come).await?;
         match arena.random().random_range(0..3) {
             0 => kill_for_a_while(arena, leader).await?,
             1 => {
@@ -122,7 +122,7 @@ impl Paged {
                     (0..3).filter(|n| *n != leader).collect(),
                     Duration::from_millis(arena.random().random_range(1_000..5_000)),
                 );
-                arena.fault(format!("{} is cut off for {span:?}", name(leader)));
+                arena.fault(format!("{} is partitioned for {span:?}", name(leader)));
                 hurt(arena, span, |network| network.part(leader, &others)).await?;
             }
             _ => {
@@ -131,10 +131,11 @@ impl Paged {
                 self.clocks[leader].set(offset)?;
             }
         }
-        eventually("all are told", PATIENCE, async || self.judge()).await.map(drop)
+        eventually("all notifications are delivered", PATIENCE, async || self.judge()).await.map(drop)
     }
 
-    /// Each alert was told to fire and to resolve in turn, and told the same again only as a repeat under the same id.
+    /// Checks that each alert's notifications alternate between firing and resolved, and that any duplicate is marked
+    /// as a repeat and has the same id.
     fn judge(&self) -> Result<String> {
         let (mut told, mut repeats) = (BTreeMap::<String, Vec<_>>::new(), 0);
         for call in self.receiver.calls("/page") {
@@ -147,7 +148,7 @@ impl Paged {
             } else {
                 ensure!(
                     call.body["mayBeRepeat"] == true && earlier.last() == Some(&id),
-                    "this came twice, or out of turn: {}",
+                    "duplicate or out-of-order notification: {}",
                     call.body
                 );
                 repeats += 1;
@@ -156,7 +157,7 @@ impl Paged {
         let behind = told.iter().find(|(_, all)| all.len() != self.turns);
         ensure!(
             told.len() == ALL && behind.is_none(),
-            "{} alerts were told; of {} turns: {behind:?}",
+            "{} alerts were notified, each expected {} times; first mismatch: {behind:?}",
             told.len(),
             self.turns
         );

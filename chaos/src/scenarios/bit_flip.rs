@@ -1,5 +1,5 @@
-//! Row 15: one bit of a stored file flips while the node is down: in a copy of the only node's
-//! files, or at one of three nodes.
+//! Row 15: one bit of a stored file flips while the node is down, either in a copy of a single node's files or on one
+//! of three nodes.
 
 use std::path::{Path, PathBuf};
 
@@ -29,17 +29,18 @@ pub(super) const FLIP: Scenario = Scenario {
 
 pub(super) const FLIP_OF_THREE: Scenario = Scenario {
     name: "bit-flip-of-three",
-    fault: "the same at one of three nodes; then it is replaced",
+    fault: "a bit flips on one of three nodes, which is then replaced",
     nodes: 3,
-    // What was told stays as evidence: the event file is not hurt.
+    // Exclude the event file, which is the evidence of what was published.
     begin: |_| Ok(Box::new(Replica { wound: |root, random| choose(root, &KINDS[..10], random) })),
     ..FLIP
 };
 
 const WOUNDS: u32 = 6;
-/// One in so many copies is not damaged.
+/// One in this many copies is left intact as a control.
 const UNHURT: u32 = 12;
-/// Names of the files begin or end so; tables and logs hold the most, and are hit the most.
+/// File name prefixes and suffixes. Tables and logs hold the most data, so they are listed several times to be hit more
+/// often.
 const KINDS: [&str; 11] = [
     ".sst",
     ".sst",
@@ -61,7 +62,7 @@ struct BitFlip {
 impl Fault for BitFlip {
     fn round<'a>(&'a mut self, arena: &'a mut Arena) -> BoxFuture<'a, Result<()>> {
         async move {
-            // A start writes tables: there are some from the first round on.
+            // A restart writes tables, so that there are some in the first round.
             arena.kill()?;
             arena.start().await?;
             let original = Original::take(arena, &self.config).await?;
@@ -81,7 +82,7 @@ fn choose(root: &Path, kinds: &[&str], random: &mut StdRng) -> Result<Wound> {
         return Ok(Wound::Nothing);
     }
     let mut files = damage::files(root)?;
-    // A log is empty for a moment after its memory table was written out.
+    // A log is briefly empty after its memtable is flushed.
     files.retain(|file| root.join(file).metadata().is_ok_and(|of_file| of_file.len() > 0));
     let kinds = kinds.iter().filter(|kind| files.iter().any(|file| is(file, kind)));
     let kind = *kinds.collect::<Vec<_>>().choose(random).context("there are no files")?;

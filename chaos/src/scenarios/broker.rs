@@ -1,4 +1,4 @@
-//! Row 17: the event broker is killed, stands still, or comes back, while leaders are killed and moved.
+//! Row 17: the event broker is killed, paused or restarted, while leaders are killed and moved.
 
 mod emptied;
 mod links_too;
@@ -30,7 +30,7 @@ pub(super) use self::{
 pub(super) const BROKER: Scenario = Scenario {
     row: 17,
     name: "broker",
-    fault: "the broker is killed or stands still, and as often the node that leads most; leads move",
+    fault: "the broker is killed or paused, the busiest leader is killed, and leadership moves",
     invariants: "AEPLCMUT",
     nodes: 3,
     needs: &[Mechanism { name: "Apache Pulsar", probe }],
@@ -39,9 +39,9 @@ pub(super) const BROKER: Scenario = Scenario {
 };
 
 const TOPIC: &str = "public/default/infrastructure-status";
-/// As many as a cluster has shards where nothing is said.
+/// The default shard count of a cluster.
 const SHARDS: u32 = 16;
-/// How long the broker is away or stands still, in milliseconds.
+/// Duration of a broker outage or pause, in milliseconds.
 const AWAY: std::ops::Range<u64> = 0..4_000;
 
 struct BrokerDown(Broker);
@@ -51,7 +51,7 @@ fn probe() -> Result<(), String> {
     found.and_then(|()| Consumer::available().map(drop)).map_err(|missing| missing.to_string())
 }
 
-/// Starts a broker and who reads it, and has the nodes publish into it.
+/// Starts a broker and a consumer, and configures the nodes to publish to the broker.
 fn begin(site: &mut Site<'_>) -> Result<Broker> {
     let program = component::find_now("pulsar")?;
     let python = Consumer::available()?;
@@ -100,7 +100,7 @@ impl Fault for BrokerDown {
     }
 }
 
-/// Hurts nodes, where it is so drawn while there is no broker.
+/// Runs a node fault, with the broker down meanwhile if `without` is set.
 async fn with_or_without(
     broker: &mut Broker,
     arena: &mut Arena,
@@ -125,10 +125,10 @@ async fn kill(broker: &mut Broker, arena: &mut Arena, away: Duration) -> Result<
     broker.launch().await
 }
 
-/// It takes messages into its sockets, and acknowledges none.
+/// Pauses the broker. Its sockets still accept messages, but it acknowledges none.
 async fn freeze(broker: &Broker, arena: &mut Arena, away: Duration) -> Result<()> {
-    let Some(pid) = broker.pid() else { bail!("the broker does not run") };
-    arena.fault(format!("the broker stands still for {away:?}"));
+    let Some(pid) = broker.pid() else { bail!("the broker is not running") };
+    arena.fault(format!("the broker is paused for {away:?}"));
     let signal = |signal| rustix::process::kill_process(pid, signal);
     signal(rustix::process::Signal::STOP)?;
     let ran = arena.run(away).await;

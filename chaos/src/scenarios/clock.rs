@@ -16,7 +16,7 @@ use crate::{
 pub(super) const CLOCK: Scenario = Scenario {
     row: 9,
     name: "clock",
-    fault: "the wall clock jumps by up to an hour either way and drifts, also over a restart",
+    fault: "the wall clock jumps by up to an hour either way and drifts, also across a restart",
     invariants: "AEPLGCMU",
     gap: 3_000,
     clock_moves: true,
@@ -33,11 +33,11 @@ pub(super) const CLOCK_OF_THREE: Scenario = Scenario {
 };
 
 const HOUR: i64 = 3_600_000;
-/// A clock that drifts is set anew so often; so is one that NTP slews.
+/// Interval between the small adjustments that simulate drift, similar to NTP slewing.
 const STEP: Duration = Duration::from_millis(50);
 
 struct Moved {
-    /// Of each node: its clock, and how far that is from the right time, in milliseconds.
+    /// Each node's clock and its current offset in milliseconds.
     clocks: Vec<(Clock, i64)>,
 }
 
@@ -76,7 +76,7 @@ impl Moved {
         arena.whole().await
     }
 
-    /// Up to a second a second, either way.
+    /// Makes a clock drift by up to one second per second, in either direction.
     async fn drift(&mut self, arena: &mut Arena, n: usize) -> Result<()> {
         let most = i64::try_from(STEP.as_millis())?;
         let step = arena.random().random_range(-most..=most);
@@ -88,7 +88,7 @@ impl Moved {
         Ok(())
     }
 
-    /// Moves a clock anywhere. Answers how far, in seconds.
+    /// Sets a clock to a random offset, and returns the offset in seconds.
     fn any(&mut self, arena: &mut Arena, n: usize) -> Result<i64> {
         let offset = arena.random().random_range(-HOUR..=HOUR);
         self.set(n, offset)?;

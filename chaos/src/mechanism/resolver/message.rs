@@ -1,4 +1,4 @@
-//! Just enough of DNS messages (RFC 1035, section 4): one question in, one answer out.
+//! Minimal DNS messages (RFC 1035, section 4): one question and at most one answer.
 
 use std::net::Ipv4Addr;
 
@@ -6,12 +6,12 @@ use std::net::Ipv4Addr;
 pub(super) const SERVFAIL: u8 = 2;
 /// There is no such name.
 pub(super) const NXDOMAIN: u8 = 3;
-/// The server does not want to.
+/// The server refuses the query.
 pub(super) const REFUSED: u8 = 5;
 
 const HEADER: usize = 12;
 const TYPE_A: u16 = 1;
-/// How long an answer may be kept: not at all, so that every probe asks.
+/// A TTL of zero disables caching, so that every probe sends a query.
 const TTL: [u8; 4] = [0; 4];
 
 /// A message with one question.
@@ -21,12 +21,12 @@ pub(super) struct Question {
     pub(super) name: String,
     id: [u8; 2],
     kind: u16,
-    /// Name, type and class as they came.
+    /// Name, type and class, as received.
     bytes: Vec<u8>,
 }
 
 impl Question {
-    /// Reads a question; nothing where it is none.
+    /// Parses a query. Returns `None` if it is malformed.
     pub(super) fn read(message: &[u8]) -> Option<Self> {
         let id = *message.first_chunk()?;
         let mut at = HEADER;
@@ -46,17 +46,17 @@ impl Question {
         Some(Self { name: labels.join("."), id, kind, bytes })
     }
 
-    /// Whether it asks for an IPv4 address.
+    /// Returns true for an A query.
     pub(super) fn is_for_ipv4(&self) -> bool {
         self.kind == TYPE_A
     }
 
-    /// That there is nothing to be had, and why.
+    /// Builds an error response with this response code.
     pub(super) fn refused(&self, code: u8) -> Vec<u8> {
         self.message(self.id, code, 0)
     }
 
-    /// An address; for other kinds that the name has none.
+    /// Builds a response with the address for an A query, or an empty one for other types.
     pub(super) fn answered(&self, address: Ipv4Addr) -> Vec<u8> {
         if !self.is_for_ipv4() {
             return self.message(self.id, 0, 0);
@@ -64,8 +64,8 @@ impl Question {
         self.with_address(self.id, &self.bytes, address)
     }
 
-    /// Answers that look like one and must not count: under a wrong id, to another question,
-    /// and cut short.
+    /// Builds spoofed responses that must be ignored: one with a wrong id, one for another question, and a truncated
+    /// one.
     pub(super) fn lies(&self, address: Ipv4Addr) -> Vec<Vec<u8>> {
         let wrong_id = self.id.map(|byte| byte ^ 0x55);
         let mut other = self.bytes.clone();
@@ -83,7 +83,7 @@ impl Question {
     fn with_address(&self, id: [u8; 2], question: &[u8], address: Ipv4Addr) -> Vec<u8> {
         let mut message = header(id, 0, 1);
         message.extend(question);
-        // The name again, as a pointer to the question's.
+        // Compression pointer to the name in the question.
         message.extend([0xc0, 12]);
         message.extend(TYPE_A.to_be_bytes());
         message.extend([0, 1]);
@@ -98,7 +98,7 @@ impl Question {
     }
 }
 
-/// A response to a recursive query, with one question.
+/// Builds the header of a response to a recursive query with one question.
 fn header(id: [u8; 2], code: u8, answers: u8) -> Vec<u8> {
     vec![id[0], id[1], 0x81, 0x80 | code, 0, 1, 0, answers, 0, 0, 0, 0]
 }

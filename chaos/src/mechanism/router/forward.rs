@@ -1,6 +1,6 @@
-//! The program in the router: takes packets from a TUN device and puts them back when it is time.
+//! The router's child process: reads packets from a TUN device and writes them back when they are due.
 //!
-//! Invariant: it holds a bounded number of packets; what is beyond is lost, as in any router.
+//! Invariant: the queue is bounded. As in any router, excess packets are dropped.
 
 use std::{
     cmp::Reverse,
@@ -18,26 +18,26 @@ use tun_rs::{DeviceBuilder, SyncDevice};
 
 use super::{Routed, Weather};
 
-/// Larger ones do not come.
+/// Maximum packet size.
 const PACKET: usize = 1 << 16;
 const MOST: usize = 50_000;
-/// How much longer a packet is held back that is to be overtaken, at most, in milliseconds.
+/// Maximum extra delay of a reordered packet, in milliseconds.
 const LONGER: u64 = 30;
-/// How much later the second of two comes, at most, in milliseconds.
+/// Maximum delay of a duplicate after the original, in milliseconds.
 const SECOND: u64 = 10;
 
 /// Source and destination.
 type Flow = [u8; 8];
 
-/// What is held back, and by which rules.
+/// The queue of delayed packets, and the current impairments.
 struct Sky {
     weather: Weather,
     routed: Routed,
     random: StdRng,
-    /// By the time at which it goes on, and the order in which it came.
+    /// Ordered by release time, then by arrival order.
     held: BinaryHeap<Reverse<(Instant, u64, Vec<u8>)>>,
     came: u64,
-    /// When the last packet of a flow goes on.
+    /// Release time of the last packet of each flow.
     last: HashMap<Flow, Instant>,
 }
 
@@ -82,7 +82,7 @@ impl Sky {
         self.held.push(Reverse((at, self.came, packet.to_vec())));
     }
 
-    /// What goes on now, and when to look again.
+    /// Returns the packets that are due, and the next release time.
     fn due(&mut self, now: Instant) -> (Vec<Vec<u8>>, Option<Instant>) {
         let mut due = Vec::new();
         while let Some(Reverse((at, ..))) = self.held.peek() {
@@ -95,14 +95,15 @@ impl Sky {
     }
 }
 
-/// Forwards until its standard input ends. A line of it is a [`Weather`], and is answered by what
-/// was [`Routed`].
+/// Forwards packets until standard input closes. Each input line is a [`Weather`] in JSON, and the response is a
+/// [`Routed`].
 ///
 /// # Errors
-/// Where there is no device to be had, or an order is none.
+///
+/// Fails if the device cannot be created or a line is invalid.
 pub(crate) fn forward(device: &str, seed: u64) -> Result<()> {
     let device = DeviceBuilder::new().name(device).build_sync();
-    let device = Arc::new(device.context("no TUN device is to be had")?);
+    let device = Arc::new(device.context("cannot create a TUN device")?);
     let sky = Arc::new((Mutex::new(Sky::new(seed)), Condvar::new()));
     let (from, to) = (Arc::clone(&device), Arc::clone(&sky));
     thread::spawn(move || take(&from, &to));
@@ -110,7 +111,7 @@ pub(crate) fn forward(device: &str, seed: u64) -> Result<()> {
     thread::spawn(move || give(&device, &from));
     for line in std::io::stdin().lock().lines() {
         let line = line?;
-        let weather = serde_json::from_str(&line).with_context(|| format!("no weather: {line}"))?;
+        let weather = serde_json::from_str(&line).with_context(|| format!("invalid impairments: {line}"))?;
         let routed = {
             let mut sky = sky.0.lock();
             sky.weather = weather;
@@ -126,7 +127,7 @@ pub(crate) fn forward(device: &str, seed: u64) -> Result<()> {
 fn take(device: &SyncDevice, sky: &(Mutex<Sky>, Condvar)) {
     let mut packet = vec![0; PACKET];
     loop {
-        // Down at first: then there is nothing to read yet.
+        // The device starts out down, and cannot be read until it is up.
         let Ok(len) = device.recv(&mut packet) else {
             thread::sleep(millis(1));
             continue;
@@ -152,7 +153,7 @@ fn give(device: &SyncDevice, sky: &(Mutex<Sky>, Condvar)) {
             due
         };
         for packet in due {
-            // Refused where the way is gone: then it is lost, as it would be elsewhere.
+            // Sending fails if the route is gone. The packet is then lost, as on a real network.
             let _ = device.send(&packet);
         }
     }
@@ -177,7 +178,7 @@ mod tests {
         packet
     }
 
-    /// The numbers of packets in the order in which they go on, each with how long it took.
+    /// Returns the packet numbers in release order, each with its delay.
     fn passed(sky: &mut Sky, now: Instant) -> Vec<(u8, Duration)> {
         let mut passed = Vec::new();
         let mut next = Some(now);

@@ -1,4 +1,4 @@
-//! The broker comes back with an empty disk, and whoever reads it had not read all.
+//! The broker restarts with an empty disk before the consumer has read everything.
 
 use std::time::Duration;
 
@@ -16,12 +16,12 @@ use crate::{
 
 pub(in super::super) const EMPTIED: Scenario = Scenario {
     name: "broker-emptied",
-    fault: "the broker loses all that it has acknowledged, part of which nobody has read; leaders are killed",
+    fault: "the broker loses all acknowledged messages, some of them unread; leaders are killed",
     begin: |site| Ok(Box::new(Emptied(begin(site)?))),
     ..BROKER
 };
 
-/// How long nobody reads, in milliseconds.
+/// Duration for which the consumer is stopped, in milliseconds.
 const UNREAD: std::ops::Range<u64> = 500..3_000;
 
 struct Emptied(Broker);
@@ -29,11 +29,11 @@ struct Emptied(Broker);
 impl Fault for Emptied {
     fn round<'a>(&'a mut self, arena: &'a mut Arena) -> BoxFuture<'a, Result<()>> {
         async move {
-            let consumer = arena.consumer.as_mut().context("nobody reads the topic")?;
+            let consumer = arena.consumer.as_mut().context("the topic has no consumer")?;
             consumer.stop();
             let unread = Duration::from_millis(arena.random().random_range(UNREAD));
             arena.run(unread).await?;
-            arena.fault(format!("the broker loses everything, of which {unread:?} were not read"));
+            arena.fault(format!("the broker loses all messages, the last {unread:?} of them unread"));
             self.0.kill()?;
             if arena.random().random_bool(0.3) {
                 let leader = arena.by_leads().await?[0];
@@ -42,7 +42,7 @@ impl Fault for Emptied {
             self.0.wipe()?;
             self.0.launch().await?;
             self.0.create(TOPIC, SHARDS).await?;
-            arena.consumer.as_mut().context("nobody reads the topic")?.resume()?;
+            arena.consumer.as_mut().context("the topic has no consumer")?.resume()?;
             arena.whole().await
         }
         .boxed()

@@ -1,5 +1,5 @@
-//! Nodes are parted from each other, or one of them does not hear the broker, while that is there or not. Who
-//! led goes on to publish until it knows better.
+//! Nodes are partitioned from each other, or one receives nothing from the broker, with the broker up or down. A
+//! deposed leader keeps publishing until it learns that it is deposed.
 
 use std::time::Duration;
 
@@ -23,13 +23,14 @@ use crate::{
 
 pub(in super::super) const LINKS_TOO: Scenario = Scenario {
     name: "broker-and-links",
-    fault: "a node is cut off, or deaf to another one or to the broker; in every third round without the broker",
+    fault: "a node is partitioned, or receives nothing from another node or the broker; in a third of the rounds the \
+     broker is down",
     network: true,
     begin: |site| Ok(Box::new(LinksToo(begin(site)?))),
     ..BROKER
 };
 
-/// For how long a node goes on that does not hear the broker, in milliseconds.
+/// Duration for which a node receives nothing from the broker, in milliseconds.
 const DEAF: std::ops::Range<u64> = 500..4_000;
 
 struct LinksToo(Broker);
@@ -53,13 +54,13 @@ impl Fault for LinksToo {
     }
 }
 
-/// What the node that leads most sends arrives at the broker, whose receipts do not come back; then others
-/// take over from it, and find in the topic what it did not know to be there.
+/// The busiest leader's messages reach the broker, but the receipts are dropped. Other nodes then take over and find
+/// messages in the topic that it never saw acknowledged.
 async fn no_receipts(broker: &Broker, arena: &mut Arena) -> Result<()> {
     let leader = arena.by_leads().await?[0];
     let span = Duration::from_millis(arena.random().random_range(DEAF));
     let killed = arena.random().random_bool(0.5);
-    arena.fault(format!("{} does not hear the broker for {span:?}", name(leader)));
+    arena.fault(format!("{} receives nothing from the broker for {span:?}", name(leader)));
     let deaf = |network: &Network| network.drop_from_port(leader, broker.port());
     hurt_while(arena, deaf, async |arena| {
         arena.run(span).await?;

@@ -1,5 +1,5 @@
-//! Most nodes are killed, or one stands still and goes on as if it still published, while the broker is
-//! there or not.
+//! A majority or a follower is killed, or a leader is paused and resumes as if it still published, with the broker up
+//! or down.
 
 use anyhow::Result;
 use futures_util::future::{BoxFuture, FutureExt};
@@ -17,7 +17,7 @@ use crate::{
 
 pub(in super::super) const NODES_TOO: Scenario = Scenario {
     name: "broker-and-nodes",
-    fault: "two nodes are killed, or one, or the leader stands still; in every other round without the broker",
+    fault: "one or two nodes are killed, or the leader is paused; in half of the rounds the broker is down",
     begin: |site| Ok(Box::new(NodesToo(begin(site)?))),
     ..BROKER
 };

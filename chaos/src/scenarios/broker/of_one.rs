@@ -1,4 +1,4 @@
-//! The same with one node, which is killed as often as the broker.
+//! The broker scenario with a single node, which is killed in half of the rounds.
 
 use std::time::Duration;
 
@@ -15,7 +15,7 @@ use crate::{
 
 pub(in super::super) const OF_ONE: Scenario = Scenario {
     name: "broker-of-one",
-    fault: "one node and its broker: either is killed, or the broker stands still",
+    fault: "a single node or its broker is killed, or the broker is paused",
     nodes: 1,
     begin: |site| Ok(Box::new(EitherDown(begin(site)?))),
     ..BROKER

@@ -1,4 +1,4 @@
-//! The broker refuses messages that came damaged, and takes those that were sent after them.
+//! The broker rejects corrupted messages and accepts those sent after them.
 
 use std::time::Duration;
 
@@ -16,7 +16,7 @@ use crate::{
 
 pub(in super::super) const REFUSING: Scenario = Scenario {
     name: "broker-refusing",
-    fault: "one message in ten comes to the broker damaged, so that it lacks one in the middle; node and broker are killed",
+    fault: "one message in ten reaches the broker corrupted and is rejected, leaving a gap; node and broker are killed",
     nodes: 1,
     fail_points: true,
     refusals: true,
@@ -37,7 +37,7 @@ fn prepare(site: &mut Site<'_>) -> Result<Broker> {
 impl Fault for Refusing {
     fn round<'a>(&'a mut self, arena: &'a mut Arena) -> BoxFuture<'a, Result<()>> {
         async move {
-            // Several events in a row go out together where they had to wait.
+            // After an outage, the backlog of events is sent back to back.
             let away = Duration::from_millis(arena.random().random_range(AWAY));
             kill(&mut self.0, arena, away).await?;
             let moment = arena.random().random_range(100..2_000);

@@ -1,4 +1,4 @@
-//! Leads move in order, and the broker is well: nothing is sent again.
+//! Leadership moves gracefully while the broker is healthy. No message may be duplicated.
 
 use anyhow::Result;
 use futures_util::future::{BoxFuture, FutureExt};
@@ -13,7 +13,7 @@ use crate::{
 
 pub(in super::super) const WELL: Scenario = Scenario {
     name: "broker-planned",
-    fault: "the node that leads most is stopped in order and started again, and nothing is sent again",
+    fault: "the busiest leader is restarted gracefully, and no message is duplicated",
     planned: true,
     begin: |site| Ok(Box::new(Well { _broker: begin(site)? })),
     ..BROKER
