@@ -29,8 +29,8 @@ async function faults(page: Page): Promise<string[]> {
   const isTooWide = await page.evaluate("document.documentElement.scrollWidth > innerWidth");
   return [
     ...violations.map(({ id, nodes }) => `${id}: ${nodes[0]?.html} ${nodes[0]?.failureSummary}`),
-    ...(isTooWide ? ["it is wider than the screen"] : []),
-    ...((await page.locator("img").count()) > 0 ? ["markup has become an element"] : []),
+    ...(isTooWide ? ["the page is wider than the viewport"] : []),
+    ...((await page.locator("img").count()) > 0 ? ["user-supplied markup was rendered as HTML"] : []),
   ];
 }
 
@@ -49,7 +49,7 @@ test("axe finds nothing on any page, and markup stays text", async ({ shop, page
     }
     await page.goto(`${shop.url}/ui/resources/host:odd`);
     await expect(page.getByText(MARKUP)).toHaveCount(5);
-    for (const name of ["Maintenance…", "Threshold of cpu_usage_percent", "Why?", "Find", "Settings"]) {
+    for (const name of ["Maintenance…", "Thresholds for cpu_usage_percent", "Details", "Search", "Settings"]) {
       await page.getByRole("button", { name }).first().click();
       expect.soft(await faults(page), `${name}, ${colorScheme}`).toEqual([]);
       await page.keyboard.press("Escape");
@@ -70,14 +70,14 @@ async function tabTo(page: Page, name: string): Promise<void> {
 test("the keyboard finds, takes, mutes, undoes and announces work", async ({ shop, page }) => {
   const [keys, problems] = [page.keyboard, page.getByRole("region", { name: "Problems" })];
   await page.goto(shop.url);
-  await expect(problems.getByRole("button", { name: "Take database:orders" })).toBeVisible();
+  await expect(problems.getByRole("button", { name: "Acknowledge database:orders" })).toBeVisible();
   await tabTo(page, "database:orders");
   await keys.press("a");
   await expect(page.getByRole("textbox")).toBeFocused();
   await keys.type("operator\n");
-  await expect(problems).toContainText("operator is on it");
+  await expect(problems).toContainText("Acknowledged by operator");
   await keys.press("u");
-  await expect(problems).not.toContainText("is on it");
+  await expect(problems).not.toContainText("Acknowledged by");
 
   await keys.press("Control+k");
   await expect(page.getByRole("textbox")).toBeFocused();
@@ -85,7 +85,7 @@ test("the keyboard finds, takes, mutes, undoes and announces work", async ({ sho
   await expect(page.getByRole("heading", { name: "2 open incidents" })).toBeVisible();
   await tabTo(page, "database:orders is CRITICAL");
   await keys.press("m");
-  await expect(page.getByRole("row", { name: /database:orders is CRITICAL/ })).toContainText("muted");
+  await expect(page.getByRole("row", { name: /database:orders is CRITICAL/ })).toContainText("silenced");
 
   await page.goto(`${shop.url}/ui/resources`);
   await expect(page.getByText("6 resources")).toBeVisible();
@@ -98,9 +98,9 @@ test("the keyboard finds, takes, mutes, undoes and announces work", async ({ sho
   await expect(page.getByRole("link", { name: "pod:shop" })).toBeFocused();
   await tabTo(page, "Maintenance…");
   await keys.press("Enter");
-  await expect(page.getByLabel("How long")).toBeFocused();
+  await expect(page.getByLabel("Duration")).toBeFocused();
   await keys.press("Enter");
-  await expect(page.getByText("Maintenance of pod:cart until")).toBeVisible();
+  await expect(page.getByText("Maintenance started for pod:cart until")).toBeVisible();
   expect(await shop.ask("GET", "/api/v1/infrastructure/maintenance")).toMatchObject([{ resource_ids: ["pod:cart"] }]);
 });
 
@@ -109,12 +109,12 @@ test("a stranger's five questions are answered within one click", async ({ shop,
   const row = page.getByRole("region", { name: "Problems" }).getByRole("listitem").first();
   // What, why, what else, where, since when, and who knows.
   await expect(row).toHaveText(
-    /database:orders.*connection refused.*2 more follow.*region eu-1.*\d+ (s|min).*ops told/,
+    /database:orders.*connection refused.*2 more affected.*region eu-1.*\d+ (s|min).*Notified ops/,
   );
-  await expect(page.getByText(/of checks were made/)).toBeVisible();
+  await expect(page.getByText(/of scheduled checks ran/)).toBeVisible();
   await row.getByRole("link", { name: "database:orders" }).click();
   await expect(page.getByRole("region", { name: "Summary" })).toHaveText(
-    /Critical.*since \d\d:\d\d.*Last checked.*ago.*ops told/,
+    /Critical.*since \d\d:\d\d.*Last checked.*ago.*Notified ops/,
   );
   await expect(page.getByRole("definition").filter({ hasText: "pod:cart" })).toHaveText("pod:cartpod:shoppod:search");
 });

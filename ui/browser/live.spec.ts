@@ -17,13 +17,13 @@ test("an outage appears as it happens, in more tabs than a browser has connectio
   const tabs = [page, ...(await Promise.all(Array.from({ length: 7 }, () => context.newPage())))];
   for (const tab of tabs) {
     await tab.goto(node.url);
-    await expect(headline(tab)).toHaveText("All well");
+    await expect(headline(tab)).toHaveText("All systems operational");
   }
   await node.report("service:shop", "critical", "connection refused");
-  for (const tab of tabs) await expect(tab).toHaveTitle(/^1 problem, nobody has taken it/);
+  for (const tab of tabs) await expect(tab).toHaveTitle(/^1 problem, unacknowledged/);
   await expect(page.getByRole("region", { name: "Problems" })).toContainText("connection refused");
   await node.report("service:shop", "ok");
-  await expect(headline(page)).toHaveText("All well");
+  await expect(headline(page)).toHaveText("All systems operational");
 });
 
 test("a wrong clock of the laptop changes no age", async ({ start, page }) => {
@@ -74,8 +74,8 @@ test("a node without a majority, and one that is gone, cannot tell", async ({ st
       .evaluate((mark) => getComputedStyle(mark).getPropertyValue("--health"));
   const green = await colour();
   for (const node of others) await node.kill();
-  await expect(headline(page)).toHaveText(/^Cannot tell since \d\d:\d\d/);
-  await expect(page.getByRole("alert")).toContainText("no majority");
+  await expect(headline(page)).toHaveText(/^Status unknown since \d\d:\d\d/);
+  await expect(page.getByRole("alert")).toContainText("lost quorum");
   expect(await colour()).not.toBe(green);
   await expect(page.getByRole("alert").getByRole("link", { name: "n2" })).toHaveAttribute(
     "href",
@@ -85,8 +85,8 @@ test("a node without a majority, and one that is gone, cannot tell", async ({ st
   for (const node of others) node.start();
   await expect(page.getByRole("alert")).toBeHidden();
   await own.kill();
-  await expect(page.getByRole("alert")).toContainText("does not answer");
-  await expect(page).toHaveTitle(/^Cannot tell/);
+  await expect(page.getByRole("alert")).toContainText("is not responding");
+  await expect(page).toHaveTitle(/^Status unknown/);
   expect(await colour()).not.toBe(green);
 });
 
@@ -108,7 +108,7 @@ test("a tab that was frozen shows now when it is back", async ({ start, page, co
   await expect(page.getByText("This list may be out of date")).toBeVisible();
   await browser.send("Debugger.enable");
   await browser.send("Debugger.pause");
-  await node.report("service:shop", "critical", "while nobody looked");
+  await node.report("service:shop", "critical", "while the tab was hidden");
   await node.ask("DELETE", "/api/v1/infrastructure/resources/service:gone");
   // The time away is what is tested: longer than data stays fresh.
   await new Promise((done) => setTimeout(done, seconds * 1000));
@@ -116,7 +116,7 @@ test("a tab that was frozen shows now when it is back", async ({ start, page, co
   await hide(false);
   await expect(page.getByText("This list may be out of date")).toBeHidden();
   await expect(page).toHaveTitle(/^1 problem/);
-  await expect(page.getByRole("row")).toHaveText([/Resource/, /service:shop.*while nobody looked/]);
+  await expect(page.getByRole("row")).toHaveText([/Resource/, /service:shop.*while the tab was hidden/]);
 });
 
 test("the reference client of GraphQL resumes at another node when its own is killed", async ({ start }) => {

@@ -115,7 +115,9 @@ test("a large fleet", async ({ start, page, browser, context }) => {
   await wait(20_000);
   const [began, cpu] = [Date.now(), cpuSeconds(node)];
   await wait(15_000);
-  console.log(`nobody watches: node ${((1000 * (cpuSeconds(node) - cpu)) / (Date.now() - began)).toFixed(2)} cores`);
+  console.log(
+    `no browsers connected: node ${((1000 * (cpuSeconds(node) - cpu)) / (Date.now() - began)).toFixed(2)} cores`,
+  );
 
   for (const [path, shown] of [
     ["", ".causes li"],

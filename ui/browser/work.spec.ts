@@ -11,7 +11,7 @@ const GRAFANA = "../deploy/grafana/dashboards";
 
 async function signIn(page: Page, token: string): Promise<void> {
   await page.getByLabel("Token").fill(token);
-  await page.getByRole("button", { name: "Sign in with the token" }).click();
+  await page.getByRole("button", { name: "Sign in with token" }).click();
 }
 
 test("people sign in with a token, and are offered what their role may", async ({ start, page }) => {
@@ -44,9 +44,9 @@ test("a threshold shows what it would have done, is saved and undone", async ({ 
   const thresholds = async () => (await shop.ask("GET", "/api/v1/infrastructure/resources/host:odd")).thresholds;
   const before = await thresholds();
   await page.goto(`${shop.url}/ui/resources/host:odd`);
-  await page.getByRole("button", { name: "Threshold of cpu_usage_percent" }).click();
+  await page.getByRole("button", { name: "Thresholds for cpu_usage_percent" }).click();
   await page.getByRole("spinbutton", { name: "Warning" }).fill("60");
-  await expect(page.getByText(/alarms? here, instead of 0/).first()).toBeVisible();
+  await expect(page.getByText(/fired \d+ times? in this time range \(currently 0\)/).first()).toBeVisible();
   await page.getByRole("button", { name: "Save" }).click();
   await expect.poll(thresholds).toMatchObject({ cpu_usage_percent: { warning: 60 } });
   await page.getByRole("button", { name: "Undo" }).click();
@@ -59,26 +59,26 @@ test("a template is changed and restored, and a dashboard of Grafana is imported
   await page.goto(`${shop.url}/ui/dashboards/system-overview`);
   await expect(panel("Critical").locator(".stat")).toHaveText("3");
   await press("Edit");
-  await press("Add a panel…");
-  await page.getByRole("dialog").getByLabel("Title").fill("Answer");
-  await page.getByLabel("Kind").selectOption("stat");
+  await press("Add panel…");
+  await page.getByRole("dialog").getByLabel("Title").fill("Constant");
+  await page.getByLabel("Visualization").selectOption("stat");
   await page.getByLabel("PromQL").fill("vector(42");
   await press("Apply");
   await expect(page.getByRole("dialog").getByRole("status")).toBeVisible();
   await page.getByLabel("PromQL").fill("vector(42)");
   await press("Apply");
   await press("Save");
-  await expect(page.getByText("The dashboard is saved.")).toBeVisible();
+  await expect(page.getByText("Dashboard saved.")).toBeVisible();
   await page.reload();
-  await expect(panel("Answer").locator(".stat")).toHaveText("42");
+  await expect(panel("Constant").locator(".stat")).toHaveText("42");
   await press("Edit");
-  await press("Back to the template");
+  await press("Reset to template");
   await expect(panel("Critical")).toBeVisible();
-  await expect(panel("Answer")).toBeHidden();
+  await expect(panel("Constant")).toBeHidden();
 
   await page.getByRole("navigation").getByRole("link", { name: "Dashboards" }).click();
   await press("Import…");
-  await page.getByLabel("The JSON of a dashboard").setInputFiles(`${GRAFANA}/fleet.json`);
+  await page.getByLabel("Dashboard JSON file").setInputFiles(`${GRAFANA}/fleet.json`);
   await expect(page.getByText(/has \d+ panels/)).toBeVisible();
   await press("Import");
   await expect(panel("Critical").locator(".stat")).toHaveText("3");
@@ -86,7 +86,7 @@ test("a template is changed and restored, and a dashboard of Grafana is imported
 
 test("the node takes every query of the templates and of the dashboards for Grafana", async ({ shop }) => {
   const files = readdirSync(GRAFANA).map((name) => imported(readFileSync(`${GRAFANA}/${name}`, "utf8")));
-  expect(files.flatMap(({ notes }) => notes.filter((note) => note.includes("left out")))).toEqual([]);
+  expect(files.flatMap(({ notes }) => notes.filter((note) => note.includes("was skipped")))).toEqual([]);
   const boards = [...Object.values(TEMPLATES), ...files.map(({ board }) => board)];
   expect(boards).toHaveLength(9);
   // Some metrics are there only once a check was made.

@@ -27,7 +27,7 @@ async function failure(answer: Response): Promise<Failure> {
   const said = await answer.json().catch(() => null);
   const faults = said?.errors?.map((one: Record<string, string>) => `${one.pointer}: ${one.detail}`).join("; ");
   const words = typeof said === "string" ? said : faults || said?.detail || said?.error;
-  return new Failure(answer.status, words ?? `The node answers with status ${answer.status}.`);
+  return new Failure(answer.status, words ?? `The request failed with HTTP status ${answer.status}.`);
 }
 
 /** Asks the node. Anything but success is thrown. */
@@ -36,7 +36,7 @@ export async function send(path: string, options: RequestInit = {}): Promise<Res
   try {
     answer = await fetch(ROOT + path, { signal: AbortSignal.timeout(PATIENCE), cache: "no-store", ...options });
   } catch {
-    throw new Failure(0, "The node does not answer.");
+    throw new Failure(0, "The node is not responding.");
   }
   if (answer.status === 401) isStranger.set(true);
   if (!answer.ok) throw await failure(answer);

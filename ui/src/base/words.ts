@@ -42,7 +42,7 @@ export function millis(text: string): number | undefined {
 
 /** It is rounded down: only all is 100 %. */
 export function percent(value: number | null | undefined, digits = 2): string {
-  if (value === null || value === undefined) return "not known";
+  if (value === null || value === undefined) return "unknown";
   return `${Math.floor(value * 10 ** digits + 1e-6) / 10 ** digits} %`;
 }
 

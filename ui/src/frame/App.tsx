@@ -43,9 +43,9 @@ class Boundary extends Component<{ children: ReactNode }, { failure?: string }> 
     if (!this.state.failure) return this.props.children;
     return (
       <>
-        <Heading title="This page cannot be shown" />
-        <Trouble>The node may be gone, or have another version by now. {this.state.failure}</Trouble>
-        <a href={location.href}>Load it again</a>
+        <Heading title="This page failed to load" />
+        <Trouble>The node may be unreachable or may have been upgraded. {this.state.failure}</Trouble>
+        <a href={location.href}>Reload the page</a>
       </>
     );
   }
@@ -84,7 +84,7 @@ function Pages() {
             <Route path="/cost" component={Cost} />
             <Route path="/cluster" component={Cluster} />
             <Route>
-              <Heading title="There is no such page" />
+              <Heading title="Page not found" />
               <Quiet>
                 <Link href="/">Go to the overview</Link>
               </Quiet>

@@ -39,7 +39,7 @@ export function Header() {
   return (
     <header className="top">
       <a className="skip" href="#page">
-        Skip to the page
+        Skip to main content
       </a>
       <Pulse />
       <button
@@ -50,7 +50,7 @@ export function Header() {
       >
         Menu
       </button>
-      <nav aria-label="Pages" className={open === "menu" ? "open" : undefined}>
+      <nav aria-label="Main" className={open === "menu" ? "open" : undefined}>
         {SECTIONS.filter(({ isForPart }) => isForPart || !caller?.selector).map(({ path, name }) => (
           <Link key={path} href={path} aria-current={path === here ? "page" : undefined} onClick={close}>
             {name}
@@ -58,7 +58,7 @@ export function Header() {
         ))}
       </nav>
       <button type="button" className="plain find" onClick={() => setOpen("palette")}>
-        Find <kbd>Ctrl K</kbd>
+        Search <kbd>Ctrl K</kbd>
       </button>
       <button type="button" className="plain who" onClick={() => setOpen("settings")}>
         {caller?.name || "Settings"}

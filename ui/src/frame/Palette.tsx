@@ -24,7 +24,7 @@ export function Palette({ close }: { close: () => void }) {
     for (const { resource_id: id, health_status: health } of nearest.slice(0, SHOWN)) {
       found.push({ path: resourcePage(id), name: id, health: trouble ? undefined : health });
     }
-    found.push({ path: address("/resources", { q: typed }), name: `All resources with “${typed}”` });
+    found.push({ path: address("/resources", { q: typed }), name: `All resources matching “${typed}”` });
   }
   const pressed = (event: KeyboardEvent<HTMLElement>) => {
     const stops = [...(event.currentTarget.closest("dialog")?.querySelectorAll<HTMLElement>("input, li a") ?? [])];
@@ -37,11 +37,11 @@ export function Palette({ close }: { close: () => void }) {
     event.preventDefault();
   };
   return (
-    <Dialog title="Find" close={close}>
+    <Dialog title="Search" close={close}>
       <input
         className="whole"
-        aria-label="A page or a resource"
-        placeholder="A page or a resource"
+        aria-label="Search pages and resources"
+        placeholder="Search pages and resources"
         value={typed}
         onChange={(event) => setTyped(event.target.value)}
         onKeyDown={pressed}

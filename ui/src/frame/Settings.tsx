@@ -8,13 +8,13 @@ import { act } from "../parts/notices";
 import { signOut } from "./SignIn";
 
 const KEYS = {
-  "Ctrl K": "Find a page or a resource",
+  "Ctrl K": "Search pages and resources",
   "/": "Filter resources",
   "↑ ↓": "Move between resources",
-  a: "Take the incident that has the focus",
-  m: "Mute it for an hour",
-  u: "Undo",
-  "?": "Show this",
+  a: "Acknowledge the focused incident",
+  m: "Silence the focused incident for 1 hour",
+  u: "Undo the last action",
+  "?": "Show settings and shortcuts",
 };
 
 export function Settings({ close }: { close: () => void }) {
@@ -24,21 +24,23 @@ export function Settings({ close }: { close: () => void }) {
       <div className="form">
         {caller?.id ? (
           <>
-            <Facts all={[["Signed in as", caller.name, `${caller.role} of ${caller.selector || "all resources"}`]]} />
+            <Facts
+              all={[["Signed in as", caller.name, `${caller.role} role for ${caller.selector || "all resources"}`]]}
+            />
             <button type="button" onClick={() => act(signOut)}>
               Sign out
             </button>
           </>
         ) : (
           <label>
-            Your name, for incidents that you take
+            Your name (shown on acknowledgements and silences)
             <input value={name} maxLength={100} onChange={(event) => ownName.set(event.target.value)} />
           </label>
         )}
         <Choice
-          label="Colours"
+          label="Theme"
           value={colours}
-          among={{ system: "Colours of the system", light: "Light", dark: "Dark" }}
+          among={{ system: "System theme", light: "Light theme", dark: "Dark theme" }}
           choose={theme.set}
         />
         <label className="named">
@@ -47,7 +49,7 @@ export function Settings({ close }: { close: () => void }) {
             checked={letters === "on"}
             onChange={() => letterKeys.set(letters === "on" ? "off" : "on")}
           />
-          Single keys are shortcuts
+          Enable single-key shortcuts
         </label>
         <dl className="keys">
           {Object.entries(KEYS).map(([key, meaning]) => (

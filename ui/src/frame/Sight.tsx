@@ -24,7 +24,8 @@ export function Sight() {
   const others = situation?.nodes.filter(({ api }) => isOther(api) && situation.nodes.length > 1) ?? [];
   return (
     <p className="blindness" role="alert">
-      <b>{headline}.</b> {cause} {situation && "What you see is how it was then."} {others.length > 0 && "Try "}
+      <b>{headline}.</b> {cause} {situation && "Showing the last known state."}{" "}
+      {others.length > 0 && "Try another node: "}
       {others.map(({ name, api }) => (
         <a key={name} href={api + location.pathname.slice(ROOT.length) + location.search}>
           {name}

@@ -25,7 +25,7 @@ export async function signOut() {
 
 async function withToken(field: (name: string) => string): Promise<void> {
   const token = field("token").replace(/^Bearer\s+/i, "");
-  if (!/^[!-~]+$/.test(token)) throw new Error("This is no token. One begins with bw_, and has no spaces.");
+  if (!/^[!-~]+$/.test(token)) throw new Error("Invalid token. Tokens start with bw_ and contain no spaces.");
   await send("/auth/token", { method: "POST", headers: { authorization: `Bearer ${token}` } });
   sent.set("");
   location.reload();
@@ -47,17 +47,17 @@ export function SignIn() {
       <h1>Sign in to Bellwether</h1>
       {hasProvider && (
         <button type="button" className="primary" onClick={toProvider}>
-          Sign in with your organisation
+          Sign in with SSO
         </button>
       )}
-      <Form action="Sign in with the token" submit={withToken}>
+      <Form action="Sign in with token" submit={withToken}>
         <label>
           Token
           <input name="token" type="password" required placeholder="bw_…" autoComplete="current-password" />
         </label>
       </Form>
       <p className="quiet">
-        An administrator makes one with <code>bellwether token create --role viewer NAME</code>.
+        An administrator can create a token with <code>bellwether token create --role viewer NAME</code>.
       </p>
     </main>
   );

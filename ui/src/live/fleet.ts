@@ -12,7 +12,7 @@ const PATIENCE = 35_000;
 /** The first page is for the first view. */
 const [FIRST_PAGE, PAGE] = [500, 5000];
 
-const CATCHING_UP = "It is catching up.";
+const CATCHING_UP = "Catching up on recent changes.";
 
 export interface Row extends Listed {
   /** The id and the name, in lower case. */

@@ -21,27 +21,27 @@ export interface Verdict {
 export function judge({ situation, beat, refusal }: News, here: number, opened: number): Verdict {
   if (!situation || !beat) {
     if (!refusal && here - opened < 3000) return { health: "UNKNOWN", headline: "Connecting…" };
-    return { health: "UNKNOWN", headline: "Cannot tell", blind: refusal?.message ?? "This node does not answer." };
+    return { health: "UNKNOWN", headline: "Status unknown", blind: refusal?.message ?? "This node is not responding." };
   }
   // Age decides, never the connection: a node without a majority answers, and shows everything as it was.
   const silence = Math.abs(here - beat.here);
   const age = beat.age + silence;
   if (age > TOO_OLD) {
-    const cause = silence > 3000 ? "This node does not answer." : "This node has no majority, or its disk is full.";
-    const headline = `Cannot tell since ${timeOfDay(beat.at - beat.age, beat.at + silence)}`;
+    const cause = silence > 3000 ? "This node is not responding." : "This node has lost quorum, or its disk is full.";
+    const headline = `Status unknown since ${timeOfDay(beat.at - beat.age, beat.at + silence)}`;
     return { health: "UNKNOWN", headline, blind: refusal?.message ?? cause, age };
   }
   const { problems, unowned, worst, alerts_known, counts, coverage } = situation;
   if (problems > 0) {
-    const some = problems === 1 ? "nobody has taken it" : `${number(unowned)} without an owner`;
-    const owners = unowned > 0 ? some : problems === 1 ? "taken" : "all taken";
+    const some = problems === 1 ? "unacknowledged" : `${number(unowned)} unacknowledged`;
+    const owners = unowned > 0 ? some : problems === 1 ? "acknowledged" : "all acknowledged";
     return { health: worst, headline: `${count(problems, "problem")}, ${owners}`, age };
   }
-  if (total(counts) === 0) return { health: "UNKNOWN", headline: "Nothing is watched yet", age };
-  if (!alerts_known) return { health: "UNKNOWN", headline: "Cannot tell: the alerts cannot be read", age };
-  if (coverage === null) return { health: "UNKNOWN", headline: "No problem seen; counting the checks…", age };
+  if (total(counts) === 0) return { health: "UNKNOWN", headline: "No resources are monitored yet", age };
+  if (!alerts_known) return { health: "UNKNOWN", headline: "Status unknown: alerts are unavailable", age };
+  if (coverage === null) return { health: "UNKNOWN", headline: "No problems so far; calculating check coverage…", age };
   if (coverage < ENOUGH_CHECKS) {
-    return { health: "UNKNOWN", headline: `Cannot tell: only ${percent(coverage * 100, 0)} of checks were made`, age };
+    return { health: "UNKNOWN", headline: `Status unknown: only ${percent(coverage * 100, 0)} of checks ran`, age };
   }
-  return { health: "HEALTHY", headline: "All well", age };
+  return { health: "HEALTHY", headline: "All systems operational", age };
 }

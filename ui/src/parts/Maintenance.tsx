@@ -13,10 +13,13 @@ export function MaintenanceButton({ ids, done }: { ids: string[]; done?: () => v
   const what = ids.length === 1 ? ids[0] : count(ids.length, "resource");
   const submit = async (field: (name: string) => string) => {
     const lasts = millis(field("for").replaceAll(" ", "").toLowerCase());
-    if (!lasts) throw new Error("Say how long, such as 30m, 2h or 1d.");
+    if (!lasts) throw new Error("Enter a duration such as 30m, 2h or 1d.");
     const [path, ends] = [`${INFRASTRUCTURE}/maintenance/${name}`, now() + lasts];
     await write("PUT", path, { resource_ids: ids, ends_at: new Date(ends), reason: field("reason") || undefined });
-    say({ text: `Maintenance of ${what} until ${timeOfDay(ends, now())}.`, undo: () => write("DELETE", path) });
+    say({
+      text: `Maintenance started for ${what} until ${timeOfDay(ends, now())}.`,
+      undo: () => write("DELETE", path),
+    });
     setName(undefined);
     done?.();
   };
@@ -29,15 +32,17 @@ export function MaintenanceButton({ ids, done }: { ids: string[]; done?: () => v
         Maintenance…
       </button>
       {name && (
-        <Dialog title={`Maintenance of ${what}`} close={() => setName(undefined)}>
-          <Form action="Begin now" submit={submit}>
-            <p className="quiet">Nobody is paged for it meanwhile, and the time does not count against uptime.</p>
+        <Dialog title={`Maintenance for ${what}`} close={() => setName(undefined)}>
+          <Form action="Start maintenance" submit={submit}>
+            <p className="quiet">
+              During maintenance, no notifications are sent and the time does not count against uptime.
+            </p>
             <label>
-              How long
+              Duration
               <input name="for" defaultValue="1h" required />
             </label>
             <label>
-              Why
+              Reason
               <input name="reason" maxLength={200} />
             </label>
           </Form>

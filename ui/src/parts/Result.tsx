@@ -21,7 +21,10 @@ export function named(results: Results) {
 export function Remarks({ results }: { results: Results }) {
   const cut = results.some(({ series }) => series.length >= MOST_SERIES);
   const warnings = results.flatMap((one) => one.warnings).filter((text) => !text.includes("truncated"));
-  const all = [...warnings, ...(cut ? [`Only the first ${MOST_SERIES} series are shown: sum them, or use topk.`] : [])];
+  const all = [
+    ...warnings,
+    ...(cut ? [`Only the first ${MOST_SERIES} series are shown. Aggregate them or use topk.`] : []),
+  ];
   return all.length > 0 && <Quiet>{all.join(" ")}</Quiet>;
 }
 
@@ -37,7 +40,7 @@ export function Curves({
   height?: number;
 }) {
   const [lines, time] = [useMemo(() => named(results), [results]), useTime()];
-  if (!results[0] || lines.length === 0) return <p className="quiet empty">No data in this time.</p>;
+  if (!results[0] || lines.length === 0) return <p className="quiet empty">No data in this time range.</p>;
   return <Chart {...{ title, lines, unit, height }} period={results[0].period} zoom={time.fix} />;
 }
 
@@ -47,14 +50,14 @@ export function LastValues({ results, unit }: { results: Results; unit?: string 
     <Table
       rows={rows.sort((a, b) => (b.value ?? 0) - (a.value ?? 0))}
       id={({ place }) => place}
-      none="No data in this time."
+      none="No data in this time range."
       columns={[
         {
           name: "Series",
           kind: "wide",
           cell: ({ name, labels }) => (name === labels.resource_id ? <ResourceLink id={name} /> : name),
         },
-        { name: "Last", kind: "number", cell: ({ value }) => measure(value, unit) },
+        { name: "Value", kind: "number", cell: ({ value }) => measure(value, unit) },
       ]}
     />
   );

@@ -25,11 +25,7 @@ export function Strip({ timeline, period }: Pick<Timeline, "timeline"> & { perio
     Math.min(100, Math.max(0, (100 * (Date.parse(time) - period.from)) / (period.to - period.from)));
   const spans = timeline.filter(({ from, to }) => at(to) > at(from));
   return (
-    <div
-      className="strip"
-      role="img"
-      aria-label={`Health over time: ${count(Math.max(0, spans.length - 1), "change")}`}
-    >
+    <div className="strip" role="img" aria-label={`Health history: ${count(Math.max(0, spans.length - 1), "change")}`}>
       {spans.map(({ from, to, health_status: health, reason, duration_seconds: seconds }) => (
         <span
           key={from}

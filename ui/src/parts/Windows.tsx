@@ -15,7 +15,7 @@ function end({ name, selector, resource_ids, starts_at, ends_at, reason, covers 
   act(async () => {
     await write("DELETE", path);
     return {
-      text: `The maintenance of ${count(covers, "resource")} has ended.`,
+      text: `Maintenance ended for ${count(covers, "resource")}.`,
       undo: () => write("PUT", path, again),
     };
   });
@@ -36,17 +36,19 @@ export function Windows({ all }: { all: Window[] }) {
       <Table
         rows={all}
         id={({ name }) => name}
-        none="No work is announced."
+        none="No maintenance windows."
         columns={[
-          { name: "Why", kind: "wide", cell: ({ name, reason }) => reason || name },
-          { name: "Covers", cell: ({ covers }) => count(covers, "resource") },
-          { name: "From", cell: ({ starts_at }) => moment(starts_at) },
-          { name: "Until", cell: ({ ends_at }) => moment(ends_at) },
-          ...(mayChange ? [{ name: "Action", cell: button }] : []),
+          { name: "Reason", kind: "wide", cell: ({ name, reason }) => reason || name },
+          { name: "Scope", cell: ({ covers }) => count(covers, "resource") },
+          { name: "Starts", cell: ({ starts_at }) => moment(starts_at) },
+          { name: "Ends", cell: ({ ends_at }) => moment(ends_at) },
+          ...(mayChange ? [{ name: "Actions", cell: button }] : []),
         ]}
       />
       {all.some(hasBegun) && (
-        <p className="quiet">Maintenance is not retroactive: uptime counts a window only from when it was saved.</p>
+        <p className="quiet">
+          Maintenance is not retroactive: a window is excluded from uptime only from the time it was saved.
+        </p>
       )}
     </>
   );

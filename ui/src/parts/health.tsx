@@ -47,7 +47,7 @@ export function inWords(counts: Counts, show: (amount: number) => string = numbe
 
 /** The shares of each health. What is not healthy is never too thin to be seen. */
 export function Bar({ counts, show }: { counts: Counts; show?: (amount: number) => string }) {
-  const [words, all] = [inWords(counts, show) || "nothing", total(counts)];
+  const [words, all] = [inWords(counts, show) || "No data", total(counts)];
   return (
     <span className="bar" role="img" aria-label={words} title={words}>
       {HEALTHS.filter((health) => counts[health] > 0).map((health) => (

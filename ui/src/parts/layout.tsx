@@ -52,7 +52,7 @@ export function Answer<T>({ to, children }: { to: Asked<T>; children: (data: T) 
     <>
       {failure && (
         <Trouble>
-          {data === undefined ? "" : "This is out of date. "}
+          {data === undefined ? "" : "This data is out of date. "}
           {failure.message.replace(/^./, (first) => first.toUpperCase())}
         </Trouble>
       )}

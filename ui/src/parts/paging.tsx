@@ -32,17 +32,18 @@ async function each(ids: number[], method: string, body?: object): Promise<void>
 /** Mutes the alerts of one resource, else what has all the labels that the incident's alerts share. */
 async function silence({ alerts, id, firing }: Incident, createdBy: string, only?: string) {
   if (!only && firing > alerts.length) {
-    throw new Error(`Incident ${id} has too many alerts to be muted here. Take it, or use amtool silence add.`);
+    throw new Error(`Incident ${id} has too many alerts to silence here. Acknowledge it, or use amtool silence add.`);
   }
   const shared = Object.entries(only ? { resource_id: only } : (alerts[0]?.labels ?? {})).filter(
     ([name, value]) => only || alerts.every(({ labels }) => labels[name] === value),
   );
   const matchers = shared.map(([name, value]) => ({ name, value, isRegex: false }));
-  const what = Object.fromEntries(shared).resource_id ?? `All with ${shared.map((pair) => pair.join("=")).join(", ")}`;
+  const what =
+    Object.fromEntries(shared).resource_id ?? `all alerts matching ${shared.map((pair) => pair.join("=")).join(", ")}`;
   const [startsAt, endsAt] = [now(), now() + 3_600_000].map((at) => new Date(at).toISOString());
   const wanted = { matchers, startsAt, endsAt, createdBy, comment: `incident ${id}` };
   const { silenceID } = await (await write("POST", "/api/v2/silences", wanted)).json();
-  return { text: `${what} is muted for an hour.`, undo: () => write("DELETE", `/api/v2/silence/${silenceID}`) };
+  return { text: `Silenced ${what} for 1 hour.`, undo: () => write("DELETE", `/api/v2/silence/${silenceID}`) };
 }
 
 /** None if the caller may not. */
@@ -55,9 +56,13 @@ export function usePaging() {
     take: (ids: number[]) =>
       named(async () => {
         await each(ids, "PUT", { by: name() });
-        return { text: "It is yours: it is not repeated or escalated.", undo: () => each(ids, "DELETE") };
+        return {
+          text: "Acknowledged. Repeat notifications and escalation are paused.",
+          undo: () => each(ids, "DELETE"),
+        };
       }),
-    release: (id: number) => act(() => each([id], "DELETE").then(() => ({ text: "All are told of it again." }))),
+    release: (id: number) =>
+      act(() => each([id], "DELETE").then(() => ({ text: "Unacknowledged. Notifications resume." }))),
     mute: (incident: Incident, only?: string) => named(() => silence(incident, name(), only)),
   };
 }
@@ -69,10 +74,10 @@ export function IncidentActions({ incident, only }: { incident: Incident; only?:
   return (
     <span className="tools">
       <button type="button" onClick={() => (isTaken ? paging.release(incident.id) : paging.take([incident.id]))}>
-        {isTaken ? "Give back" : "Take"}
+        {isTaken ? "Unacknowledge" : "Acknowledge"}
       </button>
       <button type="button" onClick={() => paging.mute(incident, only)}>
-        Mute 1 h
+        Silence 1 h
       </button>
     </span>
   );
@@ -88,10 +93,10 @@ export function NameDialog() {
     waiting();
   };
   return (
-    <Dialog title="Who are you?" close={() => unnamed.set(undefined)}>
-      <Form action="Go on" submit={submit}>
+    <Dialog title="Enter your name" close={() => unnamed.set(undefined)}>
+      <Form action="Continue" submit={submit}>
         <label>
-          Your name, so that others see who is on it
+          Your name (shown on acknowledgements and silences)
           <input name="name" required pattern=".*\S.*" maxLength={100} autoComplete="name" />
         </label>
       </Form>

@@ -11,7 +11,7 @@ const SPANS = {
   "15m": "Last 15 minutes",
   "1h": "Last hour",
   "6h": "Last 6 hours",
-  "1d": "Last day",
+  "1d": "Last 24 hours",
   "7d": "Last 7 days",
   "30d": "Last 30 days",
 };
@@ -47,15 +47,15 @@ export function TimeChoice() {
     time.fix(time.period());
     try {
       await navigator.clipboard.writeText(location.href);
-      say({ text: "A link to exactly this time is on the clipboard." });
+      say({ text: "Link with this absolute time range copied to the clipboard." });
     } catch {
-      say({ text: "The address of this page now leads to exactly this time." });
+      say({ text: "The URL now has this absolute time range. Copy it from the address bar." });
     }
   };
   return (
     <>
       <Choice
-        label="Time"
+        label="Time range"
         value={time.isFixed ? `${moment(from)} – ${moment(to)}` : (parameters.get("t") ?? "1h")}
         among={SPANS}
         choose={(t) => change({ t, from: null, to: null }, true)}

@@ -34,8 +34,8 @@ const WHAT: Column<Incident> = {
     </span>
   ),
 };
-const TOLD: Column<Incident> = { name: "Told", cell: ({ notified }) => notified.join(", ") || "nobody" };
-const TAKEN: Column<Incident> = { name: "Taken by", cell: ({ acknowledged_by }) => acknowledged_by ?? "nobody" };
+const TOLD: Column<Incident> = { name: "Notified", cell: ({ notified }) => notified.join(", ") || "–" };
+const TAKEN: Column<Incident> = { name: "Acknowledged by", cell: ({ acknowledged_by }) => acknowledged_by ?? "–" };
 
 function Open({ all, muted }: { all: Incident[]; muted: (labels: Labels) => boolean }) {
   const [paging, { shown, release, pointer }] = [usePaging(), useHold(all)];
@@ -57,17 +57,19 @@ function Open({ all, muted }: { all: Incident[]; muted: (labels: Labels) => bool
       <Table
         rows={shown.map((held) => present(held.id) ?? held)}
         id={({ id }) => id}
-        none="No incident is open."
+        none="No open incidents."
         columns={[
           WHAT,
-          { name: "For", kind: "number", cell: ({ started_at }) => <Age since={started_at} /> },
-          { name: "Alerts", kind: "number", cell: (one) => `${one.firing}${isMuted(one) ? ", muted" : ""}` },
+          { name: "Duration", kind: "number", cell: ({ started_at }) => <Age since={started_at} /> },
+          { name: "Alerts", kind: "number", cell: (one) => `${one.firing}${isMuted(one) ? ", silenced" : ""}` },
           TOLD,
           TAKEN,
           ...(paging ? [{ name: "Actions", cell: (one: Incident) => <IncidentActions incident={one} /> }] : []),
         ]}
       />
-      {all.length >= SHOWN && <Quiet>These are the latest {SHOWN}. The overview has all, by cause.</Quiet>}
+      {all.length >= SHOWN && (
+        <Quiet>Showing the latest {SHOWN} incidents. The overview groups all of them by root cause.</Quiet>
+      )}
     </div>
   );
 }
@@ -79,27 +81,25 @@ function Silences({ all }: { all: Silence[] }) {
   const end = ({ id }: Silence) => (
     <button
       type="button"
-      onClick={() =>
-        act(() => write("DELETE", `/api/v2/silence/${id}`).then(() => ({ text: "The silence has ended." })))
-      }
+      onClick={() => act(() => write("DELETE", `/api/v2/silence/${id}`).then(() => ({ text: "Silence expired." })))}
     >
-      End now
+      Expire
     </button>
   );
   return (
     <Table
       rows={all}
       id={({ id }) => id}
-      none="Nothing is muted."
+      none="No active or pending silences."
       columns={[
         {
-          name: "What",
+          name: "Matchers",
           kind: "wide",
           cell: ({ matchers }) => matchers.map((one) => one.name + sign(one) + one.value).join(", "),
         },
-        { name: "By", cell: ({ createdBy, comment }) => `${createdBy}: ${comment}` },
-        { name: "Until", cell: ({ endsAt }) => moment(endsAt) },
-        ...(mayChangeAll ? [{ name: "Action", cell: end }] : []),
+        { name: "Created by", cell: ({ createdBy, comment }) => `${createdBy}: ${comment}` },
+        { name: "Ends", cell: ({ endsAt }) => moment(endsAt) },
+        ...(mayChangeAll ? [{ name: "Actions", cell: end }] : []),
       ]}
     />
   );
@@ -136,20 +136,20 @@ export default function Alerts() {
           {(all) => <Silences all={all.filter(({ status }) => status.state !== "expired")} />}
         </Answer>
       </Card>
-      <Card title="Maintenance">
+      <Card title="Maintenance windows">
         <Answer to={windows}>{(all) => <Windows all={all} />}</Answer>
       </Card>
-      <Card title="Resolved of late">
+      <Card title="Recently resolved">
         <Answer to={past}>
           {(all) => (
             <Table
               rows={all.filter(({ state }) => state === "resolved").slice(0, 30)}
               id={({ id }) => id}
-              none="None."
+              none="No recently resolved incidents."
               columns={[
                 WHAT,
-                { name: "Began", cell: ({ started_at }) => moment(started_at) },
-                { name: "Lasted", kind: "number", cell: lasted },
+                { name: "Started", cell: ({ started_at }) => moment(started_at) },
+                { name: "Duration", kind: "number", cell: lasted },
                 TOLD,
                 TAKEN,
               ]}

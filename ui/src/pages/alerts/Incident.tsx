@@ -34,21 +34,21 @@ function Details({ incident }: { incident: Found }) {
       <section className="card" aria-label="Summary">
         <Facts
           all={[
-            ["State", capital(incident.state), incident.severity && `severity ${incident.severity}`],
+            ["Status", capital(incident.state), incident.severity && `severity ${incident.severity}`],
             [
-              end ? "Lasted" : "For",
+              "Duration",
               end ? duration(Date.parse(end) - Date.parse(start)) : <Age key="" since={start} />,
-              `from ${moment(start)}`,
+              `started ${moment(start)}`,
             ],
-            ["Told", incident.notified.join(", ") || "Nobody"],
-            ["Taken by", incident.acknowledged_by ?? "Nobody"],
+            ["Notified", incident.notified.join(", ") || "No one"],
+            ["Acknowledged by", incident.acknowledged_by ?? "No one"],
           ]}
         />
         {/* A runbook comes from labels, and so it may be any text. */}
         {runbook && <p>Runbook: {/^https?:\/\//i.test(runbook) ? <a href={runbook}>{runbook}</a> : runbook}</p>}
         {incident.similar.length > 0 && (
           <p className="tools">
-            The same cause before:
+            Past incidents with the same cause:
             {incident.similar.map((other) => (
               <Link key={other} href={`/incidents/${other}`}>
                 incident {other}
@@ -58,7 +58,7 @@ function Details({ incident }: { incident: Found }) {
         )}
       </section>
       {impact > 0 && (
-        <Card title={`What followed from it: ${number(impact)}`}>
+        <Card title={`Affected resources (${number(impact)})`}>
           <p className="tools apart">
             {affected.map((other) => (
               <ResourceLink key={other} id={other} />
@@ -67,24 +67,24 @@ function Details({ incident }: { incident: Found }) {
           </p>
         </Card>
       )}
-      <Card title="What happened">
+      <Card title="Timeline">
         <Table
           rows={incident.timeline.map((line, place) => ({ ...line, place }))}
           id={({ place }) => place}
-          none="Nothing yet."
+          none="No events yet."
           columns={[
-            { name: "When", cell: ({ at }) => moment(at) },
-            { name: "What", kind: "wide", cell: ({ text, times }) => (times > 1 ? `${text} (${times} times)` : text) },
+            { name: "Time", cell: ({ at }) => moment(at) },
+            { name: "Event", kind: "wide", cell: ({ text, times }) => (times > 1 ? `${text} (${times} times)` : text) },
           ]}
         />
       </Card>
-      <Card title="Its alerts">
+      <Card title="Alerts">
         <Table
           rows={incident.alerts}
           id={({ fingerprint }) => fingerprint}
-          none="None."
+          none="No alerts."
           columns={[
-            { name: "Fired", cell: ({ fired_at }) => moment(fired_at) },
+            { name: "Fired at", cell: ({ fired_at }) => moment(fired_at) },
             { name: "Alert", kind: "wide", cell: ({ labels }) => <Chips labels={labels} /> },
           ]}
         />
@@ -101,7 +101,7 @@ export default function Incident({ id }: { id: string }) {
       <Heading title={`Incident ${id}`} mark={asked.data && <Mark health={healthOf(asked.data)} />}>
         {asked.data && <IncidentActions incident={asked.data} />}
         <a href={`${ROOT}${path}/report`} download={`incident-${id}.md`}>
-          Report
+          Download report
         </a>
       </Heading>
       <Answer to={asked}>{(incident) => <Details incident={incident} />}</Answer>

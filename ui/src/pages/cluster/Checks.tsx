@@ -12,12 +12,12 @@ export function Checks() {
   const coverage = useAsk<Coverage>("/api/v1/coverage?since=1h", 60);
   const missed = useAsk<Missed[]>(reason ? "/api/v1/coverage/missed?since=1h&limit=1000" : null, 60);
   return (
-    <Card title="Checks of the last hour">
+    <Card title="Check coverage in the last hour">
       <Answer to={coverage}>
         {({ expected, uptime_ratio, missed }) => (
           <p className="tools">
             <span>
-              <b>{percent(uptime_ratio * 100)}</b> of {count(expected, "check")} were made.
+              <b>{percent(uptime_ratio * 100)}</b> of {count(expected, "scheduled check")} ran.
             </span>
             {Object.entries(missed).map(([name, slots]) => (
               <button
@@ -38,11 +38,11 @@ export function Checks() {
             <Table
               rows={all.filter((one) => one.missed[reason]).slice(0, 50)}
               id={({ resource_id }) => resource_id}
-              none="None of those that missed the most."
+              none="The resources with the most missed checks have none with this reason."
               columns={[
-                { name: "Unwatched", kind: "wide", cell: ({ resource_id }) => <ResourceLink id={resource_id} /> },
+                { name: "Resource", kind: "wide", cell: ({ resource_id }) => <ResourceLink id={resource_id} /> },
                 {
-                  name: "Missed",
+                  name: "Missed checks",
                   kind: "number",
                   cell: (one) => `${number(one.missed[reason] ?? 0)} of ${number(one.expected)}`,
                 },

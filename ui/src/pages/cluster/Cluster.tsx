@@ -24,8 +24,8 @@ function Nodes({ members: { nodes, node_id: own, meta, shards, moves } }: { memb
     return (
       <li key={name} className={health}>
         <Named health={health} name={name} />
-        <span className="quiet">{leader === null ? "no leader" : `led by ${node(leader)?.name ?? leader}`}</span>
-        <span className="quiet">{`${answering} of ${count(voters.length, "voter")}${more}`}</span>
+        <span className="quiet">{leader === null ? "no leader" : `leader: ${node(leader)?.name ?? leader}`}</span>
+        <span className="quiet">{`${answering} of ${count(voters.length, "voter")} up${more}`}</span>
       </li>
     );
   };
@@ -37,22 +37,26 @@ function Nodes({ members: { nodes, node_id: own, meta, shards, moves } }: { memb
         <Table
           rows={nodes}
           id={({ node_id }) => node_id}
-          none="None is known."
+          none="No nodes."
           columns={[
             {
               name: "Node",
               cell: (one) => (
-                <Named health={health(one)} name={one.node_id === own ? `${one.name} (this one)` : one.name} />
+                <Named health={health(one)} name={one.node_id === own ? `${one.name} (this node)` : one.name} />
               ),
             },
             {
               name: "State",
               kind: "wide",
-              cell: (one) => one.error ?? (one.disk_full ? "its disk is full" : one.standing),
+              cell: (one) => one.error ?? (one.disk_full ? "disk full" : one.standing),
             },
-            { name: "Where", cell: ({ region, zone }) => [region, zone].filter(Boolean).join(" · ") || "–" },
-            { name: "Leads", kind: "number", cell: ({ leads, replicas }) => `${leads} of ${replicas}` },
-            { name: "Behind", kind: "number", cell: ({ lag }) => measure(lag) },
+            { name: "Location", cell: ({ region, zone }) => [region, zone].filter(Boolean).join(" · ") || "–" },
+            {
+              name: "Leader of",
+              kind: "number",
+              cell: ({ leads, replicas }) => `${leads} of ${count(replicas, "shard")}`,
+            },
+            { name: "Lag", kind: "number", cell: ({ lag }) => measure(lag) },
             { name: "Disk free", kind: "number", cell: ({ disk_free }) => measure(disk_free, "bytes") },
             { name: "Version", cell: ({ version }) => version },
           ]}
@@ -61,9 +65,9 @@ function Nodes({ members: { nodes, node_id: own, meta, shards, moves } }: { memb
       <Card title="Shards">
         <ul className="machines">
           {group("meta", meta)}
-          {shards.map((one) => group(`shard ${one.shard}`, one, `, holds ${number(one.resources)}`))}
+          {shards.map((one) => group(`shard ${one.shard}`, one, `, ${count(one.resources, "resource")}`))}
         </ul>
-        {moves.length > 0 && <Quiet>Under way: {moves.join("; ")}</Quiet>}
+        {moves.length > 0 && <Quiet>Rebalancing: {moves.join("; ")}</Quiet>}
       </Card>
     </>
   );
@@ -86,30 +90,30 @@ export default function Cluster() {
       <Heading title={`Cluster ${members.data?.name ?? ""}`.trim()} />
       <Answer to={members}>{(all) => <Nodes members={all} />}</Answer>
       <Checks />
-      <Card title="Sources">
+      <Card title="Discovery sources">
         <Answer to={sources}>
           {(all) => (
             <Table
               rows={all}
               id={({ resource_id }) => resource_id}
-              none="No Kubernetes cluster or cloud is watched."
+              none="No Kubernetes or cloud sources are configured."
               columns={[
                 { name: "Source", cell: (one) => <ResourceLink id={one.resource_id} health={one.health_status} /> },
                 { name: "Kind", cell: ({ kind }) => kind },
                 { name: "State", kind: "wide", cell: (one) => one.reason || one.health_status.toLowerCase() },
-                { name: "Found", cell: found },
+                { name: "Discovered", cell: found },
               ]}
             />
           )}
         </Answer>
       </Card>
-      <Card title="Sinks">
+      <Card title="Event sinks">
         <Answer to={sinks}>
           {(all) => (
             <Table
               rows={all}
               id={({ name }) => name}
-              none="Events go nowhere."
+              none="No event sinks are configured."
               columns={[
                 {
                   name: "Sink",
@@ -117,14 +121,14 @@ export default function Cluster() {
                     <Named name={name} health={state === "ok" ? "HEALTHY" : state ? "WARNING" : "UNKNOWN"} />
                   ),
                 },
-                { name: "State", cell: ({ state }) => state ?? "not known" },
+                { name: "State", cell: ({ state }) => state ?? "unknown" },
                 {
-                  name: "Where",
+                  name: "Destination",
                   kind: "wide",
                   cell: ({ place, state, last_error }) =>
                     [place, state !== "ok" && last_error].filter(Boolean).join(": "),
                 },
-                { name: "Events waiting", kind: "number", cell: ({ lag_events }) => number(lag_events) },
+                { name: "Pending events", kind: "number", cell: ({ lag_events }) => number(lag_events) },
               ]}
             />
           )}

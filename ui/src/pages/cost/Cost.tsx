@@ -21,7 +21,7 @@ function share(row: Amount, all: Amount[]): string {
 
 const incomplete = (sources: Spent["sources"]) =>
   sources.map(
-    ({ name, error }) => error && <Trouble key={name}>{`This may lack a part of ${name}: ${error}`}</Trouble>,
+    ({ name, error }) => error && <Trouble key={name}>{`Data from ${name} may be incomplete: ${error}`}</Trouble>,
   );
 
 function Daily({ spent: { rows, totals } }: { spent: Spent }) {
@@ -71,23 +71,23 @@ export default function Cost() {
             [
               "Billed",
               sums(totals.map((one) => [one.currency, one.billed_cost])),
-              period.provisional && "the last days may still change",
+              period.provisional && "the most recent days are provisional",
             ],
-            ["Wasted a day", sums(Object.entries(waste.data?.cost_per_day ?? {})), "idle, unattached or oversized"],
+            ["Waste per day", sums(Object.entries(waste.data?.cost_per_day ?? {})), "idle, unattached or oversized"],
           ]}
         />
       </section>
-      <Card title="Day by day">
+      <Card title="Daily cost">
         <Answer to={daily}>{(found) => <Daily spent={found} />}</Answer>
       </Card>
       <Card
-        title="Who spends it"
-        tools={<Choice label="Grouping" value={by} among={GROUPS} choose={(by) => change({ by })} />}
+        title="Cost breakdown"
+        tools={<Choice label="Group by" value={by} among={GROUPS} choose={(by) => change({ by })} />}
       >
         <Table
           rows={rows}
           id={({ key, currency }) => `${key} ${currency}`}
-          none="Nothing was spent in these days."
+          none="No costs in this time range."
           columns={[
             { name: capital(by), cell: ({ key }) => key || `No ${by}` },
             {
@@ -98,21 +98,21 @@ export default function Cost() {
             { name: "Cost", kind: "number", cell: (row) => money(row.effective_cost, row.currency) },
           ]}
         />
-        {period.truncated && <Quiet>These are the largest. The totals have all.</Quiet>}
+        {period.truncated && <Quiet>Showing only the largest items. The totals include all items.</Quiet>}
       </Card>
     </>
   );
   return (
     <>
       <Heading title="Cost">
-        <Choice label="Time" value={days} among={SPANS} choose={(days) => change({ days })} />
+        <Choice label="Time range" value={days} among={SPANS} choose={(days) => change({ days })} />
       </Heading>
       <Answer to={spent}>
         {(found) =>
           found.sources.length > 0 ? (
             bills(found)
           ) : (
-            <Quiet>No bill is read. Give a source for a cloud its billing export, and it is shown here.</Quiet>
+            <Quiet>No billing data. Add a billing export to a cloud source to see its costs here.</Quiet>
           )
         }
       </Answer>
@@ -124,12 +124,16 @@ export default function Cost() {
               <Table
                 rows={resources}
                 id={({ resource_id, finding }) => resource_id + finding}
-                none="None was found."
+                none="No idle, unattached or oversized resources found."
                 columns={[
                   { name: "Resource", cell: ({ resource_id }) => <ResourceLink id={resource_id} /> },
                   { name: "Finding", cell: ({ finding }) => finding },
-                  { name: "Why", kind: "wide", cell: ({ reason }) => reason },
-                  { name: "A day", kind: "number", cell: ({ cost_per_day }) => sums(Object.entries(cost_per_day)) },
+                  { name: "Reason", kind: "wide", cell: ({ reason }) => reason },
+                  {
+                    name: "Cost per day",
+                    kind: "number",
+                    cell: ({ cost_per_day }) => sums(Object.entries(cost_per_day)),
+                  },
                 ]}
               />
             </>

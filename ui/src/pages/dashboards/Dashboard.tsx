@@ -48,8 +48,8 @@ function Editing({ board, change }: { board: Board; change: (board: Board) => vo
     set(panels.toSpliced(from, 1).toSpliced(Math.max(0, to), 0, panels[from] ?? NEW));
   const tools = (place: number) =>
     Object.entries({
-      Earlier: () => move(place, place - 1),
-      Later: () => move(place, place + 1),
+      "Move up": () => move(place, place - 1),
+      "Move down": () => move(place, place + 1),
       Edit: () => setOpen(place),
       Remove: () => set(panels.toSpliced(place, 1)),
     }).map(([name, onClick]) => (
@@ -67,7 +67,7 @@ function Editing({ board, change }: { board: Board; change: (board: Board) => vo
           onChange={({ target }) => change({ ...board, title: target.value })}
         />
         <button type="button" onClick={() => setOpen(panels.length)}>
-          Add a panel…
+          Add panel…
         </button>
       </div>
       <Panels panels={panels} tools={tools} />
@@ -83,7 +83,7 @@ function Editing({ board, change }: { board: Board; change: (board: Board) => vo
 }
 
 function Panels({ panels, tools }: { panels: Panel[]; tools?: (place: number) => React.ReactNode }) {
-  if (panels.length === 0) return <Quiet>It has no panel yet.</Quiet>;
+  if (panels.length === 0) return <Quiet>This dashboard has no panels yet.</Quiet>;
   return (
     <div className="panels">
       {panels.map((panel, place) => (
@@ -108,14 +108,14 @@ export default function Dashboard({ name }: { name: string }) {
     // What was changed while it was on its way stays a draft.
     const isSame = !since || JSON.stringify(since.board) === JSON.stringify(board);
     setDraft(isSame ? undefined : { board: since.board, tag: tagOf(answer) });
-    return { text: "The dashboard is saved." };
+    return { text: "Dashboard saved." };
   };
   const remove = async ({ board }: Version) => {
     await write("DELETE", pathOf(name));
     setDraft(undefined);
     if (!isTemplate) navigate("/dashboards");
     return {
-      text: isTemplate ? "It is the template again." : "The dashboard is deleted.",
+      text: isTemplate ? "Dashboard reset to its template." : "Dashboard deleted.",
       undo: () => save(name, board, UNSAVED),
     };
   };
@@ -123,13 +123,13 @@ export default function Dashboard({ name }: { name: string }) {
     ["Export", saved, () => saved && download(name, (draft ?? saved).board)],
     ["Edit", !draft && saved && mayChangeAll, () => setDraft(saved)],
     [
-      isTemplate ? "Back to the template" : "Delete",
+      isTemplate ? "Reset to template" : "Delete",
       draft && saved?.tag !== UNSAVED,
       () => saved && act(() => remove(saved)),
     ],
     ["Discard", draft, () => setDraft(undefined)],
     ["Save", draft && !isOvertaken, () => draft && act(() => keep(draft))],
-    ["Save over it", isOvertaken, () => isOvertaken && act(() => keep({ ...draft, tag: saved.tag }))],
+    ["Overwrite", isOvertaken, () => isOvertaken && act(() => keep({ ...draft, tag: saved.tag }))],
   ];
   return (
     <>
@@ -143,7 +143,11 @@ export default function Dashboard({ name }: { name: string }) {
             </button>
           ))}
       </Heading>
-      {isOvertaken && <Trouble>Somebody has saved this dashboard since you began to edit it.</Trouble>}
+      {isOvertaken && (
+        <Trouble>
+          Someone else saved this dashboard while you were editing it. Overwrite their changes or discard yours.
+        </Trouble>
+      )}
       {draft ? (
         <Editing board={draft.board} change={(board) => setDraft({ ...draft, board })} />
       ) : (

@@ -24,11 +24,12 @@ function Import({ create }: { create: (board: Board) => Promise<void> }) {
       setRead({ failure: why(error) });
     }
   };
-  const submit = () => (read.board ? create(read.board) : Promise.reject(new Error("Choose a file that can be read.")));
+  const submit = () =>
+    read.board ? create(read.board) : Promise.reject(new Error("Select a valid dashboard JSON file."));
   return (
     <Form action="Import" submit={submit}>
       <label>
-        The JSON of a dashboard, from Grafana or from here
+        Dashboard JSON file (exported from Grafana or Bellwether)
         <input type="file" accept=".json,application/json" onChange={({ target }) => choose(target.files?.[0])} />
       </label>
       {read.failure && <Trouble>{read.failure}</Trouble>}
@@ -75,20 +76,15 @@ export default function Dashboards() {
         {Object.entries(TEMPLATES).map(([name, { title, about }]) => {
           const saved = asked.data?.find((one) => one.name === name);
           return (
-            <Tile
-              key={name}
-              name={name}
-              title={saved?.title ?? title}
-              about={saved ? "Changed from its template" : about}
-            />
+            <Tile key={name} name={name} title={saved?.title ?? title} about={saved ? "Modified template" : about} />
           );
         })}
       </div>
-      <h2>Your own</h2>
+      <h2>Custom dashboards</h2>
       <Answer to={asked}>
         {(all) => {
           const own = all.filter(({ name }) => !Object.hasOwn(TEMPLATES, name));
-          if (own.length === 0) return <Quiet>None yet. Make one, or import one from Grafana.</Quiet>;
+          if (own.length === 0) return <Quiet>No custom dashboards yet. Create one, or import one from Grafana.</Quiet>;
           return (
             <div className="boards">
               {own.map((one) => (
@@ -99,7 +95,7 @@ export default function Dashboards() {
         }}
       </Answer>
       {open && (
-        <Dialog title={open === "new" ? "New dashboard" : "Import a dashboard"} close={() => setOpen(undefined)}>
+        <Dialog title={open === "new" ? "New dashboard" : "Import dashboard"} close={() => setOpen(undefined)}>
           {open === "import" ? (
             <Import create={create} />
           ) : (

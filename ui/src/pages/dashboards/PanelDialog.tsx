@@ -5,14 +5,14 @@ import { Form } from "../../parts/notices";
 import { useTime } from "../../parts/period";
 import type { Panel } from "./board";
 
-const KINDS = { line: "A chart", stat: "A number", table: "A table", text: "A text" };
-const WIDTHS = { 3: "A quarter wide", 4: "A third wide", 6: "Half wide", 8: "Two thirds wide", 12: "Full width" };
+const KINDS = { line: "Time series", stat: "Stat", table: "Table", text: "Text" };
+const WIDTHS = { 3: "1/4 width", 4: "1/3 width", 6: "1/2 width", 8: "2/3 width", 12: "Full width" };
 const UNITS = {
   "": "No unit",
-  percent: "Percent",
-  percentunit: "Share, 0 to 1",
+  percent: "Percent (0–100)",
+  percentunit: "Percent (0.0–1.0)",
   bytes: "Bytes",
-  Bps: "Bytes a second",
+  Bps: "Bytes per second",
   ms: "Milliseconds",
   s: "Seconds",
   ops: "Per second",
@@ -33,7 +33,7 @@ export function PanelDialog({ panel, keep, close }: { panel: Panel; keep: (panel
     close();
   };
   return (
-    <Dialog title="Panel" close={close}>
+    <Dialog title="Edit panel" close={close}>
       <Form action="Apply" submit={submit}>
         <label>
           Title
@@ -41,7 +41,7 @@ export function PanelDialog({ panel, keep, close }: { panel: Panel; keep: (panel
         </label>
         <div className="tools">
           <Choice
-            label="Kind"
+            label="Visualization"
             value={shape.kind}
             among={KINDS}
             choose={(kind) => setShape({ ...shape, kind: kind as Panel["kind"] })}
@@ -85,7 +85,7 @@ export function PanelDialog({ panel, keep, close }: { panel: Panel; keep: (panel
             </div>
           ))}
           <button type="button" className="plain" onClick={() => setAmount(Math.min(20, amount + 1))}>
-            Another query
+            Add query
           </button>
         </fieldset>
       </Form>

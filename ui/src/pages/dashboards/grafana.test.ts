@@ -33,7 +33,7 @@ test("common panels are kept, and the rest is named", () => {
     { kind: "line", width: 4, unit: "Bps", queries: [{ expr, legend: "" }] },
     { kind: "stat" },
   ]);
-  expect(notes.join(" ")).toMatch(/“Map” is left out.*geomap.*job is fixed to node/);
+  expect(notes.join(" ")).toMatch(/“Map” was skipped.*geomap.*job is replaced with node/);
 });
 
 test("what is exported here is imported as it was", () => {
@@ -53,7 +53,7 @@ test("a file is read as editors save it, or the message says why not", () => {
     Buffer.from(wide).swap16(),
   ];
   for (const bytes of saved) expect(imported(decoded(bytes)).board.title).toBe("Küche");
-  expect(() => imported("title: x")).toThrow("This is not JSON");
+  expect(() => imported("title: x")).toThrow("The file is not valid JSON");
   for (const other of ["null", "[]", '{"spec": {"elements": {}}}'])
     expect(() => imported(other)).toThrow("classic model");
 });

@@ -65,7 +65,9 @@ function parsed(json: string): Loose {
     // Grafana's API wraps it.
     return object(file.dashboard ?? file);
   } catch (error) {
-    throw new Error(`This is not JSON: ${(error as Error).message}. In Grafana, choose Export, then Export as JSON.`);
+    throw new Error(
+      `The file is not valid JSON: ${(error as Error).message}. In Grafana, choose Export, then Export as JSON.`,
+    );
   }
 }
 
@@ -82,10 +84,11 @@ export function imported(json: string): { board: Board; notes: string[] } {
         expr: resolved(text(expr, 8000), known),
         legend: text(legendFormat ?? legend, 200).replace("__auto", ""),
       }));
-    if (!kind) notes.push(`“${title}” is left out: there is no panel of the type ${text(given.type, 40)}.`);
-    else if (kind !== "text" && queries.length === 0) notes.push(`“${title}” is left out: it has no PromQL.`);
+    if (!kind) notes.push(`“${title}” was skipped: the panel type ${text(given.type, 40)} is not supported.`);
+    else if (kind !== "text" && queries.length === 0) notes.push(`“${title}” was skipped: it has no PromQL query.`);
     else {
-      if (queries.length > MOST_QUERIES) notes.push(`“${title}” keeps its first ${MOST_QUERIES} queries.`);
+      if (queries.length > MOST_QUERIES)
+        notes.push(`Only the first ${MOST_QUERIES} queries of “${title}” are imported.`);
       const width = Math.round(Number(object(given.gridPos).w) / 2 || Number(given.span ?? given.width) || 6);
       const unit =
         object(object(given.fieldConfig).defaults).unit ??
@@ -100,12 +103,10 @@ export function imported(json: string): { board: Board; notes: string[] } {
     }
   }
   if (panels.length === 0 && (notes.length > 0 || !Array.isArray(file.panels))) {
-    throw new Error(
-      `No panel of this file can be shown. ${notes[0] ?? "Export it from Grafana in the classic model."}`,
-    );
+    throw new Error(`The file has no supported panels. ${notes[0] ?? "Export it from Grafana in the classic model."}`);
   }
-  if (panels.length > MOST_PANELS) notes.push(`Only the first ${MOST_PANELS} of ${panels.length} panels are kept.`);
+  if (panels.length > MOST_PANELS) notes.push(`Only the first ${MOST_PANELS} of ${panels.length} panels are imported.`);
   for (const [name, values] of known)
-    notes.push(`The variable ${name} is fixed to ${values?.join(", ") ?? "all values"}.`);
+    notes.push(`The variable ${name} is replaced with ${values?.join(", ") ?? "all values"}.`);
   return { board: { title: text(file.title, 200) || "Imported", panels: panels.slice(0, MOST_PANELS) }, notes };
 }

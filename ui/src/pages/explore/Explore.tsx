@@ -12,8 +12,8 @@ import { Strip, useTimeline } from "../../parts/Strip";
 
 const EXAMPLES = {
   "Resources by health": "count by (health_status) (bellwether_resource_health)",
-  "The busiest processors": "topk(5, bellwether_resource_cpu_usage_percent)",
-  "The slowest checks": "topk(5, bellwether_resource_duration_ms)",
+  "Highest CPU usage": "topk(5, bellwether_resource_cpu_usage_percent)",
+  "Slowest checks": "topk(5, bellwether_resource_duration_ms)",
 };
 const STRIPS = 6;
 
@@ -41,12 +41,12 @@ function Editor({ expr, run }: { expr: string; run: (expr: string) => void }) {
         <textarea
           ref={field}
           aria-label="PromQL"
-          placeholder="PromQL. Type a part of a metric's name; Enter runs it."
+          placeholder="Enter a PromQL query and press Enter to run it"
           {...{ rows: 2, spellCheck: false, value: text, onKeyDown: pressed }}
           onChange={({ target }) => [setText(target.value), setCaret(target.selectionStart)]}
         />
         <button type="button" className="primary" onClick={() => run(text)}>
-          Run
+          Run query
         </button>
       </div>
       {offered.length > 0 && (
@@ -98,15 +98,15 @@ export default function Explore() {
         <Answer to={asked}>
           {(results) => (
             <>
-              <Card title="Over time">
-                <Curves title="The result" results={results} unit={unit} height={300} />
+              <Card title="Graph">
+                <Curves title="Query result" results={results} unit={unit} height={300} />
                 {ids.map((id) => (
                   <Health key={id} id={id} />
                 ))}
                 <Remarks results={results} />
               </Card>
               {series.length > 0 && (
-                <Card title="Last values">
+                <Card title="Latest values">
                   <LastValues results={results} unit={unit} />
                 </Card>
               )}
@@ -114,7 +114,7 @@ export default function Explore() {
           )}
         </Answer>
       ) : (
-        <Card title="To begin with">
+        <Card title="Example queries">
           {Object.entries(EXAMPLES).map(([name, example]) => (
             <p key={name} className="tools">
               <Link href={address("/explore", { expr: example })}>{name}</Link>

@@ -52,7 +52,7 @@ function Maps({ cluster, all }: { cluster: string; all: Row[] }) {
             ["Cluster", own ? <State key="" health={own.health_status} /> : "–", own?.reason],
             share("nodes", nodes),
             share("pods", pods),
-            share("others", others),
+            share("other resources", others),
           ]}
         />
       </section>
@@ -68,7 +68,7 @@ function Maps({ cluster, all }: { cluster: string; all: Row[] }) {
         </ul>
         {more(spaces.length)}
       </Card>
-      <Card title="Nodes and their pods">
+      <Card title="Pods by node">
         <ul className="machines">
           {worst.slice(0, GROUPS).map(({ resource_id: id, name, health_status: health }) => (
             <li key={id} className={health}>
@@ -93,12 +93,12 @@ export default function Kubernetes({ cluster: wanted }: { cluster?: string }) {
     return [...all].filter(([, parts]) => parts.some((row) => row.resource_type.startsWith("KUBERNETES_")));
   }, [rows]);
   const [cluster, all] = clusters.find(([id]) => id === wanted || (!wanted && isWhole && clusters.length === 1)) ?? [];
-  const doubt = trouble && <Trouble>This may be out of date. {trouble}</Trouble>;
+  const doubt = trouble && <Trouble>This data may be out of date. {trouble}</Trouble>;
   if (cluster && all) {
     return (
       <>
         <Heading title={`Kubernetes: ${cluster}`}>
-          {!isWhole && <span className="quiet loading">Not all is loaded yet…</span>}
+          {!isWhole && <span className="quiet loading">Still loading…</span>}
           {clusters.length > 1 && <Link href="/kubernetes">All clusters</Link>}
         </Heading>
         {doubt}
@@ -114,7 +114,7 @@ export default function Kubernetes({ cluster: wanted }: { cluster?: string }) {
       {!isWhole && <p className="quiet loading">Loading…</p>}
       {isWhole && (wanted || clusters.length === 0) && (
         <Quiet>
-          {wanted ? `There is no cluster ${wanted}.` : "No cluster is watched."} To watch one, add{" "}
+          {wanted ? `Cluster ${wanted} was not found.` : "No Kubernetes clusters are monitored."} To monitor one, add{" "}
           <code>{"sources: [{ kubernetes: { name: prod } }]"}</code> to the configuration.
         </Quiet>
       )}

@@ -22,8 +22,8 @@ function Subject({ cause }: { cause: Cause }) {
 }
 
 function Owner({ cause: { acknowledged_by: owner, notified, team, incidents } }: { cause: Cause }) {
-  const told = notified.length > 0 ? `${notified.join(", ")} told` : "nobody told";
-  const words = owner ? `${owner} is on it` : team && notified.length === 0 ? `${told}; team ${team}` : told;
+  const told = notified.length > 0 ? `Notified ${notified.join(", ")}` : "No one notified";
+  const words = owner ? `Acknowledged by ${owner}` : team && notified.length === 0 ? `${told}; team ${team}` : told;
   if (incidents.length === 0) return words;
   return <Link href={incidents.length === 1 ? `/incidents/${incidents[0]}` : "/alerts"}>{words}</Link>;
 }
@@ -32,7 +32,7 @@ function Line({ cause, isOver }: { cause: Cause; isOver: boolean }) {
   const { place, followers, incidents, acknowledged_by: owner } = cause;
   const paging = usePaging();
   const root = cause.resources === 1 ? cause.subject : null;
-  const follow = `${number(followers)} more ${followers === 1 ? "follows" : "follow"}`;
+  const follow = `${number(followers)} more affected`;
   return (
     <li className={owner || isOver ? "taken" : undefined} data-cause={key(cause)}>
       <span className="named what">
@@ -40,7 +40,7 @@ function Line({ cause, isOver }: { cause: Cause; isOver: boolean }) {
         <Subject cause={cause} />
       </span>
       <span className="why">
-        <span title={cause.reason}>{isOver ? "This has changed." : cause.reason}</span>
+        <span title={cause.reason}>{isOver ? "Resolved or changed." : cause.reason}</span>
         {followers > 0 && (
           <Link href={incidents.length === 1 ? `/incidents/${incidents[0]}` : address("/topology", { root })}>
             {follow}
@@ -65,8 +65,8 @@ function Line({ cause, isOver }: { cause: Cause; isOver: boolean }) {
       </span>
       <span className="take">
         {paging && !owner && !isOver && incidents.length > 0 && (
-          <button type="button" aria-label={`Take ${cause.subject}`} onClick={() => paging.take(incidents)}>
-            Take
+          <button type="button" aria-label={`Acknowledge ${cause.subject}`} onClick={() => paging.take(incidents)}>
+            Acknowledge
           </button>
         )}
       </span>

@@ -10,15 +10,15 @@ export function FleetMap({ cells }: Pick<Situation, "cells">) {
   const isUnwell = ({ counts }: (typeof cells)[0]) => counts.CRITICAL + counts.WARNING + counts.UNKNOWN > 0;
   const regions = [...new Set([...cells.filter(isUnwell), ...cells].map((cell) => cell.region))];
   return (
-    <Card title="Where">
+    <Card title="Resources by region">
       {cells.length === 0 && (
         <Quiet>
-          <code>bellwether config init</code> writes a configuration of what listens on this host.
+          Run <code>bellwether config init</code> to generate a configuration for the services listening on this host.
         </Quiet>
       )}
       {regions.map((region) => (
         <div key={region} className="region">
-          {(region || regions.length > 1) && <h3>{region || "Without a region"}</h3>}
+          {(region || regions.length > 1) && <h3>{region || "No region"}</h3>}
           <ul className="map">
             {cells
               .filter((cell) => cell.region === region)

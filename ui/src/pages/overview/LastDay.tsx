@@ -22,7 +22,10 @@ export function LastDay() {
   const asked = useAsk(seesAll ? "last day" : null, 120, { load });
   if (!seesAll) return null;
   return (
-    <Card title="Trouble in the last day" tools={<Link href={address("/explore", { expr, t: "1d" })}>Explore</Link>}>
+    <Card
+      title="Unhealthy in the last 24 hours"
+      tools={<Link href={address("/explore", { expr, t: "1d" })}>Explore</Link>}
+    >
       <Answer to={asked}>
         {({ series, period }) => {
           const found = new Map(series[0]?.points);
@@ -30,11 +33,15 @@ export function LastDay() {
           const most = Math.max(0, ...found.values());
           return (
             <>
-              <div className="spark" role="img" aria-label={`At most ${count(most, "resource")} in a half hour`}>
+              <div
+                className="spark"
+                role="img"
+                aria-label={`Up to ${count(most, "unhealthy resource")} per 30 minutes`}
+              >
                 {ends.map((end) => (
                   <span
                     key={end}
-                    title={`${count(found.get(end / 1000) ?? 0, "resource")} from ${moment(end - HALF_HOUR)}`}
+                    title={`${count(found.get(end / 1000) ?? 0, "unhealthy resource")} in the 30 minutes from ${moment(end - HALF_HOUR)}`}
                     style={{ height: `${(100 * (found.get(end / 1000) ?? 0)) / Math.max(most, 3)}%` }}
                   />
                 ))}

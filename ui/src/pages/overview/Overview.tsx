@@ -45,16 +45,17 @@ function Eyesight({ situation: { coverage, nodes, cluster } }: { situation: Situ
   return (
     <p className="eyesight">
       <span>
-        {coverage === null ? "Not known yet how many checks" : `${percent(coverage * 100)} of checks`} were made in the
-        last 5 min
+        {coverage === null
+          ? "Check coverage is not available yet"
+          : `${percent(coverage * 100)} of scheduled checks ran in the last 5 min`}
       </span>
       {nodes.length > 0 && (
         <Link href="/cluster" className="named">
           {answering < nodes.length && <Mark health="WARNING" />}
-          {answering} of {count(nodes.length, "node")} of {cluster}
+          {answering} of {count(nodes.length, "node")} up in cluster {cluster}
         </Link>
       )}
-      <span>{blind || age > 3000 ? `${duration(age)} behind` : "live"}</span>
+      <span>{blind || age > 3000 ? `Updated ${duration(age)} ago` : "Live"}</span>
     </p>
   );
 }
@@ -78,8 +79,8 @@ const Details = memo(({ situation }: { situation: Situation }) => (
       <FleetMap cells={situation.cells} />
       <div className="stack">
         <LastDay />
-        <Card title="Last changes">
-          {situation.changes.length === 0 && <Quiet>None of late.</Quiet>}
+        <Card title="Recent changes">
+          {situation.changes.length === 0 && <Quiet>No recent changes.</Quiet>}
           <ul className="changes">
             {situation.changes.map(({ at, resource_id: id, health_status: health, reason }) => (
               <li key={`${id} ${at} ${health}`} title={reason}>

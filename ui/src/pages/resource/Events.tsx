@@ -14,28 +14,28 @@ type Happened = Event & { data: { decided_from?: { generation: number; input: { 
 const SHOWN = 20;
 
 function what({ type, data: { infrastructure_status: status } }: Happened): string {
-  if (type.endsWith("declared.v1")) return "It was declared.";
-  if (type.endsWith("changed.v1")) return "Its declaration was changed.";
-  return status.reason || (status.previous_status ? `It was ${status.previous_status.toLowerCase()} before.` : "");
+  if (type.endsWith("declared.v1")) return "Resource created.";
+  if (type.endsWith("changed.v1")) return "Configuration changed.";
+  return status.reason || (status.previous_status ? `Previously ${status.previous_status.toLowerCase()}.` : "");
 }
 
 /** What a transition was decided from. */
 function Why({ event, resource, close }: { event: Happened; resource: Resource; close: () => void }) {
   const { infrastructure_status: status, decided_from: from } = event.data;
   return (
-    <Dialog title={`Why ${status.health_status.toLowerCase()} at ${moment(event.time)}`} close={close}>
+    <Dialog title={`Transition to ${status.health_status.toLowerCase()} at ${moment(event.time)}`} close={close}>
       <div className="form">
         <Facts
           all={[
-            ["Before", capital(status.previous_status ?? "nothing")],
-            ["What happened", from?.input.kind.replaceAll("_", " "), status.reason],
-            ["By", from?.generation === resource.generation ? "today's declaration" : "an earlier declaration"],
+            ["Previous health", capital(status.previous_status ?? "none")],
+            ["Trigger", from?.input.kind.replaceAll("_", " "), status.reason],
+            ["Configuration", from?.generation === resource.generation ? "Current version" : "Earlier version"],
           ]}
         />
-        <h3>What came in</h3>
+        <h3>Input</h3>
         <pre>{JSON.stringify(from?.input, null, 2)}</pre>
         <details>
-          <summary>The state before</summary>
+          <summary>Previous state</summary>
           <pre>{JSON.stringify(from?.prior, null, 2)}</pre>
         </details>
       </div>
@@ -55,23 +55,23 @@ export function Events({ resource }: { resource: Resource }) {
       {what(event)}{" "}
       {event.data.decided_from && (
         <button type="button" className="plain" onClick={() => setOpen(event)}>
-          Why?
+          Details
         </button>
       )}
     </>
   );
   return (
-    <Card title="Last events">
+    <Card title="Recent events">
       <Answer to={asked}>
         {(events) => (
           <Table
             rows={events.toReversed()}
             id={({ id }) => id}
-            none="None is kept."
+            none="No stored events."
             columns={[
-              { name: "When", cell: ({ time }) => moment(time) },
+              { name: "Time", cell: ({ time }) => moment(time) },
               { name: "Health", cell: ({ data }) => <State health={data.infrastructure_status.health_status} /> },
-              { name: "What", kind: "wide", cell: told },
+              { name: "Event", kind: "wide", cell: told },
             ]}
           />
         )}

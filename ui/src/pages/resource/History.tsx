@@ -32,8 +32,8 @@ function Metric({ name, resource, measured }: { name: string; resource: Resource
   const limit: Threshold = resource.thresholds[name] ?? {};
   const chart = { title: name, lines, period: measured.period, unit: unitOf(name) };
   const button = (
-    <button type="button" className="plain" aria-label={`Threshold of ${name}`} onClick={() => setOpen(true)}>
-      Threshold…
+    <button type="button" className="plain" aria-label={`Thresholds for ${name}`} onClick={() => setOpen(true)}>
+      Thresholds…
     </button>
   );
   return (
@@ -65,7 +65,7 @@ export function History({ resource }: { resource: Resource }) {
     name in resource.thresholds || MAIN.test(name) ? 0 : name.includes(":") ? 3 : unitOf(name) ? 1 : 2;
   return (
     <>
-      <Card title="Health over time">
+      <Card title="Health history">
         <Answer to={timeline}>
           {(found) => (
             <>

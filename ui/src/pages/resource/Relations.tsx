@@ -17,7 +17,7 @@ const QUERY = `query ($id: String!) { resource(id: $id, stale: true) {
 } }`;
 
 function Links({ all }: { all: Related }) {
-  if (all.length === 0) return <span className="quiet">Nothing</span>;
+  if (all.length === 0) return <span className="quiet">None</span>;
   return all.map(({ id, healthStatus }) => <ResourceLink key={id} id={id} health={healthStatus} />);
 }
 
@@ -32,15 +32,17 @@ export function Relations({ resource: { resource_id: id, sequence } }: { resourc
         {({ resource }) =>
           resource && (
             <dl className="relations">
-              <dt>It needs</dt>
+              <dt>Depends on</dt>
               <dd>
                 <Links all={resource.dependsOn} />
               </dd>
-              <dt>It is needed by</dt>
+              <dt>Required by</dt>
               <dd>
                 <Links all={resource.dependents} />
                 {resource.dependentCount > resource.dependents.length && (
-                  <Link href={address("/resources", { depends_on: id })}>all {number(resource.dependentCount)}</Link>
+                  <Link href={address("/resources", { depends_on: id })}>
+                    View all {number(resource.dependentCount)}
+                  </Link>
                 )}
               </dd>
             </dl>

@@ -21,12 +21,12 @@ import { Relations } from "./Relations";
 function Checked({ resource }: { resource: Found }) {
   const path = address("/api/v1/coverage", { since: "1h", resource_id: resource.resource_id });
   const { data, failure } = useAsk<Coverage>(path, 30);
-  if (!data) return failure ? "the account of its checks cannot be read" : "…";
-  if (data.expected === 0) return "no check was due in the last hour";
+  if (!data) return failure ? "check coverage is unavailable" : "…";
+  if (data.expected === 0) return "no checks were scheduled in the last hour";
   const missed = Object.entries(data.missed).map(
     ([reason, slots]) => `; ${number(slots)} missed: ${reason.replaceAll("_", " ")}`,
   );
-  return `${percent(data.uptime_ratio * 100)} of ${count(data.expected, "check")} made in the last hour${missed.join("")}`;
+  return `${percent(data.uptime_ratio * 100)} of ${count(data.expected, "check")} ran in the last hour${missed.join("")}`;
 }
 
 /** What a source reports on is as well watched as that source is. */
@@ -34,7 +34,7 @@ function Source({ id }: { id: string }) {
   const { data, failure } = useAsk<Found>(`${INFRASTRUCTURE}/resources/${part(id)}?consistency=stale`, 5);
   return (
     <span className="named">
-      watched by <ResourceLink id={id} health={failure ? undefined : data?.health_status} />
+      monitored by <ResourceLink id={id} health={failure ? undefined : data?.health_status} />
     </span>
   );
 }
@@ -48,8 +48,8 @@ function Summary({ resource }: { resource: Found }) {
     news: health,
   });
   const incident = told?.incidents.find(({ state }) => state !== "resolved");
-  const receivers = incident?.notified.length ? `${incident.notified.join(", ")} told` : "Nobody was told";
-  const who = incident?.acknowledged_by ? `${incident.acknowledged_by} is on it` : receivers;
+  const receivers = incident?.notified.length ? `Notified ${incident.notified.join(", ")}` : "No one notified";
+  const who = incident?.acknowledged_by ? `Acknowledged by ${incident.acknowledged_by}` : receivers;
   const isWatched = "source" in resource.check;
   const reasons = [...new Set(told?.alerts.flatMap((alert) => alert.reasons))];
   return (
@@ -63,22 +63,22 @@ function Summary({ resource }: { resource: Found }) {
               {resource.reason}
               {about !== id && (
                 <span className="named">
-                  Follows from <ResourceLink id={about} />
+                  Caused by <ResourceLink id={about} />
                 </span>
               )}
             </>,
           ],
-          ["For", <Age key="" since={since} />, `since ${timeOfDay(since, now())}`],
+          ["Duration", <Age key="" since={since} />, `since ${timeOfDay(since, now())}`],
           [
-            isWatched ? "Last news" : `Last checked (${Object.keys(resource.check)[0]})`,
+            isWatched ? "Last updated" : `Last checked (${Object.keys(resource.check)[0]})`,
             <>
               <Age since={resource.last_updated} /> ago
             </>,
             isWatched ? <Source key="" id={resource.managed_by} /> : <Checked key="" resource={resource} />,
           ],
           [
-            "Who knows",
-            !told || failure ? "–" : incident || health !== "HEALTHY" ? who : "Nothing to tell",
+            "Notifications",
+            !told || failure ? "–" : incident || health !== "HEALTHY" ? who : "None needed",
             incident ? (
               <span key="" className="tools">
                 <Link href={`/incidents/${incident.id}`}>Incident {incident.id}</Link>
@@ -92,7 +92,8 @@ function Summary({ resource }: { resource: Found }) {
       />
       {resource.pending?.map(({ health_status, at, reason }) => (
         <p key={reason + health_status}>
-          It will be <b>{health_status.toLowerCase()}</b> at {timeOfDay(at, now())} if this lasts: {reason}
+          Pending: becomes <b>{health_status.toLowerCase()}</b> at {timeOfDay(at, now())} if this condition persists:{" "}
+          {reason}
         </p>
       ))}
     </section>
@@ -118,7 +119,7 @@ function Details({ resource }: { resource: Found }) {
     <>
       <p className="tools">
         <span className="quiet">
-          {capital(typeName(resource.resource_type))} “{name}”, from {resource.managed_by}
+          {capital(typeName(resource.resource_type))} “{name}”, managed by {resource.managed_by}
         </span>
         {pairs.map(([key, value]) => (
           <Link key={key} className="chip" href={pageOfPair(`${key}=${value}`)}>
@@ -128,7 +129,10 @@ function Details({ resource }: { resource: Found }) {
       </p>
       {description && <Quiet>{description}</Quiet>}
       {resource.stale_since && (
-        <Trouble>Its shard decides nothing since {timeOfDay(resource.stale_since, now())}.</Trouble>
+        <Trouble>
+          This data is stale: the resource's shard has not processed updates since{" "}
+          {timeOfDay(resource.stale_since, now())}.
+        </Trouble>
       )}
       {resource.problems.map(({ pointer, detail }) => (
         <Trouble key={pointer + detail}>
@@ -137,7 +141,7 @@ function Details({ resource }: { resource: Found }) {
       ))}
       <Summary resource={resource} />
       {covering && covering.length > 0 && (
-        <Card title="Maintenance">
+        <Card title="Maintenance windows">
           <Windows all={covering} />
         </Card>
       )}

@@ -34,7 +34,7 @@ export function ThresholdDialog({ resource: present, chart, close }: Props) {
     const tag = `"g${resource.generation}.r${resource.revision}"`;
     const saved = await write("PUT", path, { ...resource, thresholds }, { "if-match": tag });
     const undo = () => write("PUT", path, resource, { "if-match": saved.headers.get("etag") });
-    say({ text: `The threshold of ${metric} is saved.`, undo });
+    say({ text: `Thresholds for ${metric} saved.`, undo });
     close();
   };
   const levels = (["warning", "critical"] as const).map((name) => {
@@ -54,12 +54,13 @@ export function ThresholdDialog({ resource: present, chart, close }: Props) {
         </label>
         <input
           type="range"
-          aria-label={`Move ${name}`}
+          aria-label={`Adjust the ${name} threshold`}
           {...{ min: 0, max: top, step: top / 100, value: value === "" ? top : value }}
           onChange={({ target }) => set(target.value)}
         />
         <output>
-          {count(alarms(points, limit[name], limit), "alarm")} here, instead of {alarms(points, before[name], before)}
+          Would have fired {count(alarms(points, limit[name], limit), "time")} in this time range (currently{" "}
+          {alarms(points, before[name], before)})
         </output>
       </div>
     );
@@ -70,14 +71,14 @@ export function ThresholdDialog({ resource: present, chart, close }: Props) {
       <Choice
         label="Direction"
         value={limit.direction ?? "above"}
-        among={{ above: "Alarm above the level", below: "Alarm below the level" }}
+        among={{ above: "Alert when above the threshold", below: "Alert when below the threshold" }}
         choose={(side) => setLimit({ ...limit, direction: side === "below" ? "below" : "above" })}
       />
       {levels}
     </>
   );
   return (
-    <Dialog title={`Threshold of ${metric}`} close={close}>
+    <Dialog title={`Thresholds for ${metric}`} close={close}>
       {resource.managed_by === "api" ? (
         <Form action="Save" submit={save}>
           {fields}
@@ -85,7 +86,7 @@ export function ThresholdDialog({ resource: present, chart, close }: Props) {
       ) : (
         <div className="form">
           {fields}
-          <Quiet>It is declared by {resource.managed_by}, and so it is changed there:</Quiet>
+          <Quiet>This resource is managed by {resource.managed_by}. Change its thresholds there:</Quiet>
           <pre>{`thresholds:\n  ${JSON.stringify(metric)}: ${JSON.stringify(limit, null, 1).replace(/\s+/g, " ")}`}</pre>
         </div>
       )}

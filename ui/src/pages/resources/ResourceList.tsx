@@ -15,11 +15,11 @@ import { Rows } from "./Rows";
 function InCommon({ some, all, close }: { some: Row[]; all: Row[]; close: () => void }) {
   const [found] = useState(() => inCommon(some, all));
   return (
-    <Dialog title={`What ${count(some.length, "resource")} share`} close={close}>
+    <Dialog title={`Common labels of ${count(some.length, "resource")}`} close={close}>
       <Table
         rows={found}
         id={({ pair }) => pair}
-        none="Nothing sets them apart from the others of their types."
+        none="No label distinguishes these resources from others of the same type."
         columns={[
           {
             name: "Label",
@@ -30,8 +30,8 @@ function InCommon({ some, all, close }: { some: Row[]; all: Row[]; close: () => 
               </Link>
             ),
           },
-          { name: "Of these", kind: "number", cell: ({ here }) => percent(here * 100, 0) },
-          { name: "Of others", kind: "number", cell: ({ elsewhere }) => percent(elsewhere * 100, 0) },
+          { name: "These resources", kind: "number", cell: ({ here }) => percent(here * 100, 0) },
+          { name: "Other resources", kind: "number", cell: ({ elsewhere }) => percent(elsewhere * 100, 0) },
         ]}
       />
     </Dialog>
@@ -59,7 +59,7 @@ export function ResourceList({ cluster }: { cluster?: string }) {
   };
   const labels = parameters.get("labels");
   return (
-    <section className="list" aria-label="List of resources">
+    <section className="list" aria-label="Resource list">
       <div className="tools">
         <input
           ref={field}
@@ -85,7 +85,7 @@ export function ResourceList({ cluster }: { cluster?: string }) {
       <div className="tools">
         <span role="status">
           {count(rows.length, "resource")}
-          {!fleet.isWhole && <span className="loading"> so far…</span>}
+          {!fleet.isWhole && <span className="loading"> loaded so far…</span>}
           {chosen.size > 0 && `, ${number(chosen.size)} selected`}
         </span>
         {FILTERS.filter((name) => name !== "resource_type" && parameters.has(name)).map((name) => (
@@ -103,14 +103,12 @@ export function ResourceList({ cluster }: { cluster?: string }) {
         {chosen.size > 0 && <MaintenanceButton ids={[...chosen]} done={() => setChosen(new Set())} />}
         {(chosen.size > 0 || (rows.length > 0 && rows.length < fleet.rows.length)) && (
           <button type="button" onClick={() => setComparing(true)}>
-            What do these share?
+            Common labels
           </button>
         )}
       </div>
       {fleet.trouble && <Trouble>This list may be out of date. {fleet.trouble}</Trouble>}
-      {labels && !selector(labels) && (
-        <Trouble>The selector cannot be read. Write it as team=shop,tier in (web,api).</Trouble>
-      )}
+      {labels && !selector(labels) && <Trouble>Invalid label selector. Example: team=shop,tier in (web,api)</Trouble>}
       <Rows
         rows={rows}
         byId={fleet.byId}

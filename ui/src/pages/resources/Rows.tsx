@@ -47,7 +47,7 @@ export function Rows({ rows: fresh, byId, question, chosen, choose }: Props) {
     <div className="card rows" {...pointer}>
       {rows !== fresh && (
         <button type="button" className="primary news" onClick={release}>
-          {fresh.length > rows.length ? `${number(fresh.length - rows.length)} new` : "Sort again"}
+          {fresh.length > rows.length ? `${number(fresh.length - rows.length)} new` : "Refresh list"}
         </button>
       )}
       <div ref={scroller} className="scroller">
@@ -57,7 +57,7 @@ export function Rows({ rows: fresh, byId, question, chosen, choose }: Props) {
               {choose && (
                 <th scope="col">
                   <label>
-                    <span className="unseen">Select all, up to {number(MOST_CHOSEN)}</span>
+                    <span className="unseen">Select all (up to {number(MOST_CHOSEN)})</span>
                     <input
                       type="checkbox"
                       checked={isAll}
@@ -75,13 +75,13 @@ export function Rows({ rows: fresh, byId, question, chosen, choose }: Props) {
                 Type
               </th>
               <th scope="col" className="where">
-                Where
+                Location
               </th>
               <th scope="col" className="when">
-                For
+                Duration
               </th>
               <th scope="col" className="why">
-                Why
+                Reason
               </th>
             </tr>
           </thead>
@@ -109,7 +109,7 @@ export function Rows({ rows: fresh, byId, question, chosen, choose }: Props) {
                   <td className="where">{[held.region, held.namespace].filter(Boolean).join(" · ")}</td>
                   <td className="when">{row && <Age since={row.health_since} />}</td>
                   <td className="why" title={row?.reason}>
-                    {row?.reason ?? "It was removed."}
+                    {row?.reason ?? "Resource deleted."}
                   </td>
                 </tr>
               );

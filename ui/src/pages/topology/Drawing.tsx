@@ -41,13 +41,13 @@ export function Drawing({ all, root, isOutline, pointed, point, opened, open }: 
       children: (
         <>
           <Mark health={health} />
-          <span>{box.hidesTrouble ? `${some}, with trouble behind them` : some || key}</span>
+          <span>{box.hidesTrouble ? `${some} with unhealthy dependents` : some || key}</span>
         </>
       ),
     };
     if (!some) {
       const href = key === root ? resourcePage(key) : address("/topology", { root: key });
-      return <Link key={key} href={href} title={[key, ...parents].join("\nneeds ")} {...shared} />;
+      return <Link key={key} href={href} title={[key, ...parents].join("\ndepends on ")} {...shared} />;
     }
     if (!opened.has(key)) return <button key={key} type="button" onClick={() => open(key)} {...shared} />;
     const href = address("/resources", { depends_on: parents[0], resource_type: type, health_status: health });

@@ -32,14 +32,22 @@ export default function Topology() {
       </Heading>
       <p className="quiet caption" role="status">
         {about
-          ? `${about} is needed by ${count(falling, "resource")}, directly or not.`
-          : "Each box needs those to its left. Point at one to see what falls with it."}
+          ? `${about} has ${count(falling, "direct or indirect dependent")}.`
+          : "Each resource depends on those to its left. Hover over one to highlight its dependents."}
       </p>
-      {fleet.trouble && <Trouble>This may be out of date. {fleet.trouble}</Trouble>}
+      {fleet.trouble && <Trouble>This data may be out of date. {fleet.trouble}</Trouble>}
       {!fleet.isWhole && <p className="quiet loading">Loading…</p>}
-      {all.length >= MOST && <Trouble>Only {MOST} boxes are drawn. Choose one to see what is around it.</Trouble>}
+      {all.length >= MOST && (
+        <Trouble>
+          The graph is limited to {MOST} boxes. Select a resource to see its dependencies and dependents.
+        </Trouble>
+      )}
       {fleet.isWhole && all.length === 0 && (
-        <Quiet>{root ? `There is no resource ${root}.` : "No resource names another in depends_on."}</Quiet>
+        <Quiet>
+          {root
+            ? `Resource ${root} was not found.`
+            : "No dependencies are defined. Add depends_on to a resource to see them here."}
+        </Quiet>
       )}
       {all.length > 0 && (
         <Drawing

@@ -15,9 +15,12 @@ function Row({ id, since }: { id: string; since: string }) {
     <li>
       <ResourceLink id={id} />
       {data ? (
-        <span className="days" role="img" aria-label={inWords(data.seconds, lasted) || "Nothing is known"}>
+        <span className="days" role="img" aria-label={inWords(data.seconds, lasted) || "No data"}>
           {days(data.timeline, amount, now()).map(({ start, seconds }) => (
-            <span key={start} title={`${new Date(start).toDateString()}: ${inWords(seconds, lasted) || "not watched"}`}>
+            <span
+              key={start}
+              title={`${new Date(start).toDateString()}: ${inWords(seconds, lasted) || "not monitored"}`}
+            >
               {HEALTHS.filter((health) => seconds[health] > 0).map((health) => (
                 <span
                   key={health}
@@ -49,7 +52,7 @@ export function DayRows({ ids, since }: { ids: string[]; since: string }) {
         {HEALTHS.toReversed().map((health) => (
           <State key={health} health={health} />
         ))}
-        <span>Unknown is time without checks. An empty day was not watched.</span>
+        <span>Unknown means that no checks ran. Empty days were not monitored.</span>
       </p>
     </>
   );

@@ -9,7 +9,7 @@ import { Answer, Card, Choice, Facts, Heading, Table } from "../../parts/layout"
 import { DayRows } from "./DayRows";
 
 const ROWS = 8;
-const SPANS = { "1d": "Last day", "7d": "Last 7 days", "30d": "Last 30 days", "90d": "Last 90 days" };
+const SPANS = { "1d": "Last 24 hours", "7d": "Last 7 days", "30d": "Last 30 days", "90d": "Last 90 days" };
 const TARGETS = Object.fromEntries(["99", "99.5", "99.9", "99.95", "99.99"].map((one) => [one, `Target ${one} %`]));
 const lasted = (seconds: number) => duration(seconds * 1000);
 
@@ -21,10 +21,10 @@ function Budget({ objective }: { objective: Objective }) {
     <span className="named">
       <Mark health={left < 0 ? "CRITICAL" : !isKnown ? "UNKNOWN" : left < all / 4 ? "WARNING" : "HEALTHY"} />
       {left < 0
-        ? `overspent by ${lasted(-left)}`
+        ? `exceeded by ${lasted(-left)}`
         : isKnown
-          ? `${percent((100 * left) / all, 0)} left`
-          : "too little was checked"}
+          ? `${percent((100 * left) / all, 0)} remaining`
+          : "insufficient data"}
     </span>
   );
 }
@@ -49,18 +49,18 @@ function Details({
       <section className="card" aria-label="Summary">
         <Facts
           all={[
-            ["Uptime", percent(summary.overall.uptime_percent, 3), "of the time that is known"],
-            ["Checked", percent(summary.overall.coverage_percent), "the rest counts as neither up nor down"],
-            ["Resources on target", percent(summary.sla_compliance_percent, 1), `up for ${target} % or more`],
-            ["Outages", number(summary.incident_count), "spans in critical health"],
+            ["Uptime", percent(summary.overall.uptime_percent, 3), "of the time with known health"],
+            ["Coverage", percent(summary.overall.coverage_percent), "unchecked time counts as neither up nor down"],
+            ["Resources meeting target", percent(summary.sla_compliance_percent, 1), `uptime of at least ${target} %`],
+            ["Outages", number(summary.incident_count), "periods of critical health"],
           ]}
         />
       </section>
-      <Card title="Objectives">
+      <Card title="Service level objectives">
         <Table
           rows={summary.objectives}
           id={({ name }) => name}
-          none="None is set. They go into the section alerts of the configuration."
+          none="No objectives are defined. Add them under alerts.objectives in the configuration."
           columns={[
             {
               name: "Objective",
@@ -73,32 +73,32 @@ function Details({
           ]}
         />
       </Card>
-      <Card title="Day by day, the longest outages first">
+      <Card title="Daily uptime (longest outages first)">
         <DayRows ids={ids} since={since} />
       </Card>
-      <Card title="By type">
+      <Card title="Uptime by type">
         <Table
           rows={Object.entries(summary.by_type)}
           id={([type]) => type}
-          none="Nothing is watched."
+          none="No resources are monitored."
           columns={[
             { name: "Type", cell: ([type]) => capital(typeName(type, 2)) },
-            { name: "Time", kind: "wide", cell: ([, { seconds }]) => <Bar counts={seconds} show={lasted} /> },
+            { name: "Time by health", kind: "wide", cell: ([, { seconds }]) => <Bar counts={seconds} show={lasted} /> },
             { name: "Uptime", kind: "number", cell: ([, sums]) => percent(sums.uptime_percent, 3) },
-            { name: "Checked", kind: "number", cell: ([, sums]) => percent(sums.coverage_percent) },
+            { name: "Coverage", kind: "number", cell: ([, sums]) => percent(sums.coverage_percent) },
           ]}
         />
       </Card>
-      <Card title="The longest outages">
+      <Card title="Longest outages">
         <Table
           rows={longest.slice(0, 20)}
           id={({ resource_id, from }) => resource_id + from}
-          none="There was none."
+          none="No outages in this time range."
           columns={[
             { name: "Resource", cell: ({ resource_id }) => <ResourceLink id={resource_id} /> },
-            { name: "Began", cell: ({ from }) => moment(from) },
-            { name: "Lasted", kind: "number", cell: ({ duration_seconds }) => lasted(duration_seconds) },
-            { name: "Why", kind: "wide", cell: ({ reason }) => reason },
+            { name: "Started", cell: ({ from }) => moment(from) },
+            { name: "Duration", kind: "number", cell: ({ duration_seconds }) => lasted(duration_seconds) },
+            { name: "Reason", kind: "wide", cell: ({ reason }) => reason },
           ]}
         />
       </Card>
@@ -116,12 +116,12 @@ export default function Uptime() {
     <>
       <Heading title="Uptime">
         <input
-          aria-label="Only resources with these labels; Enter applies it"
+          aria-label="Filter by label selector (press Enter to apply)"
           placeholder="Labels: team=shop"
           defaultValue={labels ?? ""}
           onKeyDown={({ key, currentTarget }) => key === "Enter" && change({ labels: currentTarget.value.trim() })}
         />
-        <Choice label="Time" value={since} among={SPANS} choose={(since) => change({ since })} />
+        <Choice label="Time range" value={since} among={SPANS} choose={(since) => change({ since })} />
         <Choice label="Target" value={target} among={TARGETS} choose={(target_percent) => change({ target_percent })} />
         <a href={report("html")}>Report</a>
         <a href={report("csv")}>CSV</a>
