@@ -194,7 +194,7 @@ async fn integration_alertmanager_amtool_adds_and_lists_alerts_and_sets_changes_
     ])?;
     ask(&["alert", "add", "Quiet", "team=shop"])?;
     ask(&["alert", "add", "Loud"])?;
-    says(&node, &["why-not", "Loud"], "was told").await?;
+    says(&node, &["why-not", "Loud"], "was notified").await?;
     node.kill()?;
     node.launch().await?;
     says(&node, &["why-not", "Quiet"], "silenced by ann").await?;

@@ -46,7 +46,7 @@ async fn a_rack_and_its_hosts_fail_in_any_order_and_that_is_one_page_and_one_res
         }
         calls(&to, "/team", count).await?;
         if outcome == "critical" {
-            says(&node, &["why-not", "host:rack1-7"], "nobody is told: it follows from host:rack1")
+            says(&node, &["why-not", "host:rack1-7"], "not notified: it is caused by host:rack1")
                 .await?;
             for incident in ["1", "2", "3"] {
                 says(&node, &["incidents", "show", incident], "and 90 more").await?;
@@ -56,7 +56,7 @@ async fn a_rack_and_its_hosts_fail_in_any_order_and_that_is_one_page_and_one_res
             declare(&client, "host:well", &[]).await?;
             declare(&client, "host:alone", &["host:well"]).await?;
             report(&client, "host:alone", "critical").await?;
-            says(&node, &["why-not", "host:alone"], "team/webhook[0] was told").await?;
+            says(&node, &["why-not", "host:alone"], "team/webhook[0] was notified").await?;
             node.kill()?;
             node.launch().await?;
         }
@@ -108,7 +108,7 @@ async fn what_nobody_takes_is_escalated_and_a_link_takes_it_only_by_its_button()
     assert_eq!(client.get("/api/v1/incidents/1").await?.json()["state"], "open");
     press(&link).await?.success()?;
     says(&node, &["alerts"], "taken by Ann (by link)").await?;
-    says(&node, &["incidents", "release", "1"], "given back by").await?;
+    says(&node, &["incidents", "release", "1"], "unacknowledged by").await?;
     calls(&to, "/team", 2).await?;
     says(
         &node,

@@ -53,7 +53,7 @@ async fn miss_much(cluster: &mut Cluster) -> Result<(usize, f64)> {
     }
     let node = &mut cluster.nodes[away];
     node.launch().await?;
-    said(node, "the history has the samples that this node had missed").await?;
+    said(node, "copied the samples that this node had missed").await?;
     Ok((away, expected))
 }
 
