@@ -134,5 +134,5 @@ fn a_binary_with_fail_points_says_so_and_refuses_names_that_it_does_not_know() {
         .output()
         .unwrap();
     let told = String::from_utf8_lossy(&output.stderr);
-    assert!(output.status.code() == Some(2) && told.contains("no such point"), "{told}");
+    assert!(output.status.code() == Some(2) && told.contains("unknown fail point"), "{told}");
 }

@@ -150,7 +150,7 @@ async fn other_users_read_the_events_alone_also_after_a_release_that_let_them_re
     }
     node.launch().await?;
     ensure!(open_to_others(&data)?.is_empty(), "open: {:?}", open_to_others(&data)?);
-    let told = node.log(1_000).matches("was open to other users").count();
+    let told = node.log(1_000).matches("was accessible to other users").count();
     ensure!(told == 1, "logged {told} times:\n{}", node.log_tail());
     Ok(())
 }

@@ -60,10 +60,10 @@ async fn nodes_are_restarted_one_after_another() -> Result<()> {
     let next = |wait| ["cluster", "turn", "n3", "--wait", wait];
     let waits = cluster.nodes[0].cli(&next("1s"))?;
     ensure!(waits.status.code() == Some(1), "{waits:?}");
-    ensure!(said(&waits).contains("n2 has had the turn since"), "{waits:?}");
+    ensure!(said(&waits).contains("n2 has held the restart lock since"), "{waits:?}");
     cluster.nodes[1].terminate(SOON).await?;
     let waits = cluster.nodes[0].cli(&next("1s"))?;
-    ensure!(said(&waits).contains("and is away"), "{waits:?}");
+    ensure!(said(&waits).contains("and is down"), "{waits:?}");
 
     cluster.nodes[1].launch().await?;
     let given = cluster.nodes[0].cli(&next("1m"))?;
@@ -85,7 +85,7 @@ async fn a_node_that_has_lost_its_disk_is_replaced() -> Result<()> {
     let mut cluster = Cluster::start(3, &config().replacing_the_lost()).await?;
     let refused = cluster.nodes[0].cli(&["cluster", "replace", "n3"])?;
     ensure!(refused.status.code() == Some(1), "{refused:?}");
-    ensure!(said(&refused).contains("still answers"), "{refused:?}");
+    ensure!(said(&refused).contains("still responds"), "{refused:?}");
 
     for (node, id) in [(2, 4), (1, 5)] {
         let name = cluster::name(node);
@@ -122,7 +122,7 @@ async fn semantics_21_a_resource_is_checked_from_the_region_that_it_names() -> R
     };
     let refused = client.put("shop", &from("moon"), "moon").await?;
     ensure!(refused.status == StatusCode::UNPROCESSABLE_ENTITY, "{}", refused.text);
-    ensure!(refused.text.contains("there are eu-1, us-1"), "{}", refused.text);
+    ensure!(refused.text.contains("regions with nodes: eu-1, us-1"), "{}", refused.text);
 
     let ids: Vec<String> = (0..8).map(|n| format!("shop:{n}")).collect();
     for id in &ids {
