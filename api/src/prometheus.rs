@@ -62,7 +62,7 @@ pub(crate) fn history(api: &ApiState) -> Result<&History, ApiError> {
         .ok_or_else(|| ApiError::new(Kind::NotFound, "history is not enabled on this node"))
 }
 
-/// Runs a query on the local store, or forwards it to `history.read_url` if that is set. `question` produces the JSON
+/// Runs a query on the local store, or forwards it to `history.read_url` if that is set. The closure produces the JSON
 /// for `data`.
 async fn answer(
     api: &ApiState,

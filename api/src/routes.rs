@@ -1,7 +1,7 @@
-//! Every route, and the layers around them.
+//! All routes and their middleware.
 //!
-//! Invariants: a route is added here by its handler, so that the description of the API and the API cannot disagree;
-//! and with the call that it is, so that it answers whom [`crate::access`] lets in.
+//! Invariants: a route is registered through its handler, so the OpenAPI document always matches the API. It is also
+//! registered with its call, so that [`crate::access`] authorizes it.
 
 mod guarded;
 
@@ -18,7 +18,7 @@ use crate::{
 };
 use guarded::Guarded;
 
-/// The whole API over a state: a service for [`crate::serve`] or for tests.
+/// Builds the complete API as a service, for [`crate::serve`] or for tests.
 pub fn router(state: ApiState) -> Router {
     let shed = middleware::from_fn_with_state(state.clone(), layer::shed);
     let routes = questions(&state)
@@ -40,13 +40,13 @@ pub fn router(state: ApiState) -> Router {
         .layer(middleware::from_fn_with_state(hosts.clone(), layer::refuse_unknown_hosts))
         .layer(middleware::from_fn_with_state(state.clone(), layer::accompany))
         .layer(middleware::from_fn_with_state(state.clone(), layer::count))
-        // What compresses an answer best takes mebibytes for each.
+        // The best compression level would use several MiB per response.
         .layer(CompressionLayer::new().quality(CompressionLevel::Fastest))
         .with_state(state);
     layer::with_external_prefix(routes, &hosts)
 }
 
-/// Answers that come in bounded time, under the limit of requests in flight.
+/// Routes subject to the request timeout and the concurrency limit.
 fn questions(api: &ApiState) -> OpenApiRouter<ApiState> {
     undescribed(api, [alerting::routes(), graphql::routes()].concat())
         .add(Call::GetDashboards, routes!(dashboards::list_dashboards))
@@ -101,7 +101,7 @@ fn questions(api: &ApiState) -> OpenApiRouter<ApiState> {
         .done()
 }
 
-/// The same, but what they take grows with the fleet: shed while memory is short.
+/// Routes whose memory use grows with the number of resources. They are also shed under memory pressure.
 fn large_questions(api: &ApiState) -> OpenApiRouter<ApiState> {
     Guarded::new(api)
         .add(Call::ListResources, routes!(resources::list_resources))
@@ -125,7 +125,7 @@ fn large_questions(api: &ApiState) -> OpenApiRouter<ApiState> {
         .done()
 }
 
-/// What tells how the node is, above all when it has too much to do.
+/// Health probes, metrics and the UI. They bypass the concurrency limit, so that they work under overload.
 fn under_any_load(api: &ApiState) -> OpenApiRouter<ApiState> {
     undescribed(api, pages::routes())
         .add(Call::GetMetrics, routes!(metrics::get_metrics))
@@ -137,7 +137,7 @@ fn under_any_load(api: &ApiState) -> OpenApiRouter<ApiState> {
         .done()
 }
 
-/// Streams, which end when their client goes; none begins while memory is short.
+/// Streaming routes, which have no timeout. New streams are shed under memory pressure.
 fn streams(api: &ApiState) -> OpenApiRouter<ApiState> {
     Guarded::new(api)
         .add(Call::WatchResources, routes!(watch::watch_resources))
@@ -146,17 +146,17 @@ fn streams(api: &ApiState) -> OpenApiRouter<ApiState> {
         .done()
 }
 
-/// The stream that people watch. It is shared, and so it is there while memory is short, too.
+/// The situation stream. Its data is shared between clients, so it is not shed under memory pressure.
 fn situation_stream(api: &ApiState) -> OpenApiRouter<ApiState> {
     Guarded::new(api).add(Call::GetSituation, routes!(situation::watch_situation)).done()
 }
 
-/// Writes of many resources, which bound their own number and time; none begins while memory is short.
+/// Bulk writes, which have their own concurrency limit and timeout. They are shed under memory pressure.
 fn large_writes(api: &ApiState) -> OpenApiRouter<ApiState> {
     Guarded::new(api).add(Call::PutResources, routes!(resources::put_resources)).done()
 }
 
-/// What takes its own time: the configuration.
+/// Configuration changes, which have their own, longer timeouts.
 fn unhurried(api: &ApiState) -> OpenApiRouter<ApiState> {
     Guarded::new(api)
         .add(Call::Reload, routes!(health::reload))
@@ -165,7 +165,7 @@ fn unhurried(api: &ApiState) -> OpenApiRouter<ApiState> {
         .done()
 }
 
-/// What speaks the protocols of Prometheus and OpenTelemetry. The history bounds its time and memory.
+/// Prometheus and OpenTelemetry protocols. The history service limits their time and memory.
 fn samples(api: &ApiState) -> OpenApiRouter<ApiState> {
     undescribed(api, prometheus::routes()).done()
 }

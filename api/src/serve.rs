@@ -1,4 +1,4 @@
-//! Accepts connections until the node stops, then lets what is open finish.
+//! Accepts connections until shutdown, then drains the open ones.
 
 mod connection;
 pub(crate) mod local;
@@ -26,16 +26,17 @@ use crate::{
 use connection::Connection;
 pub use secured::Certificates;
 
-/// How long to wait where the system has no descriptors or memory left for a connection.
+/// Delay after a failed accept, when the system is out of file descriptors or memory.
 const EXHAUSTED: Duration = Duration::from_millis(100);
 
 /// Serves the API on a listener until `shutdown` is cancelled.
 ///
-/// Then the node turns unready, watches end with a bookmark, open requests have
-/// [`crate::Limits::grace`] to finish, and what is still open after that is cut off.
+/// On shutdown the node becomes unready and watches end with a bookmark. Open requests have [`crate::Limits::grace`] to
+/// finish, after which their connections are closed.
 ///
 /// # Errors
-/// Where the listener is of no use any more.
+///
+/// Fails if the listener breaks.
 pub async fn serve(
     listener: TcpListener,
     state: ApiState,
@@ -52,34 +53,34 @@ pub async fn serve(
     }
 }
 
-/// Serves the API on the node's own socket until `shutdown` is cancelled, to whom may do everything.
+/// Serves the API with admin rights on the node's Unix socket until `shutdown` is cancelled.
 pub async fn serve_local(listener: UnixListener, state: ApiState, shutdown: CancellationToken) {
     let room = Arc::clone(state.connections());
     let rules = Rules { limits: state.limits(), room, pace: None, http2_only: false, tls: None };
     local::serve(listener, router(state.clone()), rules, shutdown).await;
 }
 
-/// Has what runs for callers end as soon as the node stops. It never ends itself.
+/// Forwards the shutdown signal to the API state, which ends running streams. Never returns.
 pub(crate) async fn turn_away(state: &ApiState, stops: CancellationToken) -> Infallible {
     stops.cancelled().await;
     state.shutdown().cancel();
     std::future::pending().await
 }
 
-/// How a listener is served.
+/// Settings of a listener.
 pub(crate) struct Rules<'a> {
     pub(crate) limits: &'a Limits,
-    /// For connections, of all listeners together.
+    /// Connection permits, shared by all listeners.
     pub(crate) room: Arc<Semaphore>,
-    /// What counts them by address, where access is limited.
+    /// Per-address connection limits; set if authentication is enabled.
     pub(crate) pace: Option<&'a Pace>,
-    /// Whether HTTP/1 is not spoken.
+    /// True if HTTP/1 is disabled.
     pub(crate) http2_only: bool,
-    /// What clients are shown; without it they are spoken to in the clear.
+    /// TLS certificates; `None` for plain text.
     pub(crate) tls: Option<Certificates>,
 }
 
-/// The same for any router.
+/// Serves any router, with the same shutdown behaviour as [`serve`].
 pub(crate) async fn serve_router(
     listener: TcpListener,
     router: Router,
@@ -100,7 +101,7 @@ pub(crate) async fn serve_router(
         let share = match pace.map(|pace| pace.connection(address.ip())) {
             None => Share::FREE,
             Some(Some(share)) => share,
-            // It is closed: who has half of all connections needs no answer.
+            // Drop the connection: its network already has half of all connections.
             Some(None) => continue,
         };
         let (connection, tls) = (connection.clone(), tls.clone());
@@ -113,7 +114,7 @@ pub(crate) async fn serve_router(
                 None => connection.run(stream, from).await,
                 Some(tls) => match secured::secured(stream, &tls, stall).await {
                     Ok(stream) => connection.run(stream, from).await,
-                    Err(error) => tracing::debug!(%error, %from, "no handshake with a client"),
+                    Err(error) => tracing::debug!(%error, %from, "TLS handshake with a client failed"),
                 },
             }
             drop((permit, share));

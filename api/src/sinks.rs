@@ -1,4 +1,4 @@
-//! Where events go: how far behind each sink is, and from where on one is sent events again.
+//! Endpoints for event sinks: status and lag, position resets and subscriptions.
 
 mod hook;
 pub(crate) mod list;

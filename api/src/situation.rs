@@ -1,9 +1,10 @@
-//! `GET /api/v1/dashboard/situation`, and its stream: is anything wrong, where, since when, and who is on it.
+//! `GET /api/v1/dashboard/situation` and its stream: a summary of current problems, with their location, start and
+//! owner.
 //!
 //! Invariants:
-//! - it is read from this node alone, so that it is there without a majority, and says how old it is;
-//! - its size does not grow with the fleet;
-//! - it is worked out once for all who see the same resources, however many watch.
+//! - it is read from this node only, so it is available without a quorum, and it reports its age;
+//! - its size does not grow with the number of resources;
+//! - it is computed once per scope, however many clients watch it.
 
 mod causes;
 mod map;
@@ -27,7 +28,7 @@ use room::BEAT;
 pub(crate) use room::{Picture, Rooms};
 pub(crate) use view::SituationView;
 
-/// Sums up what is wrong, by cause, as this node knows it.
+/// Returns a summary of current problems, grouped by root cause, from this node's replicas.
 #[utoipa::path(
     get, path = "/api/v1/dashboard/situation", tag = "dashboards", operation_id = "getSituation",
     responses((status = 200, description = "The situation", body = SituationView))
@@ -36,7 +37,8 @@ pub(crate) async fn get_situation(Asked(api): Asked, _: NoQuery) -> Result<Respo
     Ok(Json(room::picture(&api).await?.shown(&api)).into_response())
 }
 
-/// Watches the situation: `situation` at first and when it has changed, else `beat` with `at` and `age_ms`, once a second.
+/// Streams the situation. A `situation` event is sent at the start and after each change. Otherwise a `beat` event with
+/// `at` and `age_ms` is sent once a second.
 #[utoipa::path(
     get, path = "/api/v1/dashboard/situation/watch", tag = "dashboards", operation_id = "watchSituation",
     responses((status = 200, description = "Server-sent events", body = Object, content_type = "text/event-stream"))
@@ -49,19 +51,19 @@ pub(crate) async fn watch_situation(Asked(api): Asked, _: NoQuery) -> Result<Res
         if told.replace(picture.text.clone()).is_some_and(|told| told == picture.text) {
             return Bytes::from(format!("event: beat\ndata: {age}\n\n"));
         }
-        // Two objects become one.
+        // Merge the two JSON objects.
         let (head, rest) = (age.trim_end_matches('}').as_bytes(), &picture.text[1..]);
         [b"event: situation\ndata: ", head, b",", rest, b"\n\n"].concat().into()
     });
     Ok(watch::events(frames.map(Ok::<_, Infallible>)))
 }
 
-/// The situation now.
+/// Returns the current situation.
 pub(crate) async fn now(api: &ApiState) -> Result<SituationView, ApiError> {
     Ok(room::picture(api).await?.shown(api))
 }
 
-/// The situation about once a second, until the node stops or the caller's credentials count no more.
+/// Streams the situation about once a second, until the node stops or the caller's credentials expire.
 pub(crate) fn pictures(
     api: ApiState,
 ) -> Result<impl Stream<Item = Arc<Picture>> + Send + use<>, ApiError> {

@@ -1,4 +1,4 @@
-//! `GET …/sources`: what finds resources by itself, how well it sees, and how many it manages.
+//! `GET …/sources`: the discovery sources, their health, and the number of resources that each manages.
 
 use std::collections::BTreeMap;
 
@@ -21,37 +21,37 @@ use crate::{
     view::{MetricsView, shown_health},
 };
 
-/// The most sources of an answer.
+/// Maximum number of sources in a response.
 const MOST: usize = 1_000;
-/// So many resources are counted before others are served.
+/// Number of resources to count before yielding to other tasks.
 const AT_ONCE: usize = 50_000;
 
-/// A source: it finds resources, and says how they are.
+/// A discovery source, which finds resources and reports their health.
 #[derive(Serialize, Deserialize, ToSchema)]
 #[schema(as = Source)]
 pub struct SourceView {
-    /// Its name.
+    /// Source name.
     pub name: String,
-    /// What it is, such as `kubernetes`.
+    /// Source kind, such as `kubernetes`.
     pub kind: String,
-    /// The resource that it is. What it has found has this id in `managed_by`.
+    /// Id of the resource that represents the source. Discovered resources have this id in `managed_by`.
     #[schema(examples("source:prod"))]
     pub resource_id: String,
-    /// How well it sees: HEALTHY, WARNING, CRITICAL, UNKNOWN or MAINTENANCE.
+    /// Health status of the source itself: HEALTHY, WARNING, CRITICAL, UNKNOWN or MAINTENANCE.
     #[schema(schema_with = shown_health)]
     pub health_status: String,
-    /// Why.
+    /// Reason for the health status.
     pub reason: String,
-    /// When it was last looked at.
+    /// Time of the last check of the source.
     #[schema(value_type = String, format = DateTime)]
     pub last_updated: WallTime,
-    /// How many resources it manages, by their health.
+    /// Number of managed resources by health status.
     pub resources: BTreeMap<String, u64>,
-    /// What was measured of the source itself.
+    /// Metrics of the source itself.
     pub metrics: MetricsView,
 }
 
-/// A source as it is stored, and how many resources it manages.
+/// A source's row, and the counts of the resources that it manages.
 pub(crate) struct Source {
     pub(crate) row: Row,
     pub(crate) resources: BTreeMap<HealthStatus, u64>,
@@ -77,12 +77,12 @@ impl SourceView {
     }
 }
 
-/// Lists the sources, by name, at most 1,000.
+/// Lists up to 1,000 discovery sources, sorted by name.
 #[utoipa::path(
     get, path = "/api/v1/infrastructure/sources", tag = "resources", operation_id = "listSources",
     params(
         ("consistency" = Option<String>, Query, description = "`linearizable` (the default) or `stale`", pattern = "^(linearizable|stale)$"),
-        ("partial" = Option<String>, Query, description = "`allow`: answer with the shards that do", pattern = "^allow$"),
+        ("partial" = Option<String>, Query, description = "`allow`: return partial results if shards are unavailable", pattern = "^allow$"),
     ),
     responses((status = 200, description = "The sources", body = [SourceView]))
 )]
@@ -92,7 +92,7 @@ pub(crate) async fn list_sources(Asked(api): Asked, query: Query) -> Result<Resp
     Ok((stamp, Json(shown)).into_response())
 }
 
-/// Answers the question that the parameters are.
+/// Parses the query and lists the sources. Shared with gRPC.
 pub(crate) async fn all(
     api: &ApiState,
     mut query: Query,
@@ -107,13 +107,13 @@ pub(crate) async fn all(
     Ok((stamp, sources))
 }
 
-/// The rows of the sources that the caller may see.
+/// Returns the rows of the sources that the caller may see.
 pub(crate) async fn declared(
     api: &ApiState,
     consistency: Consistency,
     partial: bool,
 ) -> Result<(Stamp, Vec<Row>), ApiError> {
-    // All of them follow upon the one without a name.
+    // All source ids sort directly after the id for the empty name.
     let before = ResourceId::of_source("");
     let question = ListQuery {
         after: Some(before.clone()),
@@ -130,7 +130,8 @@ pub(crate) async fn declared(
     Ok((stamp, read.value.rows.into_iter().take_while(named).filter(is_source).collect()))
 }
 
-/// How many resources a source manages in each health. This node has by now what the source's row was read with.
+/// Counts a source's resources by health status. A stale read suffices: this node is at least as up to date as when the
+/// source's row was read.
 async fn managed(
     api: &ApiState,
     source: &ResourceId,

@@ -30,7 +30,7 @@ pub(crate) async fn shed(State(api): State<ApiState>, request: Request, next: Ne
     }
 }
 
-/// Reserves `most` bytes for a read, or fails under memory pressure.
+/// Reserves the maximum number of bytes that a read may need, or fails under memory pressure.
 pub(crate) fn spared(api: &ApiState, most: u64) -> Result<UnderWay<'_>, ApiError> {
     let (under_way, expected) = api.large_reads().begin(most);
     match (api.hooks().short_of_memory)(expected) {

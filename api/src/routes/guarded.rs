@@ -1,4 +1,4 @@
-//! Routes that nobody reaches but whom the table lets in.
+//! Router builder that wraps every route in authorization.
 
 use axum::{middleware, routing::MethodRouter};
 use model::access::Role;
@@ -12,11 +12,11 @@ use crate::{
     state::ApiState,
 };
 
-/// Who may ask for it, in the description of each operation: `roles`, and whether a `selector` may limit them. Absent if
-/// anybody may.
+/// OpenAPI extension with an operation's permissions: the allowed `roles`, and whether a token with a `selector` may
+/// call it. Absent for public operations.
 const ACCESS: &str = "x-access";
 
-/// Some routes. There is no way to add one without saying which call it is.
+/// A set of routes. A route cannot be added without naming its call.
 pub(super) struct Guarded {
     api: ApiState,
     routes: OpenApiRouter<ApiState>,
@@ -39,7 +39,7 @@ impl Guarded {
         Self { routes, ..self }
     }
 
-    /// One whose protocol others describe.
+    /// Adds a route that is not part of the OpenAPI document.
     pub(super) fn add_undescribed(
         self,
         call: Call,

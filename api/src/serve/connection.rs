@@ -1,4 +1,4 @@
-//! One connection: HTTP/1.1 or HTTP/2, with bounded patience.
+//! Serves one HTTP/1.1 or HTTP/2 connection, with timeouts.
 
 use std::{
     pin::{Pin, pin},
@@ -23,15 +23,14 @@ use super::{Rules, patient::Patient, portions::Portions, streams::Streams};
 use crate::access::{Brake, Peer};
 
 const MAX_STREAMS: u32 = 256;
-/// What a connection, or with HTTP/2 each of its streams, may hold of answers that are not taken;
-/// with HTTP/1 a request's head, too.
+/// Maximum unsent response data per connection, or per stream in HTTP/2. In HTTP/1 it also limits the request head.
 const MAX_BUFFERED: usize = 64 * 1024;
 
-/// What a stream may have sent that is not read yet: an eighth of what its connection may (1 MiB), so that one whose
-/// observations wait for their shard leaves room for the calls beside it.
+/// Receive window of a stream: an eighth of the connection's 1 MiB, so that a stream of observations that waits for a
+/// shard does not block other calls.
 const MAX_UNREAD: u32 = 128 * 1024;
 
-/// How connections are served; cloned for each.
+/// Connection settings, cloned for each connection.
 #[derive(Clone)]
 pub(super) struct Connection {
     builder: Builder<Streams>,
@@ -68,7 +67,7 @@ impl Connection {
         Self { builder, router, stall: limits.stall, shutdown, cut_off }
     }
 
-    /// Serves until the client goes, or until the node stops and what was asked is answered.
+    /// Serves until the client disconnects, or until open requests have finished after shutdown.
     pub(super) async fn run<S>(self, stream: S, from: Peer)
     where
         S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
@@ -87,7 +86,7 @@ impl Connection {
             }
         });
         let (shutdown, cut_off) = (&self.shutdown, &self.cut_off);
-        // The one that can become a WebSocket speaks HTTP/1, whatever it is told.
+        // The variant that supports upgrades to WebSocket ignores `http2_only`.
         let ended = if self.builder.is_http1_available() {
             let connection = self.builder.serve_connection_with_upgrades(io, service);
             drive(connection, |open| open.graceful_shutdown(), shutdown, cut_off).await
@@ -96,12 +95,12 @@ impl Connection {
             drive(connection, |open| open.graceful_shutdown(), shutdown, cut_off).await
         };
         if let Some(Err(error)) = ended {
-            tracing::debug!(%error, "a connection broke off");
+            tracing::debug!(%error, "a connection failed");
         }
     }
 }
 
-/// What comes of a connection; nothing if it is cut off.
+/// Drives a connection to completion. Returns `None` if it is closed forcibly.
 async fn drive<C: Future>(
     connection: C,
     wind_down: impl FnOnce(Pin<&mut C>),

@@ -1,5 +1,5 @@
-//! The socket in the node's data directory: whoever can open it could read the store as well, and may do everything. So
-//! the first token is made, and those after a lock-out.
+//! The Unix socket in the node's data directory. It grants admin rights, because anyone who can open it could also read
+//! the store. Use it to create the first token, or a new one after a lockout.
 
 use std::{io, time::Duration};
 
@@ -13,10 +13,10 @@ use tokio_util::{sync::CancellationToken, task::TaskTracker};
 use super::{Connection, Rules};
 use crate::access::Peer;
 
-/// How long to wait if the system has no descriptors left for a connection.
+/// Delay after a failed accept, when the system is out of file descriptors.
 const EXHAUSTED: Duration = Duration::from_millis(100);
 
-/// Serves a router to the user that the node runs as, and to the machine's administrator.
+/// Serves a router to the user that runs the node, and to root.
 pub(crate) async fn serve(
     listener: UnixListener,
     router: Router,
@@ -35,7 +35,7 @@ pub(crate) async fn serve(
             Ok(uid) if uid == own || uid == 0 => {
                 tasks.spawn(connection.clone().run(stream, Peer::Local(uid)));
             }
-            found => tracing::warn!(?found, "somebody else has opened the node's own socket"),
+            found => tracing::warn!(?found, "rejected a connection to the node's Unix socket from another user"),
         }
     }
     drop(listener);

@@ -1,7 +1,7 @@
-//! A connection that gives up on a client that says nothing at first, or takes nothing later.
+//! Times out a connection whose client sends nothing after connecting, or stops reading.
 //!
-//! Time limits on requests cannot see these two: the first has sent no request yet, and the
-//! second keeps an answer that is done.
+//! Request timeouts cannot cover these cases: in the first there is no request yet, and in the second the handler has
+//! already finished.
 
 use std::{
     io::{self, ErrorKind},
@@ -15,17 +15,17 @@ use tokio::{
     time::{Sleep, sleep},
 };
 
-/// So many bytes tell HTTP/1 from HTTP/2 (RFC 9113 section 3.4).
+/// Number of bytes needed to distinguish HTTP/1 from HTTP/2 (RFC 9113 section 3.4).
 const PREFACE: usize = 24;
 
-/// A stream with bounded patience.
+/// A stream with timeouts for the first bytes and for stalled writes.
 pub(super) struct Patient<S> {
     stream: S,
     patience: Duration,
-    /// Runs until the client has said enough or was answered.
+    /// Timer that runs until the client has sent the preface or received a response.
     opening: Option<Pin<Box<Sleep>>>,
     received: usize,
-    /// Runs while the client takes nothing.
+    /// Timer that runs while writes are blocked.
     stalled: Option<Pin<Box<Sleep>>>,
 }
 
@@ -35,7 +35,7 @@ impl<S> Patient<S> {
         Self { stream, patience, opening, received: 0, stalled: None }
     }
 
-    /// Passes a write's outcome on, or gives up where there was no progress for too long.
+    /// Passes a write's result through, or fails if writes have been blocked for too long.
     fn watch<T>(
         &mut self,
         context: &mut Context<'_>,

@@ -1,7 +1,8 @@
-//! Hands an answer over HTTP/2 out in small pieces, so that little of it is with the library, and notes whether
-//! the client takes them.
+//! Splits an HTTP/2 response body into small chunks, so that the library buffers little of it, and records whether the
+//! client reads them.
 //!
-//! The library asks for a piece, waits until the client has room for any of it, and then asks for the next.
+//! The library polls for a chunk, waits until the client's window has space for part of it, and then polls for the
+//! next.
 
 use std::{
     pin::Pin,
@@ -13,21 +14,21 @@ use hyper::body::{Frame, SizeHint};
 
 use super::streams::Untaken;
 
-/// As much as a frame of HTTP/2 holds where the client does not ask for larger ones.
+/// The default maximum frame size of HTTP/2.
 const PIECE: usize = 16 * 1024;
 
 type Next = Option<Result<Frame<Bytes>, axum::Error>>;
 
-/// The body of an answer. With HTTP/1 it is as it was.
+/// A response body split into chunks. With HTTP/1 it is passed through.
 pub(super) struct Portions {
     body: Body,
-    /// What is left of something that was longer than a piece.
+    /// Remainder of a frame that was larger than a chunk.
     rest: Bytes,
     untaken: Option<Untaken>,
 }
 
 impl Portions {
-    /// Called in the task that is to send it.
+    /// Wraps a body. Must be called in the task that will send it.
     pub(super) fn of(body: Body) -> Self {
         Self { body, rest: Bytes::new(), untaken: Untaken::here() }
     }
@@ -43,7 +44,7 @@ impl Portions {
             }
         }
         let piece = self.rest.split_to(self.rest.len().min(PIECE));
-        // A part of it would hold all of it for as long as the client leaves the last piece.
+        // Copy the chunk: a slice would keep the whole buffer alive while the client leaves the last chunk unread.
         Poll::Ready(Some(Ok(Frame::data(Bytes::copy_from_slice(&piece)))))
     }
 }
@@ -83,7 +84,7 @@ mod tests {
 
     const STATUS: HeaderName = HeaderName::from_static("grpc-status");
 
-    /// The pieces of an answer, and what comes after them.
+    /// Collects the chunks and trailers of a response.
     async fn handed_out(bytes: &Bytes) -> (Vec<Bytes>, HeaderMap) {
         let trailers = HeaderMap::from_iter([(STATUS, HeaderValue::from_static("0"))]);
         let body = Full::new(bytes.clone()).with_trailers(ready(Some(Ok(trailers))));

@@ -1,5 +1,4 @@
-//! TLS in front of a connection. Each handshake takes the certificate that is in force by then, so that a renewed one
-//! ends nothing.
+//! TLS termination. Each handshake uses the current certificate, so renewing it closes no connections.
 
 use std::{io, sync::Arc, time::Duration};
 
@@ -7,15 +6,15 @@ use rustls::ServerConfig;
 use tokio::{io::AsyncWriteExt, net::TcpStream, time::timeout};
 use tokio_rustls::{TlsAcceptor, server::TlsStream};
 
-/// Says what is shown to clients from now on.
+/// Returns the current TLS server configuration.
 pub type Certificates = Arc<dyn Fn() -> Arc<ServerConfig> + Send + Sync>;
 
-/// What a handshake begins with (RFC 8446, section 5.1).
+/// First byte of a TLS handshake (RFC 8446, section 5.1).
 const HANDSHAKE: u8 = 22;
-/// To somebody who has typed `http://`.
-const PLAIN: &str = r#"{"type":"urn:bellwether:problem:invalid-request","title":"invalid request","status":400,"detail":"this port speaks TLS; ask it by https://"}"#;
+/// Response body for a client that uses `http://`.
+const PLAIN: &str = r#"{"type":"urn:bellwether:problem:invalid-request","title":"invalid request","status":400,"detail":"this port speaks TLS; use https://"}"#;
 
-/// Shakes hands with a client, or tells it what is wrong.
+/// Performs the TLS handshake. A plain-text client gets an HTTP error.
 pub(super) async fn secured(
     mut stream: TcpStream,
     certificates: &Certificates,

@@ -1,8 +1,8 @@
-//! Streams of HTTP/2, with bounded patience for a client that leaves its answer untaken.
+//! Resets HTTP/2 streams whose client stops reading the response.
 //!
-//! The connection cannot tell: it takes what is for its other streams. The HTTP library sends each answer in a
-//! task of its own, which waits for room in the client's window. Where that comes to nothing, the task is ended
-//! before its answer is: the stream is reset, and what it holds is free. [`super::portions`] says what waits.
+//! The connection-level timeout cannot detect this, because the client still reads other streams. The HTTP library
+//! sends each response in its own task, which waits for flow-control window. If it waits too long, the task is dropped,
+//! which resets the stream and frees its memory. [`super::portions`] reports when a chunk is waiting.
 
 use std::{
     future::poll_fn,
@@ -19,10 +19,10 @@ use tokio::{
     time::{Instant, Sleep, sleep_until},
 };
 
-/// Runs what the HTTP library does for one stream.
+/// Executor for the HTTP library's per-stream tasks.
 #[derive(Debug, Clone)]
 pub(super) struct Streams {
-    /// How long a client may leave a piece of its answer untaken.
+    /// Maximum time for which a client may leave a chunk unread.
     pub(super) patience: Duration,
 }
 
@@ -41,30 +41,31 @@ where
 }
 
 tokio::task_local! {
-    static UNTAKEN: Untaken;
+    static STALL_TRACKER: Untaken;
 }
 
-/// Since when a piece of a stream's answer waits for its client, where one does.
+/// The time since which a chunk has been waiting for the client, if any.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Untaken(Arc<Mutex<Option<Instant>>>);
 
 impl Untaken {
-    /// That of the stream whose task this is; none with HTTP/1.
+    /// Returns the tracker of the current stream task; `None` with HTTP/1.
     pub(super) fn here() -> Option<Self> {
-        UNTAKEN.try_get().ok()
+        STALL_TRACKER.try_get().ok()
     }
 
-    /// Runs what can ask for it.
+    /// Runs `stream` with this tracker as its task-local value.
     pub(super) fn known_to<F: Future>(self, stream: F) -> TaskLocalFuture<Self, F> {
-        UNTAKEN.scope(self, stream)
+        STALL_TRACKER.scope(self, stream)
     }
 
-    /// Notes that the client has taken what there was, and whether another piece waits from now on.
+    /// Records that the client has read the previous chunk, and whether another is now waiting.
     pub(super) fn note(&self, waits: bool) {
         *self.0.lock() = waits.then(Instant::now);
     }
 
-    /// Ready once a piece has waited for longer than that. Most answers are taken at once, and need no alarm.
+    /// Becomes ready once a chunk has waited too long. The timer is created lazily, because most responses are read
+    /// immediately.
     fn poll_stalled(
         &self,
         patience: Duration,
@@ -79,7 +80,7 @@ impl Untaken {
             if due <= Instant::now() {
                 return Poll::Ready(());
             }
-            // It was set for a piece that is taken by now.
+            // The timer was set for an earlier chunk.
             alarm.as_mut().reset(due);
         }
     }
@@ -95,8 +96,8 @@ mod tests {
 
     const PATIENCE: Duration = Duration::from_secs(30);
 
-    /// Runs a stream whose client takes so many pieces, one after each `pause`, and which has nothing to send then.
-    /// What is returned is there for as long as the stream is.
+    /// Simulates a stream whose client reads a number of chunks, one per `pause`, and which then goes idle. The
+    /// returned reference expires when the stream is dropped.
     fn run(pieces: u32, pause: Duration) -> Weak<()> {
         let held = Arc::new(());
         let there = Arc::downgrade(&held);
@@ -119,7 +120,7 @@ mod tests {
         sleep(PATIENCE / 2).await;
         assert!(there.upgrade().is_some());
         sleep(PATIENCE).await;
-        assert!(there.upgrade().is_none(), "what it holds is free");
+        assert!(there.upgrade().is_none(), "the stream's memory is freed");
     }
 
     #[tokio::test(start_paused = true)]

@@ -1,11 +1,11 @@
-//! What the node lends for the subscriptions of its sinks.
+//! The hook through which the node manages the subscriptions of its sinks.
 
 use std::sync::Arc;
 
 use futures_util::future::BoxFuture;
 use model::{WallTime, delivery::SubscribeFrom};
 
-/// Does something with the subscriptions of a sink, and says what there is of what was asked for.
+/// Performs an action on a sink's subscriptions, and returns the status of those that were requested.
 pub type SubscriptionHook = Arc<
     dyn Fn(
             SubscriptionCall,
@@ -14,50 +14,50 @@ pub type SubscriptionHook = Arc<
         + Sync,
 >;
 
-/// What is asked of a sink.
+/// A request about a sink's subscriptions.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SubscriptionCall {
     /// The sink's name.
     pub sink: String,
-    /// What is to be done.
+    /// The action to perform.
     pub action: SubscriptionAction,
 }
 
-/// What is to be done with the subscriptions of a sink.
+/// An action on a sink's subscriptions.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum SubscriptionAction {
-    /// Tell of all.
+    /// List all subscriptions.
     List,
-    /// Keep events for one from there on.
+    /// Create a subscription that starts at the given position.
     Create(String, SubscribeFrom),
-    /// Have one go on elsewhere.
+    /// Move a subscription to the given position.
     Reset(String, SubscribeFrom),
-    /// Keep nothing for one any more.
+    /// Delete a subscription.
     Delete(String),
 }
 
-/// How far a group of consumers is.
+/// The status of a subscription.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SubscriptionStatus {
-    /// Its name.
+    /// Subscription name.
     pub name: String,
-    /// How its consumers share, as the sink calls it.
+    /// Subscription type, as the sink names it.
     pub kind: Option<String>,
-    /// How many are connected.
+    /// Number of connected consumers.
     pub consumers: u64,
-    /// Messages that it has not acknowledged.
+    /// Number of unacknowledged messages.
     pub backlog: u64,
-    /// When it acknowledged something last.
+    /// Time of the last acknowledgement.
     pub last_acknowledged: Option<WallTime>,
 }
 
-/// Why nothing was done, for people.
+/// The reason why an action failed, with a human-readable message.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum SubscriptionFault {
     /// The node runs no such sink, or the sink has no such subscription.
     NotFound(String),
-    /// As it is, that cannot be done.
+    /// The action conflicts with the current state.
     Conflict(String),
-    /// The sink cannot be asked now.
+    /// The sink is unavailable.
     Unavailable(String),
 }

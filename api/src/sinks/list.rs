@@ -1,4 +1,4 @@
-//! `GET /api/v1/sinks`: where events go, how each sink does, and how far behind it is, gathered from all nodes.
+//! `GET /api/v1/sinks`: the state and lag of each sink, gathered from all nodes.
 
 use std::collections::BTreeMap;
 
@@ -13,47 +13,46 @@ use utoipa::ToSchema;
 
 use crate::{access::Asked, error::ApiError, headers::Stamp, query::NoQuery};
 
-/// A sink.
+/// A destination for events.
 #[derive(Debug, PartialEq, Serialize, Deserialize, ToSchema)]
 #[schema(as = Sink)]
 pub struct SinkView {
-    /// Its name.
+    /// Sink name.
     pub name: String,
-    /// What it is, such as `file` or `pulsar`; null where no node that answers runs it.
+    /// Sink kind, such as `file` or `pulsar`; null if no responding node runs the sink.
     #[schema(required)]
     pub kind: Option<String>,
-    /// Where it writes: a topic, or the path of a file on each node; null where the nodes say different ones.
+    /// Destination: a topic, or the path of a file on each node. Null if the nodes report different ones.
     #[schema(required)]
     pub place: Option<String>,
-    /// How it does: `ok`, `retrying` or `broken`, the worst of the nodes that answer; null where none
-    /// of them runs it.
+    /// The worst state on any responding node: `ok`, `retrying` or `broken`. Null if none of them runs the sink.
     #[schema(required)]
     pub state: Option<String>,
-    /// Events that it has not acknowledged, all shards together.
+    /// Number of unacknowledged events in all shards.
     pub lag_events: u64,
-    /// Events that it acknowledged a second, over the last minute, all nodes together.
+    /// Acknowledged events per second on all nodes, averaged over the last minute.
     pub events_per_second: f64,
-    /// An error of a node where it does worst, also where it is well again.
+    /// The last error on a node with the worst state. It remains after the sink recovers.
     #[schema(required)]
     pub last_error: Option<String>,
-    /// How it does on each node that runs it, by name, and who does not say.
+    /// State on each node that runs the sink or did not respond, sorted by name.
     pub nodes: Vec<SinkNodeView>,
-    /// Its progress in each shard.
+    /// Progress in each shard.
     pub shards: Vec<SinkShardView>,
 }
 
-/// How a sink does on one node.
+/// The state of a sink on one node.
 #[derive(Debug, PartialEq, Serialize, Deserialize, ToSchema)]
 #[schema(as = SinkNode)]
 pub struct SinkNodeView {
     /// The node's name.
     pub node: String,
-    /// How it does there; null where the node does not answer.
+    /// State on this node; null if the node did not respond.
     #[schema(required)]
     pub state: Option<String>,
-    /// Events that it acknowledged a second to this node, over the last minute.
+    /// Acknowledged events per second on this node, averaged over the last minute.
     pub events_per_second: f64,
-    /// What went wrong last, or why the node does not answer.
+    /// The last error, or the reason why the node did not respond.
     #[schema(required)]
     pub last_error: Option<String>,
 }
@@ -62,7 +61,7 @@ pub struct SinkNodeView {
 #[derive(Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[schema(as = SinkShard)]
 pub struct SinkShardView {
-    /// The shard.
+    /// Shard number.
     #[schema(value_type = u32)]
     pub shard: ShardId,
     /// Everything up to this offset is acknowledged.
@@ -71,10 +70,10 @@ pub struct SinkShardView {
     pub head_offset: u64,
 }
 
-/// Lists the sinks. A node that does not answer within a second is shown with the reason at each of them.
+/// Lists the sinks. A node that does not respond within a second is listed under each sink, with the error.
 #[utoipa::path(
     get, path = "/api/v1/sinks", tag = "events", operation_id = "listSinks",
-    responses((status = 200, description = "The sinks, by name", body = [SinkView]))
+    responses((status = 200, description = "The sinks, sorted by name", body = [SinkView]))
 )]
 pub(crate) async fn list_sinks(Asked(api): Asked, _: NoQuery) -> Result<Response, ApiError> {
     let survey = api.shards().survey_sinks().await;
@@ -128,7 +127,7 @@ impl SinkView {
         }
     }
 
-    /// As these nodes run it.
+    /// Aggregates the reports of the nodes that run a sink.
     fn running(name: &str, on: Vec<(String, SinkHealth)>) -> Self {
         let worst = on.iter().map(|(_, sink)| sink.state).max();
         let place = on.first().map(|(_, sink)| sink.place.clone());
@@ -178,9 +177,9 @@ const fn shown(state: SinkState) -> &'static str {
     }
 }
 
-/// Of a minute's count, to a hundredth.
+/// Converts a count per minute to a rate per second, rounded to two decimals.
 fn a_second(count: u64) -> f64 {
-    #[expect(clippy::cast_precision_loss, reason = "a minute's events are few enough")]
+    #[expect(clippy::cast_precision_loss, reason = "the count per minute is small enough")]
     let count = count as f64;
     (count / 0.6).round() / 100.0
 }

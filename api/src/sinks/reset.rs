@@ -1,4 +1,4 @@
-//! `POST /api/v1/sinks/{sink}/reset`: a person says from where on a sink is sent events.
+//! `POST /api/v1/sinks/{sink}/reset`: moves a sink's position.
 
 use axum::{
     Json,
@@ -24,28 +24,27 @@ use crate::{
     state::ApiState,
 };
 
-/// Where a sink goes on in one shard.
+/// The new position of a sink in one shard.
 #[derive(Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[schema(as = SinkReset)]
 pub struct SinkResetView {
-    /// The shard.
+    /// Shard number.
     #[schema(value_type = u32)]
     pub shard: ShardId,
-    /// Everything up to this offset counts as acknowledged; what follows is sent, or sent again.
+    /// Events up to this offset count as acknowledged. Later ones are sent, or sent again.
     pub cursor_offset: u64,
 }
 
-/// Has a sink go on elsewhere. What it is sent again, it is sent with the same ids.
+/// Moves a sink's position, to replay or skip events. Replayed events keep their ids.
 #[utoipa::path(
     post, path = "/api/v1/sinks/{sink}/reset", tag = "events", operation_id = "resetSink",
     params(
-        ("sink" = String, Path, description = "Its name",
+        ("sink" = String, Path, description = "Sink name",
             pattern = r"^[^\u0000-\u001f\u007f-\u009f]{1,200}$"),
-        ("to" = String, Query, description = "`oldest`: all that is kept is sent again. `latest`: \
-            what it has not acknowledged is passed over. `SHARD:OFFSET`: one shard goes on with \
-            this event",
+        ("to" = String, Query, description = "`oldest`: replay all retained events. `latest`: skip all unacknowledged events. `SHARD:OFFSET`: \
+         continue one shard at this event",
             pattern = "^(oldest|latest|[0-9]{1,10}:[0-9]{1,20})$"),
-        ("Idempotency-Key" = Option<String>, Header, description = "Repeats with the same key within 10 minutes get the first answer", pattern = "^[!-~]{1,200}$"),
+        ("Idempotency-Key" = Option<String>, Header, description = "A retry with the same key within 10 minutes returns the original response", pattern = "^[!-~]{1,200}$"),
     ),
     responses(
         (status = 200, description = "The shards that changed", body = [SinkResetView]),
@@ -72,7 +71,7 @@ pub(crate) async fn reset_sink(
         .collect();
     if changes.is_empty() {
         let last = api.shards().shard_count().saturating_sub(1);
-        let detail = format!("{to}: there is no such shard; they are 0 to {last}");
+        let detail = format!("{to}: there is no such shard; the shards are 0 to {last}");
         return Err(ApiError::new(Kind::NotFound, detail));
     }
     let (done, failed): (Vec<_>, Vec<_>) =
@@ -86,15 +85,15 @@ pub(crate) async fn reset_sink(
     }
 }
 
-/// Where some shards have not changed: a repeat with the same key changes no other again.
+/// Builds the error for a partial reset. A retry with the same key does not reset any shard twice.
 fn partly(done: &[SinkResetView], error: ApiError) -> ApiError {
     if done.is_empty() {
         return error;
     }
     let changed: Vec<ShardId> = done.iter().map(|view| view.shard).collect();
     let detail = format!(
-        "shards {} are reset, others are not: {}; repeat it with the Idempotency-Key of this answer, \
-         which resets the others alone",
+        "shards {} were reset, but others were not: {}; retry with the Idempotency-Key of this response to reset \
+         only the others",
         joined(&changed),
         error.detail()
     );
@@ -107,7 +106,7 @@ fn place(mut query: Query) -> Result<ResetTo, ApiError> {
     to.ok_or_else(|| ApiError::invalid_at("?to", "is missing: `oldest`, `latest` or SHARD:OFFSET"))
 }
 
-/// Whether there is such a sink, and a reset means anything to it.
+/// Checks that the sink exists and supports resets.
 async fn is_fit(api: &ApiState, name: &str) -> Result<(), ApiError> {
     let nodes = api.shards().survey_sinks().await.nodes;
     let sinks: Vec<_> = nodes.values().flatten().collect();
@@ -121,14 +120,14 @@ async fn is_fit(api: &ApiState, name: &str) -> Result<(), ApiError> {
         return Ok(());
     }
     let detail = format!(
-        "a sink of kind {} goes on after what it has acknowledged, so that {name} cannot be reset; \
-         `bellwether events list` shows what the node still keeps",
+        "{name} cannot be reset, because a sink of kind {} always resumes after its last acknowledged event; \
+         `bellwether events list` shows the retained events",
         sink.kind
     );
     Err(ApiError::new(Kind::Conflict, detail))
 }
 
-/// Whether the event that is to come next is one that may: a mistyped offset passes over all.
+/// Rejects an offset beyond the end of the outbox, so that a typo does not skip all events.
 fn is_decided(api: &ApiState, to: ResetTo) -> Result<(), ApiError> {
     let ResetTo::Next(shard, next) = to else { return Ok(()) };
     let shards = api.shards().status();
@@ -137,7 +136,7 @@ fn is_decided(api: &ApiState, to: ResetTo) -> Result<(), ApiError> {
     if next.0 <= head.saturating_add(1) {
         return Ok(());
     }
-    let detail = format!("{to}: shard {shard} has events {floor} to {head}; name one, or `latest`");
+    let detail = format!("{to}: shard {shard} has events {floor} to {head}; use one of these offsets, or `latest`");
     Err(ApiError::new(Kind::Conflict, detail))
 }
 
@@ -156,6 +155,6 @@ async fn reset(
     match answer.reply {
         Reply::Sink(cursor) => Ok(SinkResetView { shard, cursor_offset: cursor.offset.0 }),
         Reply::Refused(found) => Err(refusal(&found, &sink)),
-        _ => Err(ApiError::new(Kind::Internal, "the shard answered something else")),
+        _ => Err(ApiError::new(Kind::Internal, "unexpected reply from the shard")),
     }
 }

@@ -1,4 +1,4 @@
-//! `/api/v1/sinks/{sink}/subscriptions`: how far those are who consume a sink's events.
+//! `/api/v1/sinks/{sink}/subscriptions`: manages the subscriptions of a sink's consumers.
 
 use axum::{
     Json,
@@ -20,21 +20,20 @@ use crate::{
     state::ApiState,
 };
 
-/// A group of consumers, and how far it is.
+/// A subscription: a group of consumers and its progress.
 #[derive(Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[schema(as = Subscription)]
 pub struct SubscriptionView {
-    /// Its name.
+    /// Subscription name.
     pub name: String,
-    /// How its consumers share, as the sink calls it, such as `Failover`; null while it never had
-    /// one.
+    /// Subscription type as the sink names it, such as `Failover`; null until a consumer has connected.
     #[schema(required)]
     pub kind: Option<String>,
-    /// How many consumers are connected.
+    /// Number of connected consumers.
     pub consumers: u64,
-    /// Messages that it has not acknowledged.
+    /// Number of unacknowledged messages.
     pub backlog: u64,
-    /// When it acknowledged something last.
+    /// Time of the last acknowledgement.
     #[schema(required, value_type = Option<String>, format = DateTime)]
     pub last_acknowledged: Option<WallTime>,
 }
@@ -46,10 +45,10 @@ pub struct SubscriptionView {
     params(("sink" = String, Path, description = "The sink's name",
             pattern = r"^[^\u0000-\u001f\u007f-\u009f]{1,200}$")),
     responses(
-        (status = 200, description = "The subscriptions, by name", body = [SubscriptionView]),
+        (status = 200, description = "The subscriptions, sorted by name", body = [SubscriptionView]),
         (status = 404, description = "This node runs no such sink",
             body = crate::error::ProblemView, content_type = "application/problem+json"),
-        (status = 409, description = "A sink of this kind has none",
+        (status = 409, description = "This kind of sink has no subscriptions",
             body = crate::error::ProblemView, content_type = "application/problem+json"),
     )
 )]
@@ -63,23 +62,22 @@ pub(crate) async fn list_subscriptions(
     Ok((Stamp::own(api.own_revision()), Json(views)).into_response())
 }
 
-/// Has events kept for a subscription that is to come.
+/// Creates a subscription, so that events are retained for consumers that connect later.
 #[utoipa::path(
     put, path = "/api/v1/sinks/{sink}/subscriptions/{name}", tag = "events",
     operation_id = "createSubscription",
     params(
         ("sink" = String, Path, description = "The sink's name",
             pattern = r"^[^\u0000-\u001f\u007f-\u009f]{1,200}$"),
-        ("name" = String, Path, description = "Its name",
+        ("name" = String, Path, description = "Subscription name",
             pattern = r"^[^\u0000-\u001f\u007f-\u009f]{1,200}$"),
-        ("from" = Option<String>, Query, description = "Where it begins: `latest`, which is usual, \
-            `oldest` or a time (RFC 3339)", pattern = r"^(oldest|latest|[0-9]{4}-[0-9]{2}-[0-9]{2}T[0-9]{2}:[0-9]{2}:[0-9]{2}(\.[0-9]{1,9})?(Z|[+-][0-9]{2}:[0-9]{2}))$"),
+        ("from" = Option<String>, Query, description = "Start position: `latest` (the default), `oldest` or a time (RFC 3339)", pattern = r"^(oldest|latest|[0-9]{4}-[0-9]{2}-[0-9]{2}T[0-9]{2}:[0-9]{2}:[0-9]{2}(\.[0-9]{1,9})?(Z|[+-][0-9]{2}:[0-9]{2}))$"),
     ),
     responses(
-        (status = 204, description = "Events are kept for it"),
+        (status = 204, description = "The subscription was created"),
         (status = 404, description = "This node runs no such sink",
             body = crate::error::ProblemView, content_type = "application/problem+json"),
-        (status = 409, description = "It is there already",
+        (status = 409, description = "The subscription already exists",
             body = crate::error::ProblemView, content_type = "application/problem+json"),
     )
 )]
@@ -94,23 +92,22 @@ pub(crate) async fn create_subscription(
     changed(&api, sink, SubscriptionAction::Create(name, from)).await
 }
 
-/// Has a subscription go on elsewhere. Its consumers are disconnected, and come again.
+/// Moves a subscription's position. Its consumers are disconnected and reconnect.
 #[utoipa::path(
     post, path = "/api/v1/sinks/{sink}/subscriptions/{name}/reset", tag = "events",
     operation_id = "resetSubscription",
     params(
         ("sink" = String, Path, description = "The sink's name",
             pattern = r"^[^\u0000-\u001f\u007f-\u009f]{1,200}$"),
-        ("name" = String, Path, description = "Its name",
+        ("name" = String, Path, description = "Subscription name",
             pattern = r"^[^\u0000-\u001f\u007f-\u009f]{1,200}$"),
-        ("to" = String, Query, description = "Where it goes on: `oldest`, `latest` or a time \
-            (RFC 3339)", pattern = r"^(oldest|latest|[0-9]{4}-[0-9]{2}-[0-9]{2}T[0-9]{2}:[0-9]{2}:[0-9]{2}(\.[0-9]{1,9})?(Z|[+-][0-9]{2}:[0-9]{2}))$"),
+        ("to" = String, Query, description = "New position: `oldest`, `latest` or a time (RFC 3339)", pattern = r"^(oldest|latest|[0-9]{4}-[0-9]{2}-[0-9]{2}T[0-9]{2}:[0-9]{2}:[0-9]{2}(\.[0-9]{1,9})?(Z|[+-][0-9]{2}:[0-9]{2}))$"),
     ),
     responses(
-        (status = 204, description = "It goes on there"),
+        (status = 204, description = "The position was moved"),
         (status = 404, description = "There is no such sink or subscription",
             body = crate::error::ProblemView, content_type = "application/problem+json"),
-        (status = 409, description = "As it is, that cannot be done",
+        (status = 409, description = "The position cannot be moved in the current state",
             body = crate::error::ProblemView, content_type = "application/problem+json"),
     )
 )]
@@ -126,18 +123,18 @@ pub(crate) async fn reset_subscription(
     changed(&api, sink, SubscriptionAction::Reset(name, to)).await
 }
 
-/// Has nothing kept for a subscription any more. Refused while consumers are connected.
+/// Deletes a subscription, so that events are no longer retained for it. Rejected while consumers are connected.
 #[utoipa::path(
     delete, path = "/api/v1/sinks/{sink}/subscriptions/{name}", tag = "events",
     operation_id = "deleteSubscription",
     params(
         ("sink" = String, Path, description = "The sink's name",
             pattern = r"^[^\u0000-\u001f\u007f-\u009f]{1,200}$"),
-        ("name" = String, Path, description = "Its name",
+        ("name" = String, Path, description = "Subscription name",
             pattern = r"^[^\u0000-\u001f\u007f-\u009f]{1,200}$"),
     ),
     responses(
-        (status = 204, description = "It is no more"),
+        (status = 204, description = "The subscription was deleted"),
         (status = 404, description = "There is no such sink or subscription",
             body = crate::error::ProblemView, content_type = "application/problem+json"),
         (status = 409, description = "Consumers are connected",

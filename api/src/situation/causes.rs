@@ -1,4 +1,4 @@
-//! Folds what is unwell into causes: followers into the resource that broke, and the rest by reason.
+//! Groups unhealthy resources by root cause: dependents under the resource that failed, and the rest by reason.
 
 mod place;
 
@@ -13,19 +13,19 @@ use model::{HealthStatus, Resource, ResourceId, WallTime};
 use super::view::Cause;
 
 const SHOWN: usize = 12;
-/// So many resources with the same trouble are one cause.
+/// Minimum number of resources with the same problem to group as one cause.
 const FOLDED: usize = 3;
-/// The longest chain of causes that is followed.
+/// Maximum length of a dependency chain to follow.
 const FURTHEST: usize = 16;
 const INCIDENTS: usize = 100;
 
-/// What alerting knows.
+/// Open incidents, indexed for lookup.
 #[derive(Default)]
 pub(super) struct Paging<'a> {
     by_resource: HashMap<&'a str, &'a Incident>,
-    /// Incidents that no health has raised.
+    /// Incidents that were not raised by a resource's health.
     others: BTreeMap<u64, &'a Incident>,
-    /// Whether the caller may see incidents.
+    /// True if the caller may see incidents.
     is_open: bool,
 }
 
@@ -54,7 +54,7 @@ impl<'a> Paging<'a> {
     }
 }
 
-/// All causes, of which the first are spelled out.
+/// Totals for all causes, and details of the most important ones.
 pub(super) struct Causes {
     pub(super) problems: usize,
     pub(super) unowned: usize,
@@ -62,12 +62,12 @@ pub(super) struct Causes {
     pub(super) first: Vec<Cause>,
 }
 
-/// A resource that follows from no other, and how many follow from it.
+/// A root-cause resource, and the number of resources that it affects.
 type Root<'a> = (&'a Resource, usize);
 
-/// One cause.
+/// A cause: a group of resources, or an incident.
 enum Trouble<'a> {
-    /// The oldest first.
+    /// Sorted by the start of the problem, oldest first.
     Resources(Vec<Root<'a>>),
     Alerts(&'a Incident),
 }
@@ -112,15 +112,15 @@ fn roots(rows: &[Arc<Resource>]) -> impl Iterator<Item = Root<'_>> {
     let mut found = HashMap::<&ResourceId, Root<'_>>::new();
     for row in unwell.values().copied().filter(|row| row.status() != HealthStatus::Maintenance) {
         let chain = std::iter::successors(Some(row), |row| parent(row)).take(FURTHEST);
-        // Nobody is hidden behind a circle.
+        // In a dependency cycle, each resource is its own root, so that none is hidden.
         let root = chain.last().filter(|last| parent(last).is_none()).unwrap_or(row);
         found.entry(root.id()).or_insert((root, 0)).1 += usize::from(root.id() != row.id());
     }
-    // What follows from announced work is no problem.
+    // Problems caused by maintenance are not reported.
     found.into_values().filter(|(root, _)| root.status() != HealthStatus::Maintenance)
 }
 
-/// A reason without what differs from one resource to the next: its words that have no digit.
+/// Normalizes a reason for grouping, by dropping the resource's name and all words that contain a digit.
 fn gist(row: &Resource) -> String {
     let reason = row.state.health.reason();
     let is_common =

@@ -1,4 +1,4 @@
-//! The fleet at a glance: resources by region and type.
+//! The overview map: resources by region and type.
 
 use std::{cmp::Reverse, collections::BTreeMap, sync::Arc};
 
@@ -6,11 +6,11 @@ use model::Resource;
 
 use super::view::{Cell, Counts, Mark};
 
-/// A fleet of up to so many has a mark for each resource.
+/// Individual resources are listed only up to this total.
 const MARKED: usize = 1_000;
 const CELLS: usize = 400;
 
-/// The counts of all, and the cells.
+/// Returns the overall counts and the cells.
 pub(super) fn of(rows: &[Arc<Resource>]) -> (Counts, Vec<Cell>) {
     let mut total = Counts::default();
     let mut cells = BTreeMap::<_, (Counts, Vec<Mark>)>::new();

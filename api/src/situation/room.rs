@@ -1,4 +1,4 @@
-//! Works the situation out when it is asked for, once for all who see the same resources.
+//! Computes the situation on demand and caches it per scope.
 
 use std::{collections::HashMap, sync::Arc, time::Duration};
 
@@ -24,9 +24,9 @@ use crate::{
     state::ApiState,
 };
 
-/// How often a stream says something, and for how long a picture is good at least.
+/// Interval of the stream, and minimum lifetime of a snapshot.
 pub(super) const BEAT: Duration = Duration::from_secs(1);
-/// And at most, if it took long.
+/// Maximum lifetime of a snapshot that was slow to compute.
 const LONGEST: Duration = Duration::from_secs(4);
 const COVERAGE: Millis = Millis::from_secs(300);
 const CHANGES: usize = 8;
@@ -36,16 +36,16 @@ const fn rhythm(every: u64, grace: u64, first: u64) -> Rhythm {
     Rhythm { every, grace, first: Duration::from_millis(first) }
 }
 
-/// Without alerts, problems would be missing: they are waited for longest.
+/// Alerts get the longest wait, because problems would be missing without them.
 const OF_ALERTS: Rhythm = rhythm(500, 5_000, 1_500);
 const OF_NODES: Rhythm = rhythm(3_000, 30_000, 200);
 const OF_COVERAGE: Rhythm = rhythm(20_000, 60_000, 200);
 const OF_CHANGES: Rhythm = rhythm(500, 30_000, 200);
 
-/// A room for each selector that is in use.
+/// The situation cache, with one entry per selector in use.
 pub(crate) struct Rooms {
     rooms: parking_lot::Mutex<HashMap<String, Arc<Room>>>,
-    /// However many selectors there are, their pictures take one processor.
+    /// Limits computation to one CPU, however many selectors there are.
     easel: Arc<Semaphore>,
     desk: Slow<Arc<Desk>>,
     answering: Slow<Vec<NodeId>>,
@@ -58,14 +58,14 @@ struct Room {
     changes: Slow<Vec<Transition>>,
 }
 
-/// The situation at a moment.
+/// A snapshot of the situation.
 #[derive(Debug)]
 pub(crate) struct Picture {
     facts: Facts,
     /// The facts as JSON.
     pub(crate) text: Bytes,
     taken: Instant,
-    /// Of the node's knowledge then.
+    /// Staleness of the node's data when the snapshot was taken.
     age: Millis,
     pub(super) good_until: Instant,
 }
@@ -106,7 +106,7 @@ impl Room {
     }
 }
 
-/// The caller's picture, which is drawn anew if it is too old.
+/// Returns the snapshot for the caller's scope, recomputing it if it has expired.
 pub(super) async fn picture(api: &ApiState) -> Result<Arc<Picture>, ApiError> {
     let room = api.rooms().of(api.caller().reach());
     let good =
@@ -115,7 +115,7 @@ pub(super) async fn picture(api: &ApiState) -> Result<Arc<Picture>, ApiError> {
         return Ok(picture);
     }
     let api = api.clone();
-    // In a task of its own: a caller that goes, or that waits for a slow client, holds up nobody.
+    // Run in a separate task, so that a caller that disconnects or waits for a slow client does not block the others.
     let drawing = tokio::spawn(async move {
         let mut last = room.picture.lock().await;
         if let Some(picture) = good(&last) {
@@ -123,7 +123,7 @@ pub(super) async fn picture(api: &ApiState) -> Result<Arc<Picture>, ApiError> {
         }
         Some(Arc::clone(last.insert(Arc::new(draw(&api, &room).await?))))
     });
-    let failed = || ApiError::new(Kind::Internal, "the situation cannot be worked out");
+    let failed = || ApiError::new(Kind::Internal, "cannot compute the situation");
     drawing.await.ok().flatten().ok_or_else(failed)
 }
 
@@ -174,10 +174,10 @@ async fn answering(shards: Shards) -> Option<Vec<NodeId>> {
 
 async fn coverage(api: ApiState) -> Option<f64> {
     let read = api.shards().coverage_within(COVERAGE, api.caller().reach().selector()).await;
-    // If an account is further behind than the time asked about, nothing is known of that time.
+    // If coverage accounting lags by more than the period, nothing is known about the period.
     let report = read.ok()?.value.filter(|report| report.from < report.to)?;
     let ratio = report.coverage.uptime_ratio();
-    // Digits that nobody reads would have the whole situation sent again.
+    // Round, so that insignificant changes do not cause the whole situation to be sent again.
     Some((ratio * 1e4).floor() / 1e4)
 }
 

@@ -1,36 +1,36 @@
-//! What takes long to find out, or may not be found out at all: the situation does not wait long for it.
+//! A cached value that is refreshed in the background, for inputs that are slow or may be unavailable.
 
 use std::{sync::Arc, time::Duration};
 
 use parking_lot::Mutex;
 use tokio::time::{Instant, timeout};
 
-/// How long the one who has it asked anew waits, if there is an answer already.
+/// Time to wait for a refresh if a cached value exists.
 const WAIT: Duration = Duration::from_millis(100);
-/// How long asking may take.
+/// Timeout of a refresh.
 const PATIENCE: Duration = Duration::from_secs(60);
-/// Asking takes at most this part of the time.
+/// A slow refresh is spaced out so that it takes at most a tenth of the time.
 const SHARE: u32 = 10;
 const RETRY: Duration = Duration::from_secs(1);
 
-/// How a question is asked.
+/// Refresh policy of a cached value.
 #[derive(Clone, Copy)]
 pub(super) struct Rhythm {
-    /// So often, unless it takes long.
+    /// Refresh interval, unless the refresh is slow.
     pub(super) every: Duration,
-    /// An answer is forgotten so long after it was to be renewed.
+    /// Time for which a value stays usable after its refresh was due.
     pub(super) grace: Duration,
-    /// So long is waited for if there is no answer.
+    /// Time to wait for a refresh if there is no cached value.
     pub(super) first: Duration,
 }
 
-/// The last answer to a question.
+/// A cached value with background refresh.
 pub(super) struct Slow<T>(Arc<Mutex<Last<T>>>);
 
 struct Last<T> {
-    /// With when it is forgotten.
+    /// The value and its expiry time.
     answer: Option<(T, Instant)>,
-    /// None while it is asked.
+    /// Time of the next refresh; `None` while one is running.
     due: Option<Instant>,
 }
 
@@ -41,7 +41,7 @@ impl<T> Default for Slow<T> {
 }
 
 impl<T: Clone + Send + 'static> Slow<T> {
-    /// The last answer. If another is due, `ask` is begun.
+    /// Returns the cached value, starting a refresh if one is due.
     pub(super) async fn get(
         &self,
         Rhythm { every, grace, first }: Rhythm,
@@ -53,7 +53,7 @@ impl<T: Clone + Send + 'static> Slow<T> {
         }
         let (last, wait) = (Arc::clone(&self.0), self.answer().map_or(first, |_| WAIT));
         let asking = tokio::spawn(async move {
-            // In a task of its own, so that it is asked again after a panic, too.
+            // Use a separate task, so that the next refresh is scheduled even after a panic.
             let answer = tokio::spawn(timeout(PATIENCE, ask)).await;
             let (mut last, mut due) = (last.lock(), Instant::now() + RETRY);
             if let Ok(Ok(Some(answer))) = answer {
@@ -92,9 +92,9 @@ mod tests {
     async fn nobody_waits_long_for_an_answer_or_gets_an_old_one() {
         let slow = Slow::default();
         assert_eq!(slow.get(RHYTHM, after(1, Some(1))).await, Some(1));
-        assert_eq!(slow.get(RHYTHM, after(0, Some(2))).await, Some(1), "it is not asked again yet");
+        assert_eq!(slow.get(RHYTHM, after(0, Some(2))).await, Some(1), "no refresh is due yet");
         sleep(2 * EVERY).await;
-        assert_eq!(slow.get(RHYTHM, after(0, None)).await, Some(1), "one failure is bridged");
+        assert_eq!(slow.get(RHYTHM, after(0, None)).await, Some(1), "the cached value survives one failure");
         sleep(RETRY).await;
         assert_eq!(slow.get(RHYTHM, after(3, Some(3))).await, Some(1));
         sleep(EVERY).await;

@@ -1,4 +1,4 @@
-//! The situation as clients see it.
+//! API representation of the situation.
 
 use async_graphql::SimpleObject;
 use model::HealthStatus;
@@ -7,65 +7,65 @@ use utoipa::ToSchema;
 
 use crate::view::Health;
 
-/// What is wrong, as one node knows it.
+/// A summary of current problems, as seen by one node.
 #[derive(Debug, Serialize, ToSchema, SimpleObject)]
 #[schema(as = Situation)]
 #[graphql(name = "Situation")]
 pub(crate) struct SituationView {
-    /// Now, by the node's clock.
+    /// Current time, by the node's clock.
     #[schema(format = DateTime)]
     pub(super) at: String,
-    /// For how long the node may have missed changes. Do not trust what is old.
+    /// How stale the data may be, in milliseconds. Do not rely on data with a high age.
     pub(super) age_ms: u64,
     #[serde(flatten)]
     #[graphql(flatten)]
     pub(super) facts: Facts,
 }
 
-/// What of a situation does not change by itself.
+/// The parts of a situation that do not depend on the current time.
 #[derive(Debug, Clone, Serialize, ToSchema, SimpleObject)]
 #[schema(as = SituationFacts)]
 pub(crate) struct Facts {
     /// The cluster's name.
     pub(super) cluster: String,
-    /// All resources.
+    /// Counts of all resources.
     pub(super) counts: Counts,
-    /// How many causes there are.
+    /// Number of causes.
     pub(super) problems: usize,
-    /// How many of them nobody has taken.
+    /// Number of unacknowledged causes.
     pub(super) unowned: usize,
-    /// The health of the worst of them; HEALTHY if there is none.
+    /// Health status of the worst cause; HEALTHY if there is none.
     pub(super) worst: Health,
-    /// False while the alerts cannot be read: then problems and their owners may be missing.
+    /// False if alerts are unavailable. Problems and their owners may then be missing.
     pub(super) alerts_known: bool,
-    /// The twelve that matter most.
+    /// The 12 most important causes.
     pub(super) causes: Vec<Cause>,
-    /// By region and type; at most 400, those with trouble first.
+    /// Resources by region and type. If there are more than 400 cells, those with problems are preferred.
     pub(super) cells: Vec<Cell>,
-    /// The last transitions, the latest first.
+    /// The latest transitions, newest first.
     pub(super) changes: Vec<Transition>,
-    /// The share of the checks of the last five minutes that were made, 0 to 1; null if that is not known.
+    /// Fraction of scheduled checks that ran in the last five minutes, from 0 to 1; null if unknown.
     #[schema(required)]
     pub(super) coverage: Option<f64>,
-    /// The monitor's own nodes; none for a caller with a selector.
+    /// Bellwether's own nodes; empty for a caller with a selector.
     pub(super) nodes: Vec<Node>,
 }
 
-/// How many resources have each health.
+/// Number of resources by health status.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, ToSchema, SimpleObject)]
 #[serde(rename_all = "UPPERCASE")]
 #[schema(as = HealthCounts)]
 #[graphql(name = "HealthCounts")]
 pub(crate) struct Counts {
-    /// HEALTHY ones.
+    /// Number of HEALTHY resources.
     pub(super) healthy: usize,
-    /// Those in WARNING.
+    /// Number of resources in WARNING.
     pub(super) warning: usize,
-    /// CRITICAL ones.
+    /// Number of CRITICAL resources.
     pub(super) critical: usize,
-    /// UNKNOWN ones.
+    /// Number of UNKNOWN resources.
     pub(super) unknown: usize,
-    /// Those in MAINTENANCE.
+    /// Number of resources in MAINTENANCE.
     pub(super) maintenance: usize,
 }
 
@@ -81,38 +81,39 @@ impl Counts {
     }
 }
 
-/// A resource, several of one type with the same trouble, or an incident of alerts that belong to no resource.
+/// A root cause: one resource, several resources of one type with the same problem, or an incident whose alerts belong
+/// to no resource.
 #[derive(Debug, Clone, Serialize, ToSchema, SimpleObject)]
 #[schema(as = SituationCause)]
 pub(crate) struct Cause {
-    /// How bad it is.
+    /// Severity, as a health status.
     pub(super) health_status: Health,
-    /// The resource that has had it longest; of an incident its cause.
+    /// The resource that has had the problem longest, or the cause of the incident.
     pub(super) subject: String,
-    /// The type of the resources; null of an incident.
+    /// Type of the resources; null for an incident.
     #[schema(required)]
     pub(super) resource_type: Option<String>,
-    /// How many resources have it.
+    /// Number of resources with this problem.
     pub(super) resources: usize,
-    /// How many more follow from these.
+    /// Number of other resources that are affected because they depend on these.
     pub(super) followers: usize,
-    /// Why.
+    /// Reason for the health status.
     pub(super) reason: String,
-    /// Since when.
+    /// Start of the problem.
     #[schema(format = DateTime)]
     pub(super) since: String,
-    /// What best sets these resources apart from the healthy ones, such as `zone=eu-1b`.
+    /// The attribute that best distinguishes these resources from healthy ones, such as `zone=eu-1b`.
     #[schema(required)]
     pub(super) place: Option<String>,
-    /// The label `team`, if they share it.
+    /// The `team` label, if all of the resources have the same one.
     #[schema(required)]
     pub(super) team: Option<String>,
-    /// Who has taken it.
+    /// The user who acknowledged the problem.
     #[schema(required)]
     pub(super) acknowledged_by: Option<String>,
-    /// The receivers that a notification has reached.
+    /// The receivers that were successfully notified.
     pub(super) notified: Vec<String>,
-    /// The first 100 of its open incidents; none for a caller with a selector.
+    /// Numbers of up to 100 open incidents; empty for a caller with a selector.
     pub(super) incidents: Vec<u64>,
 }
 
@@ -120,13 +121,13 @@ pub(crate) struct Cause {
 #[derive(Debug, Clone, Serialize, ToSchema, SimpleObject)]
 #[schema(as = SituationCell)]
 pub(crate) struct Cell {
-    /// The region; empty of resources without one.
+    /// Region; empty for resources without one.
     pub(super) region: String,
-    /// The type.
+    /// Resource type.
     pub(super) resource_type: String,
-    /// How they are.
+    /// Number of resources by health status.
     pub(super) counts: Counts,
-    /// Each of them, if the fleet has at most 1,000.
+    /// The individual resources; listed only if there are at most 1,000 in total.
     pub(super) resources: Vec<Mark>,
 }
 
@@ -134,37 +135,37 @@ pub(crate) struct Cell {
 #[derive(Debug, Clone, Serialize, ToSchema, SimpleObject)]
 #[schema(as = SituationMark)]
 pub(crate) struct Mark {
-    /// Which.
+    /// Resource id.
     pub(super) resource_id: String,
-    /// How it is.
+    /// Health status.
     pub(super) health_status: Health,
 }
 
-/// A change of health.
+/// A change of health status.
 #[derive(Debug, Clone, Serialize, ToSchema, SimpleObject)]
 #[schema(as = SituationTransition)]
 pub(crate) struct Transition {
-    /// When.
+    /// Time of the change.
     #[schema(format = DateTime)]
     pub(super) at: String,
-    /// Of which resource.
+    /// Resource id.
     pub(super) resource_id: String,
-    /// Its health from then on.
+    /// New health status.
     pub(super) health_status: Health,
-    /// Why.
+    /// Reason for the change.
     pub(super) reason: String,
 }
 
-/// A node of the monitor.
+/// A Bellwether node.
 #[derive(Debug, Clone, Serialize, ToSchema, SimpleObject)]
 #[schema(as = SituationNode)]
 #[graphql(name = "MonitorNode")]
 pub(crate) struct Node {
-    /// Its name.
+    /// Node name.
     pub(super) name: String,
-    /// Where clients reach it.
+    /// Address of the HTTP API.
     pub(super) api: String,
-    /// Whether it has answered this node; null if it was not asked yet.
+    /// True if the node is reachable from this node; null if that is not known yet.
     #[schema(required)]
     pub(super) answers: Option<bool>,
 }

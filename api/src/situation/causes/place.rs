@@ -1,19 +1,19 @@
-//! Where a trouble is: what its resources share, and the healthy ones do not.
+//! Locates a problem: finds the attribute that its resources share and healthy ones do not.
 
 use std::sync::Arc;
 
 use model::{HealthStatus, Resource};
 
-/// What says where one resource is, the most exact first.
+/// Attributes that describe a location, most specific first.
 const PLACES: [&str; 5] =
     ["zone", "topology.kubernetes.io/zone", "namespace", "region", "cluster_id"];
-/// Resources that are looked at for a comparison.
+/// Number of resources sampled for the comparison.
 const SAMPLE: usize = 2_000;
 
-/// `key=value`, if these resources share anything.
+/// Returns the most distinctive shared attribute as `key=value`, if there is one.
 pub(super) fn of(members: &[&Resource], all: &[Arc<Resource>]) -> Option<String> {
     let first = *members.first()?;
-    // Any label of a single resource sets it apart, and says nothing.
+    // For a single resource, any label would be distinctive but meaningless.
     let labels = first.spec.labels.iter().map(|(key, _)| key).filter(|_| members.len() > 1);
     let pairs = PLACES.into_iter().chain(labels).filter_map(|key| Some((key, value(first, key)?)));
     let has = |row: &Resource, (key, wanted): (&str, &str)| value(row, key) == Some(wanted);
