@@ -1,4 +1,4 @@
-//! What the handlers share: the replicated state, and what the node that hosts them lends.
+//! State shared by the handlers: the replicated data, and the hooks that the node provides.
 
 use std::{collections::BTreeSet, fmt, sync::Arc};
 
@@ -29,7 +29,7 @@ use crate::{
     watch::Recent,
 };
 
-/// The context of the handlers. A cheap clone.
+/// The state of the handlers. Cheap to clone.
 #[derive(Clone)]
 pub struct ApiState(Arc<Inner>, Caller);
 
@@ -55,74 +55,74 @@ struct Inner {
     pace: Pace,
 }
 
-/// Says by which rules declarations over the API are read; asked anew for each, so that a
-/// reload counts at once.
+/// Returns the context for decoding declarations from the API. Called for each one, so that a reload takes effect
+/// immediately.
 pub type Declarations = Arc<dyn Fn() -> Arc<DeclarationContext> + Send + Sync>;
-/// Reloads the configuration. The error lists what is wrong.
+/// Reloads the configuration. The error lists the problems.
 pub type Reload = Arc<dyn Fn() -> BoxFuture<'static, Result<(), Vec<String>>> + Send + Sync>;
-/// Says what only this node knows of the configuration.
+/// Returns the configuration details that only this node knows.
 pub type ConfigHook = Arc<dyn Fn() -> ConfigFacts + Send + Sync>;
-/// Reads a configuration that is to be that of the whole cluster. The error lists what is wrong.
+/// Parses a cluster-wide configuration. The error lists the problems.
 pub type ReadConfig = Arc<dyn Fn(&Value) -> Result<AppliedConfig, Vec<Problem>> + Send + Sync>;
-/// Says what else must hold before the node is ready.
+/// Returns additional readiness checks.
 pub type Readiness = Arc<dyn Fn() -> Vec<ReadinessCheck> + Send + Sync>;
 
-/// Says why reads that take much memory are refused now, if they are; asked with the bytes that
-/// those under way may yet take.
+/// Returns the reason to shed memory-intensive reads, if there is one. The argument is the number of bytes reserved by
+/// reads in progress.
 pub type Shortage = Arc<dyn Fn(u64) -> Option<String> + Send + Sync>;
 
-/// What the node lends to the API.
+/// The services and callbacks that the node provides to the API.
 #[derive(Clone)]
 pub struct Hooks {
-    /// The node's own metrics, shown at `/metrics` beside those of the API.
+    /// The node's own metrics, exported at `/metrics` with those of the API.
     pub registry: Arc<Registry>,
-    /// How declarations are read.
+    /// Context for decoding declarations.
     pub declarations: Declarations,
-    /// What `POST /-/reload` does.
+    /// Handler for `POST /-/reload`.
     pub reload: Reload,
-    /// What only this node knows of the configuration.
+    /// Configuration details that only this node knows.
     pub config: ConfigHook,
-    /// How a configuration is read that is applied to the cluster.
+    /// Parser for a configuration that is applied to the cluster.
     pub read_config: ReadConfig,
-    /// What is done with the subscriptions of a sink.
+    /// Manages the subscriptions of sinks.
     pub subscriptions: SubscriptionHook,
-    /// How a source is asked about money.
+    /// Queries a source for cost data.
     pub cost: CostHook,
-    /// Its samples; without them, questions about the past are refused.
+    /// The history service. Without it, time series queries are rejected.
     pub history: Option<history::History>,
-    /// Its alerting; without it, questions about alerts and uptime are refused.
+    /// The alerting service. Without it, alert and uptime queries are rejected.
     pub pager: Option<pager::Pager>,
-    /// The files of its pages; there may be none.
+    /// Files of the web UI; may be empty.
     pub pages: Pages,
-    /// What else must hold before the node is ready.
+    /// Additional readiness checks.
     pub readiness: Readiness,
-    /// The kinds of check that there are.
+    /// The available check kinds.
     pub kinds: Kinds,
-    /// Why lists and watches are refused now, if they are.
+    /// Reports memory pressure, under which lists and watches are rejected.
     pub short_of_memory: Shortage,
-    /// Cancelled once the node stops: it turns unready and watches end with a bookmark.
+    /// Cancelled on shutdown: the node becomes unready and watches end with a bookmark.
     pub shutdown: CancellationToken,
-    /// By which names clients may ask.
+    /// The accepted host names.
     pub hosts: Hosts,
-    /// What clients are shown; without it they are spoken to in the clear.
+    /// TLS certificates; `None` for plain text.
     pub tls: Option<Certificates>,
-    /// How callers are known; if absent, anybody may do everything.
+    /// Authentication settings. If `None`, every caller may do everything.
     pub access: Option<Access>,
-    /// The bounds.
+    /// Size, concurrency and time limits.
     pub limits: Limits,
 }
 
-/// How callers are known: by the cluster's tokens.
+/// Authentication settings. Cluster tokens are always accepted.
 #[derive(Debug, Clone, Default)]
 pub struct Access {
-    /// And people by a provider, if there is one.
+    /// OpenID Connect authentication, if configured.
     pub people: Option<People>,
 }
 
-/// What the reading of a declaration depends on.
+/// The context for decoding a declaration.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct DeclarationContext {
-    /// What a declaration gets where it says nothing.
+    /// Defaults for omitted keys.
     pub defaults: Defaults,
     /// The name of this node.
     pub node: String,
@@ -132,22 +132,21 @@ pub struct DeclarationContext {
     pub secrets: BTreeSet<String>,
 }
 
-/// One condition of readiness.
+/// One readiness check.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ReadinessCheck {
-    /// What is looked at.
+    /// Name of the check.
     pub name: String,
-    /// Whether it is well.
+    /// True if the check passed.
     pub ok: bool,
-    /// Whether the node is unready while it is not.
+    /// True if a failure makes the node unready.
     pub required: bool,
-    /// What was found, for people.
+    /// Human-readable result.
     pub detail: String,
 }
 
 impl DeclarationContext {
-    /// The decoder for declarations of clients: they can point at no file of the node
-    /// (SEMANTICS 28).
+    /// Returns the decoder for declarations from clients, which cannot refer to files on the node (SEMANTICS 28).
     #[must_use]
     pub fn decoder(&self, kinds: Kinds) -> SpecDecoder<'_> {
         SpecDecoder {
@@ -206,7 +205,7 @@ impl fmt::Debug for ApiState {
 }
 
 impl ApiState {
-    /// The context over `shards` and what the node lends.
+    /// Creates the state from the shards and the node's hooks.
     #[must_use]
     pub fn new(shards: Shards, hooks: Hooks) -> Self {
         let inner = Arc::new(Inner {
@@ -233,12 +232,12 @@ impl ApiState {
         Self(inner, Caller::default())
     }
 
-    /// The same, asked by somebody.
+    /// Returns the same state, bound to `caller`.
     pub(crate) fn asked_by(&self, caller: Caller) -> Self {
         Self(Arc::clone(&self.0), caller)
     }
 
-    /// Who asks.
+    /// Returns the caller of the current request.
     pub(crate) fn caller(&self) -> &Caller {
         &self.1
     }
@@ -259,7 +258,7 @@ impl ApiState {
         &self.0.hooks
     }
 
-    /// The kinds of check that there are.
+    /// Returns the available check kinds.
     pub(crate) fn kinds(&self) -> Kinds {
         self.0.hooks.kinds
     }
@@ -288,37 +287,37 @@ impl ApiState {
         &self.0.in_flight
     }
 
-    /// Writes of many resources that may yet begin.
+    /// Permits for bulk writes.
     pub(crate) fn large_writes(&self) -> &Arc<Semaphore> {
         &self.0.large_writes
     }
 
-    /// Parts of backups that may yet be packed: each takes as much memory as its shard.
+    /// Permits for backup parts. Each part uses as much memory as its shard.
     pub(crate) fn backups(&self) -> &Arc<Semaphore> {
         &self.0.backups
     }
 
-    /// Configurations that may yet be applied.
+    /// Permits for applying a configuration.
     pub(crate) fn configurations(&self) -> &Arc<Semaphore> {
         &self.0.configurations
     }
 
-    /// Dashboards are saved one after the other.
+    /// Serializes saves of dashboards.
     pub(crate) fn dashboards(&self) -> &Semaphore {
         &self.0.dashboards
     }
 
-    /// Sockets that may yet be open without having said who they are.
+    /// Permits for WebSockets that have not authenticated yet.
     pub(crate) fn greetings(&self) -> &Arc<Semaphore> {
         &self.0.greetings
     }
 
-    /// Observations that came on streams and are worked on: they wait for each other, and not for others.
+    /// Permits for streamed observations. They are separate, so that streams compete only with each other.
     pub(crate) fn pushes(&self) -> &Semaphore {
         &self.0.pushes
     }
 
-    /// Connections that may yet be open, over all listeners.
+    /// Permits for connections, shared by all listeners.
     pub(crate) fn connections(&self) -> &Arc<Semaphore> {
         &self.0.connections
     }
@@ -327,22 +326,22 @@ impl ApiState {
         &self.0.watches
     }
 
-    /// Streams of gRPC that may yet be open.
+    /// Permits for gRPC streams.
     pub(crate) fn streams(&self) -> &Arc<Semaphore> {
         &self.0.streams
     }
 
-    /// What all watches share.
+    /// Cache of recent changes, shared by all watches.
     pub(crate) fn recent(&self) -> &Arc<Recent> {
         &self.0.recent
     }
 
-    /// What all who ask for the situation share.
+    /// Cache of the situation.
     pub(crate) fn rooms(&self) -> &Rooms {
         &self.0.rooms
     }
 
-    /// How far this node has applied: the revision of answers that read no resource.
+    /// Returns the highest revision that this node has applied, for responses that read no resource.
     pub(crate) fn own_revision(&self) -> Revision {
         let shards = self.shards();
         shards.shard_ids().map(|shard| *shards.applied(shard).borrow()).max().unwrap_or_default()

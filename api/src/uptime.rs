@@ -1,4 +1,4 @@
-//! How long resources were up: summed, one by one, and as a report.
+//! Uptime endpoints: summaries, per-resource timelines and reports.
 
 mod report;
 pub(crate) mod view;
@@ -28,20 +28,20 @@ use crate::{
     state::ApiState,
 };
 
-/// Which time is asked about, and how it counts.
+/// The reporting period, and how downtime is counted.
 #[derive(IntoParams)]
 #[into_params(parameter_in = Query)]
 pub(crate) struct Terms {
-    /// How far back from now, at most 93d; 30d if absent
+    /// Length of the period, ending now. Default: 30d. Maximum: 93d
     #[param(value_type = Option<String>, pattern = "^([0-9]+(y|w|d|h|m|s|ms))+$", max_length = 10)]
     since: Option<Millis>,
-    /// A month of the calendar instead, such as 2027-01
+    /// A calendar month, such as 2027-01, instead of `since`
     #[param(pattern = "^[0-9]{4}-[0-9]{2}$")]
     month: Option<String>,
-    /// The time zone of that month; UTC if absent
+    /// Time zone of the month. Default: UTC
     #[param(min_length = 1, max_length = 64)]
     time_zone: Option<String>,
-    /// How much of the time in WARNING counts as down; 0 if absent
+    /// Percentage of the time in WARNING that counts as downtime. Default: 0
     #[param(maximum = 100)]
     warning_percent: Option<u64>,
 }
@@ -77,7 +77,7 @@ impl Terms {
         let unknown = |_| {
             ApiError::new(
                 Kind::Unprocessable,
-                "`time_zone` is not known; expected such as Europe/Berlin",
+                "`time_zone` is not known; expected a name such as Europe/Berlin",
             )
         };
         self.time_zone.as_deref().map_or(Ok(TimeZone::UTC), TimeZone::get).map_err(unknown)
@@ -94,7 +94,7 @@ impl Terms {
             (Some(_), Some(_)) => {
                 return Err(ApiError::new(
                     Kind::Unprocessable,
-                    "ask with `since` or with `month`, not with both",
+                    "use either `since` or `month`, not both",
                 ));
             }
             (Some(month), None) => format!("{month}-01").parse::<Date>().ok().and_then(|first| {
@@ -105,7 +105,7 @@ impl Terms {
         let beyond = || {
             ApiError::new(
                 Kind::Unprocessable,
-                format!("the time that is asked about must begin within the last {LONGEST}"),
+                format!("the period must begin within the last {LONGEST}"),
             )
         };
         period
@@ -114,7 +114,7 @@ impl Terms {
     }
 }
 
-/// The selector of `labels`, within the caller's reach.
+/// Parses the `labels` selector and restricts it to the caller's scope.
 fn selected(api: &ApiState, labels: Option<String>) -> Result<Selector, ApiError> {
     let selector = labels.map_or(Ok(Selector::ALL), |labels| labels.parse());
     Ok(selector
@@ -122,7 +122,7 @@ fn selected(api: &ApiState, labels: Option<String>) -> Result<Selector, ApiError
         .and(api.caller().reach().selector()))
 }
 
-/// Reads the other parameters, and sums.
+/// Parses the remaining parameters and computes the summary.
 async fn summed(
     api: &ApiState,
     mut query: Query,
@@ -134,17 +134,17 @@ async fn summed(
     Ok((terms, period, summary))
 }
 
-/// Uptime and coverage by type of resource, the longest outages, and the budgets of objectives.
+/// Returns uptime and coverage by resource type, the longest outages, and the error budgets of objectives.
 #[utoipa::path(
     get, path = "/api/v1/uptime/summary", tag = "uptime", operation_id = "getUptimeSummary",
     params(
         Terms,
-        ("labels" = Option<String>, Query, description = "Only resources that this selector selects", min_length = 1, max_length = 8_192),
-        ("target_percent" = Option<f64>, Query, description = "The uptime that complies; 99.9 if absent", minimum = 0, maximum = 100),
+        ("labels" = Option<String>, Query, description = "Only resources that match this label selector", min_length = 1, max_length = 8_192),
+        ("target_percent" = Option<f64>, Query, description = "Uptime target for `sla_compliance_percent`. Default: 99.9", minimum = 0, maximum = 100),
     ),
     responses(
-        (status = 200, description = "The sums", body = SummaryView),
-        (status = 422, description = "The time is not kept, or a zone or selector is none", body = ProblemView, content_type = "application/problem+json"),
+        (status = 200, description = "The summary", body = SummaryView),
+        (status = 422, description = "The period is outside the retention, or the time zone or selector is invalid", body = ProblemView, content_type = "application/problem+json"),
     )
 )]
 pub(crate) async fn get_uptime_summary(
@@ -162,17 +162,17 @@ pub(crate) async fn get_uptime_summary(
     Ok(Json(SummaryView::of(&summary, &period, terms.degraded(), target)))
 }
 
-/// A report of each resource's uptime, for people or for spreadsheets.
+/// Returns a report of each resource's uptime, as HTML or CSV.
 #[utoipa::path(
     get, path = "/api/v1/uptime/report", tag = "uptime", operation_id = "getUptimeReport",
     params(
         Terms,
-        ("labels" = Option<String>, Query, description = "Only resources that this selector selects", min_length = 1, max_length = 8_192),
-        ("format" = Option<String>, Query, description = "`html` if absent", pattern = "^(html|csv)$"),
+        ("labels" = Option<String>, Query, description = "Only resources that match this label selector", min_length = 1, max_length = 8_192),
+        ("format" = Option<String>, Query, description = "Output format. Default: `html`", pattern = "^(html|csv)$"),
     ),
     responses(
         (status = 200, description = "The report", content((String = "text/html"), (String = "text/csv"))),
-        (status = 422, description = "The time is not kept, or a zone or selector is none", body = ProblemView, content_type = "application/problem+json"),
+        (status = 422, description = "The period is outside the retention, or the time zone or selector is invalid", body = ProblemView, content_type = "application/problem+json"),
     )
 )]
 pub(crate) async fn get_uptime_report(
@@ -190,13 +190,13 @@ pub(crate) async fn get_uptime_report(
     })
 }
 
-/// What one resource went through.
+/// Returns the uptime and health timeline of one resource.
 #[utoipa::path(
     get, path = "/api/v1/uptime/{id}/timeline", tag = "uptime", operation_id = "getUptimeTimeline",
-    params(("id" = String, Path, description = "The resource's id", max_length = 200, pattern = "^[A-Za-z0-9._:@-]{1,200}$"), Terms),
+    params(("id" = String, Path, description = "Resource id", max_length = 200, pattern = "^[A-Za-z0-9._:@-]{1,200}$"), Terms),
     responses(
-        (status = 200, description = "Its timeline", body = TimelineView),
-        (status = 422, description = "The time is not kept, or the zone is none", body = ProblemView, content_type = "application/problem+json"),
+        (status = 200, description = "The timeline", body = TimelineView),
+        (status = 422, description = "The period is outside the retention, or the time zone is invalid", body = ProblemView, content_type = "application/problem+json"),
     )
 )]
 pub(crate) async fn get_uptime_timeline(
@@ -208,7 +208,7 @@ pub(crate) async fn get_uptime_timeline(
     Ok((stamp, Json(found)).into_response())
 }
 
-/// Answers the question that the parameters are.
+/// Parses the query and builds the timeline. Shared with GraphQL.
 pub(crate) async fn timeline(
     api: &ApiState,
     id: &ResourceId,
@@ -222,10 +222,10 @@ pub(crate) async fn timeline(
     Ok((stamp, TimelineView::of(id, &spans, &period, terms.degraded())))
 }
 
-/// How many resources there are, their uptime of the last 30 days, and how many alerts fire.
+/// Returns the number of resources, their uptime over the last 30 days, and the number of firing alerts.
 #[utoipa::path(
     get, path = "/api/v1/dashboard/overview", tag = "uptime", operation_id = "getOverview",
-    responses((status = 200, description = "The figures", body = OverviewView))
+    responses((status = 200, description = "The overview", body = OverviewView))
 )]
 pub(crate) async fn get_overview(
     Asked(api): Asked,

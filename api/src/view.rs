@@ -1,4 +1,4 @@
-//! A resource as the contract shows it.
+//! API representation of a resource.
 
 mod check;
 mod fields;
@@ -26,123 +26,123 @@ pub(crate) use names::{
 };
 pub(crate) use policy::{FlappingView, ThresholdView};
 
-/// A resource: its declaration, its health and its last measurements.
+/// A resource: its declaration, health and latest metrics.
 #[derive(Debug, Serialize, Deserialize, ToSchema)]
 #[schema(as = InfrastructureResource)]
 pub struct ResourceView<'a> {
-    /// The name it is known by.
+    /// Unique id.
     #[schema(value_type = String, examples("host:n1"))]
     pub resource_id: Cow<'a, str>,
-    /// What kind of thing it is.
+    /// Resource type.
     #[schema(schema_with = shown_type)]
     pub resource_type: Cow<'a, str>,
-    /// A name for people.
+    /// Display name.
     pub name: Cow<'a, str>,
     /// A Kubernetes namespace, or any other grouping.
     #[schema(required)]
     pub namespace: Option<Cow<'a, str>>,
-    /// The cluster that it is part of.
+    /// The cluster that the resource belongs to.
     #[schema(required)]
     pub cluster_id: Option<Cow<'a, str>>,
     /// Labels for selectors.
     #[schema(value_type = std::collections::BTreeMap<String, String>)]
     pub labels: Cow<'a, Labels>,
-    /// Where it is.
+    /// The region in which the resource runs.
     #[schema(required)]
     pub region: Option<Cow<'a, str>>,
-    /// A node of this region makes its checks; absent if any node does.
+    /// The region whose nodes run the checks; absent if any node can.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub probe_region: Option<Cow<'a, str>>,
     /// HEALTHY, WARNING, CRITICAL, UNKNOWN or MAINTENANCE.
     #[schema(schema_with = shown_health)]
     pub health_status: Cow<'a, str>,
-    /// Why.
+    /// Reason for the health status.
     pub reason: String,
-    /// What was measured last; null where it was not.
+    /// Latest metrics. A metric that was not measured is null.
     pub metrics: MetricsView,
-    /// When the accepted observation was made.
+    /// Time of the last accepted observation.
     #[schema(value_type = String, format = DateTime)]
     pub last_updated: WallTime,
-    /// Since when the health holds.
+    /// Time at which the current health status began.
     #[schema(value_type = String, format = DateTime)]
     pub health_since: WallTime,
-    /// How many events of this incarnation were published.
+    /// Number of events published for this incarnation.
     #[schema(value_type = u64)]
     pub sequence: Sequence,
-    /// Which life of the id this is.
+    /// Distinguishes this resource from earlier ones with the same id.
     #[schema(value_type = String, examples("4100.0"))]
     pub incarnation: String,
-    /// Which declaration is in force: `If-Match` compares it.
+    /// Version of the declaration. `If-Match` is compared with it.
     pub generation: u64,
-    /// When the row last changed.
+    /// Revision at which the resource last changed.
     #[schema(value_type = u64)]
     pub revision: Revision,
-    /// The shard that holds it.
+    /// The shard that stores the resource.
     #[schema(value_type = u32)]
     pub shard: ShardId,
-    /// The shard's term.
+    /// The shard's Raft term.
     #[schema(value_type = u64)]
     pub term: Term,
-    /// Who declared it: `config`, `api` or a source's id.
+    /// Owner of the declaration: `config`, `api` or the id of a source.
     pub managed_by: String,
-    /// What is checked.
+    /// The check, as declared.
     #[schema(value_type = Check)]
     pub check: Value,
-    /// How often.
+    /// Interval between checks.
     #[schema(value_type = String, examples("10s"))]
     pub interval: Millis,
-    /// How long one check may take.
+    /// Timeout of one check.
     #[schema(value_type = String, examples("3s"))]
     pub timeout: Millis,
-    /// Failed checks in a row before the health falls.
+    /// Number of consecutive failed checks before the health status worsens.
     pub failures: u32,
-    /// Passed checks in a row before it recovers.
+    /// Number of consecutive passed checks before it recovers.
     pub successes: u32,
-    /// Silence longer than this is UNKNOWN.
+    /// The resource becomes UNKNOWN after this long without an observation.
     #[schema(value_type = String, examples("30s"))]
     pub stale_after: Millis,
-    /// Limits by metric.
+    /// Thresholds by metric name.
     #[schema(value_type = BTreeMap<String, ThresholdView>)]
     pub thresholds: BTreeMap<Cow<'a, str>, ThresholdView>,
-    /// When changes are one condition; null where that is not looked for.
+    /// Flap detection settings; null if it is disabled.
     #[schema(required)]
     pub flapping: Option<FlappingView>,
-    /// What people should know of it, in their own words.
+    /// Free-form description.
     #[schema(required)]
     pub description: Option<Cow<'a, str>>,
-    /// What it cannot work without. While one of these is CRITICAL or in MAINTENANCE, `suppressed_by` names it. Cycles
-    /// are refused in a configuration file, and suppress nothing.
+    /// Ids of the resources that this one depends on. While one of them is CRITICAL or in MAINTENANCE, `suppressed_by`
+    /// refers to it. Cycles are rejected in a configuration file, and suppress nothing.
     #[schema(value_type = Vec<String>)]
     pub depends_on: Vec<Cow<'a, str>>,
-    /// What is wrong with the declaration although it was taken, each with its place in it.
+    /// Problems in the declaration that did not prevent it from being accepted, each with its location.
     pub problems: Vec<FieldView>,
-    /// On whose account nobody is to be paged for this one; absent if there is none.
+    /// The dependency that suppresses notifications for this resource; absent if there is none.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub suppressed_by: Option<SuppressedBy<'a>>,
-    /// What is wrong and does not count yet, or will count for more, the next first; absent if there is nothing.
+    /// Problems that will worsen the health status if they persist, earliest first; absent if there are none.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub pending: Vec<PendingView>,
-    /// Since when its shard decides nothing any more, so that this is how it was then; absent while it does.
+    /// Set while the resource's shard is not making progress: the data is as of this time.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<String>, format = DateTime, nullable = false)]
     pub stale_since: Option<WallTime>,
-    /// What the declaration that this answers has done: `created`, `changed` or `unchanged`; absent elsewhere.
+    /// Effect of the request: `created`, `changed` or `unchanged`. Present only in the response to a declaration.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<String>, nullable = false)]
     pub change: Option<String>,
 }
 
-/// What a request has done to a resource.
+/// Effect of a request on a resource.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "lowercase")]
 pub(crate) enum Done {
-    /// It is new.
+    /// The resource was created.
     Created,
-    /// It is declared otherwise than before.
+    /// The declaration was changed.
     Changed,
-    /// It was so already.
+    /// The declaration was already identical.
     Unchanged,
-    /// It is gone.
+    /// The resource was removed.
     Removed,
 }
 
@@ -156,28 +156,28 @@ impl From<DeclareOutcome> for Done {
     }
 }
 
-/// The resource from whose trouble that of another one follows.
+/// The dependency that is the likely cause of a resource's problem.
 #[derive(Debug, Serialize, Deserialize, ToSchema)]
 pub struct SuppressedBy<'a> {
-    /// Which.
+    /// Id of the dependency.
     #[schema(value_type = String)]
     pub resource_id: Cow<'a, str>,
-    /// Its revision when that was decided; 0 if it was not known.
+    /// Revision of the dependency when the decision was made; 0 if unknown.
     #[schema(value_type = u64)]
     pub revision: Revision,
 }
 
-/// What a resource will be if something that is wrong with it lasts.
+/// The health status that a resource will have if a problem persists.
 #[derive(Debug, Serialize, Deserialize, ToSchema)]
 #[schema(as = PendingHealth)]
 pub struct PendingView {
-    /// What it will be.
+    /// The future health status.
     #[schema(schema_with = shown_health)]
     pub health_status: String,
-    /// From about then on.
+    /// Approximate time of the change.
     #[schema(value_type = String, format = DateTime)]
     pub at: WallTime,
-    /// What is wrong.
+    /// Description of the problem.
     pub reason: String,
 }
 
@@ -233,7 +233,7 @@ impl<'a> ResourceView<'a> {
         }
     }
 
-    /// The same as the answer to a declaration.
+    /// Adds the effect of a declaration, for the response to it.
     pub(crate) fn declared(self, outcome: DeclareOutcome) -> Self {
         Self { change: Some(name_of(Done::from(outcome))), ..self }
     }

@@ -1,5 +1,5 @@
-//! What a node answers that is not a member of a cluster yet: that it waits, for what, and a way
-//! to found one.
+//! The API of a node that has not joined a cluster yet. It reports what the node is waiting for, and can bootstrap a
+//! cluster.
 
 use std::{io, sync::Arc};
 
@@ -31,42 +31,44 @@ use crate::{
     serve::{Certificates, Rules, local, serve_router},
 };
 
-/// Founds a cluster with this node as its first. With `true` also where peers do not answer.
-/// The error says why not.
+/// Bootstraps a cluster with this node as its first member. With `true`, it proceeds even if peers are unreachable. The
+/// error gives the reason for a failure.
 pub type Found = Arc<dyn Fn(bool) -> BoxFuture<'static, Result<Founded, String>> + Send + Sync>;
 
-/// What the waiting node lends to the API.
+/// The callbacks and settings that a waiting node provides to the API.
 #[derive(Clone)]
 pub struct WaitingHooks {
-    /// What it waits for, for people.
+    /// Returns a human-readable description of what the node is waiting for.
     pub reason: Arc<dyn Fn() -> String + Send + Sync>,
-    /// How a cluster is founded.
+    /// Bootstraps a cluster.
     pub found: Found,
-    /// By which names clients may ask.
+    /// The accepted host names.
     pub hosts: Hosts,
-    /// What clients are shown; without it they are spoken to in the clear.
+    /// TLS certificates; `None` for plain text.
     pub tls: Option<Certificates>,
-    /// Whether access is limited: then a cluster is founded by the node's own socket alone, as no token is known yet.
+    /// True if authentication is enabled. No token exists yet, so a cluster can then only be bootstrapped over the Unix
+    /// socket.
     pub guarded: bool,
 }
 
-/// A cluster that was founded.
+/// A newly bootstrapped cluster.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Founded {
-    /// Its name.
+    /// Cluster name.
     pub name: String,
-    /// The name of its first node.
+    /// Name of the first node.
     pub node: String,
-    /// How many shards it has.
+    /// Number of shards.
     pub shards: u32,
-    /// Peers that did not answer, where that was allowed.
+    /// Peers that were unreachable, if that was allowed.
     pub silent_peers: Vec<String>,
 }
 
-/// Serves until `shutdown` is cancelled.
+/// Serves the API of a waiting node until `shutdown` is cancelled.
 ///
 /// # Errors
-/// Where the listener is of no use any more.
+///
+/// Fails if the listener breaks.
 pub async fn serve_waiting(
     listener: TcpListener,
     hooks: WaitingHooks,
@@ -79,7 +81,7 @@ pub async fn serve_waiting(
     serve_router(listener, router(hooks), rules, shutdown).await
 }
 
-/// The same on the node's own socket.
+/// Serves the API of a waiting node on its Unix socket.
 pub async fn serve_waiting_locally(
     listener: UnixListener,
     hooks: WaitingHooks,
@@ -119,8 +121,8 @@ async fn init(
 ) -> Result<Response, ApiError> {
     let is_local = matches!(from, Some(Extension(Peer::Local(_))));
     if hooks.guarded && !is_local {
-        let detail = "no token is known before the cluster is founded; do it on this node's machine: \
-                      bellwether --server unix:DATA_DIR/api.sock cluster init";
+        let detail = "no token exists before the cluster is bootstrapped; run this on the node's machine: bellwether --server \
+         unix:DATA_DIR/api.sock cluster init";
         return Err(ApiError::new(Kind::Unknown, detail));
     }
     let alone = super::cluster::alone(query)?;
@@ -150,8 +152,8 @@ mod tests {
 
     async fn asked_to_found(host: &str, site: &str) -> StatusCode {
         let hooks = WaitingHooks {
-            reason: Arc::new(|| "it waits".to_owned()),
-            found: Arc::new(|_| Box::pin(async { Err("it was asked to".to_owned()) })),
+            reason: Arc::new(|| "waiting for peers".to_owned()),
+            found: Arc::new(|_| Box::pin(async { Err("the hook was called".to_owned()) })),
             hosts: Hosts::default(),
             tls: None,
             guarded: false,

@@ -1,7 +1,7 @@
-//! `GET …/watch`: what changes, as server-sent events (WHATWG HTML section 9.2).
+//! `GET …/watch`: changes as server-sent events (WHATWG HTML section 9.2).
 //!
-//! Invariant: the id of an event is the cursor of everything that was sent up to it, so that
-//! a watch that resumes from any id misses nothing and repeats nothing (SEMANTICS 13).
+//! Invariant: the id of an event is the cursor of everything sent up to it, so a watch that resumes from any id neither
+//! misses nor repeats a change (SEMANTICS 13).
 
 mod feed;
 mod frame;
@@ -43,15 +43,16 @@ pub(crate) use wire::{End, TOO_SLOW, UNKNOWN, Wire};
 
 const UNBUFFERED: HeaderName = HeaderName::from_static("x-accel-buffering");
 
-/// Watches resources. Without a cursor: `snapshot` rows, `synced`, then changes.
+/// Streams changes to resources. Without a cursor, the stream starts with `snapshot` events and `synced`, followed by
+/// changes.
 ///
-/// Events: `snapshot`, `synced`, `declared`, `updated`, `transition`, `removed` (also of a row
-/// that leaves the filters), `bookmark`, and `overflow` for a client that is too slow. `id` is
-/// the cursor; `Last-Event-ID` resumes and wins over `cursor`.
+/// Event types: `snapshot`, `synced`, `declared`, `updated`, `transition`, `removed` (also when a resource no longer
+/// matches the filters), `bookmark`, and `overflow` for a client that is too slow. `id` is the cursor. `Last-Event-ID`
+/// resumes a stream and takes precedence over `cursor`.
 #[utoipa::path(
     get, path = "/api/v1/infrastructure/watch", tag = "events", operation_id = "watchResources",
     params(
-        ("cursor" = Option<String>, Query, description = "Where to begin: from a list's `Bellwether-Cursor` or an event's id", format = "bellwether-cursor"),
+        ("cursor" = Option<String>, Query, description = "Position to start from: a list's `Bellwether-Cursor`, or an event's id", format = "bellwether-cursor"),
         ("Last-Event-ID" = Option<String>, Header, description = "The id of the last event that was received", format = "bellwether-cursor"),
         FilterParams,
         FieldsParam,
@@ -59,7 +60,7 @@ const UNBUFFERED: HeaderName = HeaderName::from_static("x-accel-buffering");
     responses(
         (status = 200, description = "Server-sent events",
             body = frame::WatchEvent, content_type = "text/event-stream"),
-        (status = 410, description = "The cursor is too old or of another cluster: start without one",
+        (status = 410, description = "The cursor is too old or from another cluster; start again without one",
             body = crate::error::ProblemView, content_type = "application/problem+json"),
     )
 )]
@@ -76,7 +77,7 @@ pub(crate) async fn watch_resources(
     Ok((stamp, events(frames.map(Ok::<_, Infallible>))).into_response())
 }
 
-/// An answer of server-sent events.
+/// Builds a response of server-sent events.
 pub(crate) fn events(
     frames: impl Stream<Item = Result<Bytes, Infallible>> + Send + 'static,
 ) -> Response {
@@ -88,7 +89,7 @@ pub(crate) fn events(
     (headers, Body::from_stream(frames)).into_response()
 }
 
-/// Begins a watch, while an error can still be an answer of its own, and says where it stands.
+/// Starts a watch. Errors here can still be returned as an ordinary response.
 pub(crate) async fn begin<W: Wire>(
     api: &ApiState,
     cursor: Option<Cursor>,
@@ -103,7 +104,7 @@ pub(crate) async fn begin<W: Wire>(
         recent: Arc::clone(api.recent()),
         heartbeat: api.limits().heartbeat,
         patience: api.limits().watch_patience,
-        // Of its own: all watches ask with every message.
+        // Use a child token to avoid contention: every watch polls it for every message.
         shutdown: api.shutdown().child_token(),
         caller: api.caller().clone(),
     };
@@ -118,17 +119,17 @@ fn last_event_id(headers: &HeaderMap) -> Result<Option<Cursor>, ApiError> {
     cursor.map(Some).map_err(|e| ApiError::invalid_at("Last-Event-ID", e.to_string()))
 }
 
-/// Room for one more watch.
+/// Acquires the permits for one watch.
 pub(crate) fn admit(api: &ApiState) -> Result<(OwnedSemaphorePermit, Share<String>), ApiError> {
     if api.shutdown().is_cancelled() {
-        return Err(ApiError::new(Kind::Unavailable, "the node is stopping; ask another"));
+        return Err(ApiError::new(Kind::Unavailable, "the node is stopping; use another node"));
     }
     let share = api.pace().stream(api.caller())?;
     let permit = api.watches().clone().try_acquire_owned().map_err(|_| {
         let most = api.limits().watches;
         ApiError::new(
             Kind::TooMany,
-            format!("{most} watches are open; close one, or ask another node"),
+            format!("{most} watches are open, which is the limit; close one, or use another node"),
         )
     });
     Ok((permit?, share))

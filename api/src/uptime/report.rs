@@ -1,4 +1,4 @@
-//! A report of uptime: a page that says how it counts, or a row for each resource.
+//! Uptime reports: an HTML page that explains its method, or CSV with one row per resource.
 
 use std::ops::Range;
 
@@ -12,11 +12,11 @@ use pager::Summary;
 
 use crate::alerting::{escaped, html};
 
-/// The most resources that a page names: those with the least uptime.
+/// Maximum number of resources on the page: those with the lowest uptime.
 const ROWS: usize = 200;
 const SUMS: [&str; 5] = ["Uptime", "Coverage", "Down", "Unknown", "Maintenance"];
 
-/// Rounded down, so that what was down once never reads 100.
+/// Formats a percentage, rounded down so that any downtime shows as less than 100.
 fn percent(ratio: Option<f64>) -> String {
     ratio.map(|ratio| format!("{:.4}", (ratio * 1e6 + 1e-6).floor() / 1e4)).unwrap_or_default()
 }
@@ -24,7 +24,7 @@ fn percent(ratio: Option<f64>) -> String {
 pub(super) fn csv(summary: &Summary, degraded: f64) -> Response {
     let head = "resource_id,resource_type,uptime_percent,coverage_percent,healthy_seconds,warning_seconds,critical_seconds,unknown_seconds,maintenance_seconds\r\n";
     let rows = summary.resources.iter().map(|(id, kind, tally)| {
-        // An id has no comma and no quote, but a spreadsheet may take its first sign for a formula.
+        // Ids contain no commas or quotes, but a spreadsheet could treat a leading `-` or `@` as a formula.
         let guard = if id.as_str().starts_with(['-', '@']) { "'" } else { "" };
         let seconds = [tally.up, tally.degraded, tally.down, tally.unknown, tally.maintenance]
             .map(|millis| (millis as f64 / 1e3).to_string());
@@ -56,7 +56,7 @@ fn sums(name: &str, tally: &Tally, degraded: f64) -> Vec<String> {
         .collect()
 }
 
-/// Nothing if there are no rows.
+/// Renders a table, or nothing if there are no rows.
 fn table(title: &str, headings: &[&[&str]], rows: impl Iterator<Item = Vec<String>>) -> String {
     let cells = |tag: &str, cells: &[String]| {
         cells

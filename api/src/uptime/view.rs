@@ -1,4 +1,4 @@
-//! Uptime, as clients see it.
+//! API representations of uptime.
 
 use std::{collections::BTreeMap, ops::Range};
 
@@ -12,24 +12,24 @@ use utoipa::ToSchema;
 
 use crate::view::shown_health;
 
-/// The most spans of a timeline: the latest.
+/// Maximum number of spans in a timeline. The latest are returned.
 const SPANS: usize = 5_000;
 
 fn percent(ratio: Option<f64>) -> Option<f64> {
     ratio.map(|ratio| (ratio * 1e8).round() / 1e6)
 }
 
-/// Time by health, summed over resources.
+/// Time spent in each health status, summed over resources.
 #[derive(Serialize, Deserialize, ToSchema)]
 #[schema(as = Uptime)]
 pub struct UptimeView {
-    /// The share of the known time that was not down; null if nothing is known.
+    /// Percentage of the known time without downtime; null if no time is known.
     #[schema(required)]
     pub uptime_percent: Option<f64>,
-    /// The share of the time outside maintenance that is known; null if there was none.
+    /// Percentage of the time outside maintenance for which the health is known; null if there was no such time.
     #[schema(required)]
     pub coverage_percent: Option<f64>,
-    /// Seconds in each health. UNKNOWN has those without checks, too.
+    /// Seconds in each health status. UNKNOWN includes time without checks.
     pub seconds: BTreeMap<String, f64>,
 }
 
@@ -54,25 +54,25 @@ impl UptimeView {
     }
 }
 
-/// A stretch of time in which a resource had one health.
+/// A period in which a resource had one health status.
 #[derive(Serialize, Deserialize, ToSchema, async_graphql::SimpleObject)]
 #[schema(as = HealthSpan)]
 #[graphql(name = "HealthSpan")]
 pub struct SpanView {
-    /// The resource.
+    /// Resource id.
     pub resource_id: String,
-    /// Its beginning.
+    /// Start of the span.
     #[schema(format = DateTime)]
     pub from: String,
-    /// The first moment after it.
+    /// End of the span (exclusive).
     #[schema(format = DateTime)]
     pub to: String,
-    /// How long that is.
+    /// Length of the span.
     pub duration_seconds: f64,
-    /// The health.
+    /// Health status.
     #[schema(schema_with = shown_health)]
     pub health_status: String,
-    /// Why, when it began.
+    /// Reason for the status at the start of the span.
     pub reason: String,
 }
 
@@ -94,21 +94,21 @@ impl SpanView {
     }
 }
 
-/// An objective over the time that was asked about.
+/// Results of an objective for the requested period.
 #[derive(Serialize, Deserialize, ToSchema)]
 #[schema(as = Objective)]
 pub struct ObjectiveView {
-    /// Its name.
+    /// Objective name.
     pub name: String,
-    /// The uptime that it asks for.
+    /// Uptime target.
     pub target_percent: f64,
-    /// How many resources it covers.
+    /// Number of resources that the objective covers.
     pub resources: usize,
-    /// What they went through.
+    /// Uptime of those resources.
     pub uptime: UptimeView,
-    /// How long they may be down together.
+    /// Error budget: the total downtime allowed for those resources.
     pub budget_seconds: f64,
-    /// How much of that is left; negative if the objective is missed.
+    /// Remaining error budget; negative if the objective is missed.
     pub budget_left_seconds: f64,
 }
 
@@ -116,22 +116,22 @@ pub struct ObjectiveView {
 #[derive(Serialize, Deserialize, ToSchema)]
 #[schema(as = UptimeSummary)]
 pub struct SummaryView {
-    /// The beginning of the time.
+    /// Start of the period.
     #[schema(format = DateTime)]
     pub from: String,
-    /// Its end.
+    /// End of the period.
     #[schema(format = DateTime)]
     pub to: String,
-    /// All resources together.
+    /// Uptime of all resources together.
     pub overall: UptimeView,
-    /// Those of each type.
+    /// Uptime by resource type.
     pub by_type: BTreeMap<String, UptimeView>,
-    /// The share of the resources with any known time whose uptime is at least the target; null if there are none.
+    /// Percentage of the resources with known uptime that meet the target; null if there are none.
     #[schema(required)]
     pub sla_compliance_percent: Option<f64>,
-    /// How often a resource was CRITICAL.
+    /// Number of times that a resource was CRITICAL.
     pub incident_count: usize,
-    /// The 100 longest of those times, the latest first.
+    /// The 100 longest CRITICAL spans, newest first.
     pub incidents: Vec<SpanView>,
     /// The objectives that cover any of the resources.
     pub objectives: Vec<ObjectiveView>,
@@ -185,17 +185,17 @@ impl SummaryView {
     }
 }
 
-/// What one resource went through.
+/// The uptime and health timeline of one resource.
 #[derive(Serialize, Deserialize, ToSchema, async_graphql::SimpleObject)]
 #[schema(as = UptimeTimeline)]
 #[graphql(name = "UptimeTimeline")]
 pub struct TimelineView {
-    /// The resource.
+    /// Resource id.
     pub resource_id: String,
-    /// The beginning of the time. What lies before the resource was declared does not count.
+    /// Start of the period. Time before the resource was declared does not count.
     #[schema(format = DateTime)]
     pub from: String,
-    /// Its end.
+    /// End of the period.
     #[schema(format = DateTime)]
     pub to: String,
     /// As in `Uptime`.
@@ -206,9 +206,9 @@ pub struct TimelineView {
     pub coverage_percent: Option<f64>,
     /// As in `Uptime`.
     pub seconds: BTreeMap<String, f64>,
-    /// The last 5,000 spans, the oldest first. The sums have all.
+    /// The last 5,000 spans, oldest first. The totals include all spans.
     pub timeline: Vec<SpanView>,
-    /// Those of them that are CRITICAL.
+    /// The CRITICAL spans of `timeline`.
     pub incidents: Vec<SpanView>,
 }
 
@@ -238,19 +238,19 @@ impl TimelineView {
     }
 }
 
-/// The first figures of a dashboard.
+/// Headline numbers for a dashboard.
 #[derive(Serialize, ToSchema)]
 #[schema(as = Overview)]
 pub(crate) struct OverviewView {
-    /// How many resources there are of each type.
+    /// Number of resources by type.
     infrastructures_by_type: BTreeMap<String, usize>,
-    /// Of all resources over the last 30 days; null if nothing is known.
+    /// Uptime of all resources over the last 30 days; null if unknown.
     #[schema(required)]
     overall_uptime_percent: Option<f64>,
-    /// The share of that time that is known.
+    /// Percentage of that time for which the health is known.
     #[schema(required)]
     overall_coverage_percent: Option<f64>,
-    /// How many alerts fire, without those that follow from others or are in maintenance.
+    /// Number of firing alerts, excluding those suppressed by a root cause or by maintenance.
     active_alerts: usize,
 }
 

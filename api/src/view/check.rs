@@ -1,16 +1,16 @@
-//! The description of checks, made from the schema of the configuration, which knows every key.
+//! OpenAPI schemas of checks, derived from the configuration schema, which defines every key.
 
 use serde_json::{Map, Value, json};
 use utoipa::ToSchema;
 
 use super::names::SO_FAR;
 
-/// What is checked, and how: one key, which names the kind of check. Described by [`schemas`].
+/// The check: an object with a single key, the check kind. Its schema comes from [`schemas`].
 #[derive(ToSchema)]
-#[expect(dead_code, reason = "gives the description its name")]
+#[expect(dead_code, reason = "only provides the schema's name")]
 pub(crate) struct Check(Value);
 
-/// Named schemas of `Check` and of each kind, from that of the configuration's `check:`.
+/// Builds named schemas for `Check` and each kind from the configuration's `check:` schema.
 pub(crate) fn schemas(check: &Value) -> Map<String, Value> {
     let mut found = Map::new();
     let mut all = open(check.clone());
@@ -25,7 +25,7 @@ pub(crate) fn schemas(check: &Value) -> Map<String, Value> {
     found
 }
 
-/// Later versions bring keys and names, which clients of today are to take from them.
+/// Makes a schema extensible, so that generated clients accept keys and enum values from later versions.
 fn open(mut schema: Value) -> Value {
     match &mut schema {
         Value::Object(keys) => {

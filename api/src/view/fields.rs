@@ -1,4 +1,4 @@
-//! `fields=`: some fields of a resource instead of all.
+//! The `fields` parameter, which selects a subset of a resource's fields.
 
 use std::{cell::OnceCell, sync::Arc};
 
@@ -9,7 +9,7 @@ use serde_json::Value;
 
 use super::ResourceView;
 
-/// What changes only with a declaration or a transition.
+/// Fields that change only with a declaration or a transition.
 const SETTLED: [&str; 23] = [
     "resource_id",
     "resource_type",
@@ -35,7 +35,7 @@ const SETTLED: [&str; 23] = [
     "description",
     "depends_on",
 ];
-/// What can change in between, too.
+/// Fields that can also change between events.
 const MOVING: [&str; 11] = [
     "reason",
     "metrics",
@@ -50,12 +50,12 @@ const MOVING: [&str; 11] = [
     "stale_since",
 ];
 
-/// The names of some fields, each once. The id is always among them.
+/// A set of field names. It always includes the id.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Fields(Arc<[&'static str]>);
 
 impl Fields {
-    /// Reads names with commas between them.
+    /// Parses comma-separated field names.
     pub(crate) fn read(text: &str) -> Result<Self, String> {
         let all = [&SETTLED[..], &MOVING[..]].concat();
         let mut names = vec!["resource_id"];
@@ -70,7 +70,7 @@ impl Fields {
         Ok(Self(names.into()))
     }
 
-    /// Those of them that can change between two events.
+    /// Returns the selected fields that can change between events.
     pub(crate) fn moving(&self) -> impl Iterator<Item = &'static str> {
         self.0.iter().copied().filter(|name| MOVING.contains(name))
     }
@@ -80,7 +80,7 @@ impl Fields {
     }
 }
 
-/// Some fields of a [`ResourceView`].
+/// The selected fields of a [`ResourceView`].
 pub(crate) struct PartView<'a> {
     fields: &'a Fields,
     row: &'a Row,
@@ -91,7 +91,7 @@ impl Serialize for PartView<'_> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         let resource = &self.row.resource;
         let (spec, state) = (&resource.spec, &resource.state);
-        // The whole view takes many times as long as what lists of a large fleet ask for.
+        // Build the full view lazily: it is many times slower than the fields that large lists usually select.
         let whole = OnceCell::<Value>::new();
         let mut map = serializer.serialize_map(None)?;
         for name in self.fields.0.iter().copied() {
@@ -129,7 +129,7 @@ mod tests {
     fn every_field_of_a_resource_can_be_named() {
         let schema = serde_json::json!(ResourceView::schema());
         let described = schema["properties"].as_object().unwrap().keys().map(String::as_str);
-        // That one is in answers to declarations alone.
+        // `change` appears only in responses to declarations.
         let described: BTreeSet<_> = described.filter(|name| *name != "change").collect();
         assert_eq!(described, SETTLED.into_iter().chain(MOVING).collect());
     }

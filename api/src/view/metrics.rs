@@ -1,4 +1,4 @@
-//! Measurements as the contract shows them: null where nothing was measured, never 0.
+//! API representation of a resource's metrics. A metric that was not measured is null, not 0.
 
 use std::sync::Arc;
 
@@ -7,30 +7,30 @@ use model::{Metrics, Pairs};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-/// What was measured of a resource.
+/// Metrics of a resource.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, ToSchema, SimpleObject)]
 #[schema(as = ResourceMetrics)]
 #[graphql(name = "Metrics")]
 pub struct MetricsView {
-    /// Share of the processors' time in use: 0 to 100 of a host, more where one core is 100.
+    /// CPU usage: 0 to 100 for a host. Can exceed 100 if it is measured relative to one core.
     #[schema(required)]
     pub cpu_usage_percent: Option<f64>,
-    /// Share of the memory in use, 0 to 100.
+    /// Memory usage, 0 to 100.
     #[schema(required)]
     pub memory_usage_percent: Option<f64>,
-    /// Share of the fullest disk in use, 0 to 100.
+    /// Usage of the fullest disk, 0 to 100.
     #[schema(required)]
     pub disk_usage_percent: Option<f64>,
-    /// Bytes received and sent a second.
+    /// Bytes received and sent per second.
     #[schema(required)]
     pub network_io_bytes_per_sec: Option<f64>,
-    /// Pods that run here.
+    /// Number of running pods.
     #[schema(required)]
     pub pod_count: Option<u64>,
-    /// Replicas that are ready.
+    /// Number of ready replicas.
     #[schema(required)]
     pub ready_replicas: Option<u64>,
-    /// Everything else, by name.
+    /// All other metrics, by name.
     #[schema(value_type = std::collections::BTreeMap<String, f64>)]
     pub extra: Json<Arc<Pairs<f64>>>,
 }

@@ -1,7 +1,7 @@
-//! The lists of the vocabulary, for the description of the API.
+//! OpenAPI schemas of enums.
 //!
-//! What is sent to a node is one of a closed list. What a node shows may be something that a later version brings:
-//! clients that are made from the description must take it.
+//! Enums in requests are closed. Enums in responses are extensible, because generated clients must accept values that
+//! later versions add.
 
 use model::{HealthStatus, ResourceType};
 use utoipa::openapi::{
@@ -9,10 +9,10 @@ use utoipa::openapi::{
     schema::{Object, ObjectBuilder, Type},
 };
 
-/// The names of a list that may grow, where others than `enum` look for them.
+/// The conventional OpenAPI extension for the values of an extensible enum.
 pub(crate) const SO_FAR: &str = "x-extensible-enum";
 
-/// How a resource is.
+/// Health status of a resource.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, serde::Serialize, async_graphql::Enum)]
 #[serde(rename_all = "UPPERCASE")]
 #[graphql(remote = "model::HealthStatus")]
@@ -32,35 +32,35 @@ impl utoipa::PartialSchema for Health {
 
 impl utoipa::ToSchema for Health {}
 
-/// A resource type, as it is asked for.
+/// Schema of a resource type in a filter.
 pub(crate) fn resource_types() -> Object {
-    one_of("What kind of thing it is", ResourceType::ALL.iter().map(|known| known.as_str()))
+    one_of("Resource type", ResourceType::ALL.iter().map(|known| known.as_str()))
 }
 
-/// A resource type, as it is declared.
+/// Schema of a resource type in a declaration.
 pub(crate) fn declared_types() -> Object {
-    one_of("What kind of thing it is", ResourceType::declared().map(ResourceType::as_str))
+    one_of("Resource type", ResourceType::declared().map(ResourceType::as_str))
 }
 
-/// A health, as it is asked for.
+/// Schema of a health status in a filter.
 pub(crate) fn health_statuses() -> Object {
-    one_of("How it is", HealthStatus::ALL.into_iter().map(HealthStatus::as_str))
+    one_of("Health status", HealthStatus::ALL.into_iter().map(HealthStatus::as_str))
 }
 
-/// A resource type, as it is shown.
+/// Schema of a resource type in a response.
 pub(crate) fn shown_type() -> Object {
-    so_far("What kind of thing it is", ResourceType::ALL.iter().map(|known| known.as_str()))
+    so_far("Resource type", ResourceType::ALL.iter().map(|known| known.as_str()))
 }
 
-/// A health, as it is shown.
+/// Schema of a health status in a response.
 pub(crate) fn shown_health() -> Object {
-    so_far("How it is", HealthStatus::ALL.into_iter().map(HealthStatus::as_str))
+    so_far("Health status", HealthStatus::ALL.into_iter().map(HealthStatus::as_str))
 }
 
-/// The health before an event, which is null for a new resource.
+/// Schema of the health status before an event, which is null for a new resource.
 pub(crate) fn previous_health() -> Object {
     let names = HealthStatus::ALL.into_iter().map(HealthStatus::as_str);
-    let mut schema = so_far("Its health before, or null", names);
+    let mut schema = so_far("Previous health status, or null", names);
     schema.schema_type = [Type::String, Type::Null].into_iter().collect();
     schema
 }
@@ -73,7 +73,7 @@ pub(crate) fn name_of(variant: impl serde::Serialize) -> String {
     }
 }
 
-/// One of these and no other.
+/// Builds the schema of a closed enum.
 pub(crate) fn one_of(meaning: &str, names: impl Iterator<Item = &'static str>) -> Object {
     ObjectBuilder::new()
         .schema_type(Type::String)
@@ -82,10 +82,10 @@ pub(crate) fn one_of(meaning: &str, names: impl Iterator<Item = &'static str>) -
         .build()
 }
 
-/// One of these, or of those that a later version brings.
+/// Builds the schema of an extensible enum.
 fn so_far(meaning: &str, names: impl Iterator<Item = &'static str>) -> Object {
     let names: Vec<&str> = names.collect();
-    let meaning = format!("{meaning}: {}. Later versions may have more", names.join(", "));
+    let meaning = format!("{meaning}: {}. Later versions may add values", names.join(", "));
     ObjectBuilder::new()
         .schema_type(Type::String)
         .description(Some(meaning))

@@ -1,4 +1,4 @@
-//! The rules by which a resource is judged, as the contract shows them.
+//! API representations of thresholds and flap detection.
 
 use model::{Millis, spec::Flapping, threshold::Threshold};
 use serde::{Deserialize, Serialize};
@@ -6,33 +6,34 @@ use utoipa::ToSchema;
 
 use super::name_of;
 
-/// Limits on one metric: `warning`, `critical` or both.
+/// Thresholds for one metric: `warning`, `critical` or both.
 #[derive(Debug, Serialize, Deserialize, ToSchema)]
 #[schema(as = Threshold)]
 pub struct ThresholdView {
-    /// Beyond this the resource is WARNING.
+    /// Beyond this value the resource is WARNING.
     pub warning: Option<f64>,
-    /// Beyond this the resource is CRITICAL.
+    /// Beyond this value the resource is CRITICAL.
     pub critical: Option<f64>,
-    /// Which side is bad: `above` or `below`; above where absent.
+    /// The side on which values violate the thresholds: `above` (the default) or `below`.
     #[schema(value_type = Option<String>, pattern = "^(above|below)$")]
     pub direction: String,
-    /// How far a value must come back before a level is left.
+    /// Margin by which a value must recover before the level is cleared.
     #[schema(value_type = Option<f64>, minimum = 0)]
     pub hysteresis: f64,
-    /// How long a value must violate before a level is entered.
+    /// Time for which a value must violate a threshold before the level is entered.
     #[schema(value_type = Option<String>, pattern = "^([0-9]+(y|w|d|h|m|s|ms))+$")]
     pub r#for: Millis,
 }
 
-/// So many changes of health within a window are one condition, and hold the worst of them until it is calm.
+/// Flap detection. After `changes` health changes within `window`, the resource stays at the worst of those statuses
+/// until it is stable.
 #[derive(Debug, Serialize, Deserialize, ToSchema)]
 #[schema(as = Flapping)]
 pub struct FlappingView {
-    /// How many changes.
+    /// Number of health changes.
     #[schema(minimum = 2, maximum = 100)]
     pub changes: u32,
-    /// The window that they fall in.
+    /// Period in which the changes are counted.
     #[schema(value_type = String, pattern = "^([0-9]+(y|w|d|h|m|s|ms))+$")]
     pub window: Millis,
 }

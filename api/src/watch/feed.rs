@@ -1,6 +1,6 @@
-//! One watch: reads the shards' changes when its client has taken what went before.
+//! The state of one watch. It reads the shards' changes only after the client has read the previous ones.
 //!
-//! Invariant: `cursor` covers what was handed over and what stands in `out`, and nothing else.
+//! Invariant: `cursor` covers exactly what has been sent or is buffered in `out`.
 
 #[cfg(test)]
 mod tests;
@@ -35,59 +35,58 @@ use super::{
 };
 use crate::access::Caller;
 
-/// What is handed over at once, at least where there is as much.
+/// Target size of a chunk, in bytes.
 const CHUNK: usize = 32 * 1024;
-/// What a client may leave untaken for longer than the patience.
+/// Maximum backlog of a client that has not read for longer than the timeout, in bytes.
 const MOST: usize = 256 * 1024;
 
-/// How often it is looked whether the node still knows what happens, and how old that may be: a bookmark tells
-/// at once when that changes.
+/// Interval of the staleness check, and the age from which the node counts as stale. A bookmark is sent as soon as that
+/// state changes.
 const LOOK: Duration = Duration::from_secs(1);
 const STALE: Millis = Millis::from_secs(3);
 
-/// What a watch needs of its node.
+/// The node's services and settings that a watch needs.
 pub(super) struct Around {
     pub(super) shards: Shards,
     pub(super) recent: Arc<Recent>,
     pub(super) heartbeat: Duration,
-    /// How long a client may leave more than it may untaken.
+    /// Time after which a client with too large a backlog is disconnected.
     pub(super) patience: Duration,
     pub(super) shutdown: CancellationToken,
-    /// Who watches.
+    /// The caller that opened the watch.
     pub(super) caller: Caller,
 }
 
-/// One watch.
+/// The state of one watch.
 pub(super) struct Feed<W> {
     around: Around,
     filter: Filter,
     cursor: Cursor,
-    /// What was not handed over yet.
+    /// Buffer of messages that have not been sent yet.
     out: W,
-    /// The rows that come first, until they were told.
+    /// The initial snapshot, until all of its rows are sent.
     snapshot: Option<Box<Snapshot>>,
-    /// Whether a bookmark says when the changes up to the begin were told.
+    /// True until a resumed watch has caught up and sent a bookmark to mark that.
     resumed: bool,
     wakes: FuturesUnordered<BoxFuture<'static, Option<Moved>>>,
-    /// Shards that have more to tell, each once, in the order in which they said so.
+    /// Shards with unread changes, without duplicates, in the order in which they advanced.
     moved: VecDeque<ShardId>,
-    /// Shards whose changes could not be read when they were announced.
+    /// Shards whose changes were unavailable when they were announced.
     behind: BTreeSet<ShardId>,
     beat: Interval,
-    /// Looks whether what is told is out of date.
+    /// Timer for the staleness check.
     look: Interval,
     stale: bool,
-    /// Whether anything was said since the last heartbeat.
+    /// True if anything was sent since the last heartbeat.
     busy: bool,
-    /// When something was handed over last.
+    /// Time at which the last chunk was yielded.
     handed: Instant,
 }
 
-/// A shard that has applied more, and what tells of the next time.
+/// A shard that has applied new entries, with the receiver for its next notification.
 type Moved = (ShardId, Receiver<Revision>);
 
-/// What a watch tells, each time as much as there is. Dropping it ends the watch, and gives back the
-/// permit.
+/// Turns a watch into a stream of chunks. Dropping the stream ends the watch and releases the permit.
 pub(super) fn told<W: Wire>(
     feed: Feed<W>,
     permit: impl Send + 'static,
@@ -110,7 +109,7 @@ impl<W: Wire> Feed<W> {
             Start::Snapshot(snapshot) => (snapshot.cursor.clone(), Some(snapshot)),
         };
         let shards = &around.shards;
-        // Before the first reading, so that no change falls between it and the waiting.
+        // Subscribe before the first read, so that no change is missed in between.
         let wakes = shards.shard_ids().map(|s| wake(s, shards.applied(s)).boxed()).collect();
         let mut beat = interval_at(Instant::now() + around.heartbeat, around.heartbeat);
         beat.set_missed_tick_behavior(MissedTickBehavior::Delay);
@@ -134,10 +133,10 @@ impl<W: Wire> Feed<W> {
         }
     }
 
-    /// What is told next, once there is anything.
+    /// Waits for the next chunk.
     async fn next(&mut self) -> Result<W::Chunk, End> {
         let shutdown = self.around.shutdown.clone();
-        // Rows of a snapshot are not what a client has left untaken.
+        // Snapshot rows do not count as backlog.
         let late = self.snapshot.is_none() && self.handed.elapsed() > self.around.patience;
         tokio::select! {
             biased;
@@ -149,16 +148,16 @@ impl<W: Wire> Feed<W> {
 
     fn last_words(&mut self, end: &End) -> W::Chunk {
         if let End::Lost(error) = end {
-            tracing::warn!(%error, "a watch has lost its place");
+            tracing::warn!(%error, "a watch cannot continue from its cursor");
         }
-        // Where rows are still to come there is no place to come back to.
+        // A watch cannot resume in the middle of its snapshot.
         let age = self.around.shards.age();
         let place = self.snapshot.is_none().then_some((&self.cursor, age));
         self.out.end(end, place)
     }
 
-    /// Gathers until there is a chunk, or something and nothing more. For a client that comes
-    /// late, all that there is, unless that is too much.
+    /// Buffers messages until a chunk is full, or until there are some and no more are ready. For a `late` client it
+    /// buffers the whole backlog, and fails if that is too large.
     async fn gather(&mut self, late: bool) -> Result<(), End> {
         if !self.around.caller.still_counts(&self.around.shards) {
             return Err(End::Unknown);
@@ -183,7 +182,7 @@ impl<W: Wire> Feed<W> {
         }
     }
 
-    /// Tells what the shards have until it is `enough`. Says whether that was all.
+    /// Buffers changes until there are `enough` bytes. Returns true if the watch has caught up.
     async fn catch_up(&mut self, enough: usize) -> Result<bool, End> {
         self.take_in_ready()?;
         while let Some(shard) = self.moved.pop_front() {
@@ -192,14 +191,14 @@ impl<W: Wire> Feed<W> {
                 return Ok(false);
             }
             if more {
-                // A filter may drop page after page.
+                // Yield, because a filter may drop many pages in a row.
                 tokio::task::yield_now().await;
             }
         }
         Ok(true)
     }
 
-    /// Waits until there may be something to say.
+    /// Waits until there may be something to send.
     async fn wait(&mut self) -> Result<(), End> {
         tokio::select! {
             woken = self.wakes.next() => self.take_in(woken.flatten())?,
@@ -224,14 +223,14 @@ impl<W: Wire> Feed<W> {
         Ok(())
     }
 
-    /// One that waits for its turn already is read up to where it is then.
+    /// Queues a shard for reading. If it is already queued, that read will include the new changes.
     fn queue(&mut self, shard: ShardId) {
         if !self.moved.contains(&shard) {
             self.moved.push_back(shard);
         }
     }
 
-    /// Takes in all who have moved already.
+    /// Queues all shards whose notifications are ready.
     fn take_in_ready(&mut self) -> Result<(), End> {
         while let Some(Some(woken)) = self.wakes.next().now_or_never() {
             self.take_in(woken)?;
@@ -246,7 +245,7 @@ impl<W: Wire> Feed<W> {
         Ok(())
     }
 
-    /// Tells rows of the snapshot, and after the last that there are no more.
+    /// Buffers rows of the snapshot, and `synced` after the last one.
     async fn tell_rows(&mut self, enough: usize) -> Result<(), End> {
         while self.out.bytes() < enough {
             let Some(snapshot) = &mut self.snapshot else { return Ok(()) };
@@ -265,7 +264,7 @@ impl<W: Wire> Feed<W> {
         Ok(())
     }
 
-    /// Tells a page of a shard's changes that were not told yet. Says whether there are more.
+    /// Buffers one page of a shard's new changes. Returns true if there are more.
     fn drain(&mut self, shard: ShardId) -> Result<bool, End> {
         let after = self.cursor.shards.get(&shard).copied().unwrap_or_default();
         let page = match self.around.recent.after(&self.around.shards, shard, after) {
@@ -287,7 +286,7 @@ impl<W: Wire> Feed<W> {
         self.advance(shard, page.upto);
         self.behind.remove(&shard);
         if page.more {
-            // After the others, which have waited.
+            // Go to the back of the queue, for fairness.
             self.queue(shard);
         }
         Ok(page.more)
@@ -320,7 +319,7 @@ impl<W: Wire> Feed<W> {
     }
 }
 
-/// Waits until a shard has applied more; `None` once it is closed.
+/// Waits until a shard has applied new entries. Returns `None` once it is closed.
 async fn wake(shard: ShardId, mut applied: Receiver<Revision>) -> Option<Moved> {
     applied.changed().await.ok()?;
     Some((shard, applied))

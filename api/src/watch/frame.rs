@@ -1,4 +1,4 @@
-//! The frames of a watch.
+//! Encodes a watch as server-sent events.
 
 use axum::body::Bytes;
 use model::{HealthStatus, Kinds, Millis, cursor::Cursor};
@@ -15,22 +15,22 @@ use super::{
 };
 use crate::view::{Fields, ResourceView};
 
-/// A server-sent event of a watch, by the names of its fields.
+/// The fields of a server-sent event in a watch.
 #[derive(ToSchema)]
 #[schema(as = WatchEvent)]
 #[expect(dead_code, reason = "describes what this file writes")]
 pub(super) struct WatchEvent {
-    /// What it tells.
+    /// Event type.
     #[schema(
         pattern = "^(snapshot|synced|declared|updated|transition|removed|bookmark|overflow)$"
     )]
     event: String,
-    /// The cursor of everything up to here; none on a `snapshot` row.
+    /// Cursor for the position after this event; absent on `snapshot` events.
     #[schema(format = "bellwether-cursor", nullable = false)]
     id: Option<String>,
-    /// JSON: a resource, of a `transition` with `previous_status`; of `synced` and `bookmark` the
-    /// `cursor`, and in `age_ms` for how long the node may have missed changes: it had what a majority of each shard
-    /// has so long ago. That is told every 15 s, too, while it is longer than that.
+    /// JSON payload. For changes it is a resource, with `previous_status` for a `transition`. For `synced` and
+    /// `bookmark` it has `cursor` and `age_ms`: how stale the stream may be, that is, the time since the node was last
+    /// up to date with a majority of every shard. While the age exceeds 15 s, it is also sent every 15 s.
     data: String,
 }
 
@@ -48,23 +48,23 @@ impl<R> ChangeView<R> {
     }
 }
 
-/// A client that loses the stream comes back after 2 seconds. The first event says so in its last line: many clients take
-/// one that says nothing else for an event, too.
+/// Sets the client's reconnect delay to 2 seconds. It is appended to the first event, because many clients treat a
+/// block with only `retry` as an event.
 const HELLO: &[u8] = b"retry: 2000\n\n";
-/// A comment, so that nobody on the way takes the stream for dead.
+/// A comment that keeps proxies from closing an idle stream.
 const ALIVE: &[u8] = b": alive\n\n";
 
-/// Frames that wait to be handed over.
+/// Buffered events that have not been sent yet.
 pub(super) struct Frames {
     kinds: Kinds,
     narrow: Option<Narrow>,
     written: Vec<u8>,
-    /// Whether an event was told already.
+    /// True once the first event has been written.
     greeted: bool,
 }
 
 impl Frames {
-    /// With these fields of each resource, or with all.
+    /// Creates an encoder for the given fields of each resource, or for all of them.
     pub(super) fn new(kinds: Kinds, fields: Option<Fields>) -> Self {
         Self { kinds, narrow: fields.map(Narrow::new), written: Vec::new(), greeted: false }
     }
@@ -73,7 +73,7 @@ impl Frames {
         self.written.extend_from_slice(head);
         self.written.extend_from_slice(data);
         if !std::mem::replace(&mut self.greeted, true) {
-            // Instead of the empty line that ends the event.
+            // Replace the empty line that ends the event.
             self.written.pop();
             self.written.extend_from_slice(HELLO);
         }
@@ -136,7 +136,7 @@ impl Wire for Frames {
     }
 }
 
-/// What a change says, whoever is told: a [`head`] of each watch's own comes in front.
+/// Encodes the data of a change, which all watches share. Each watch prepends its own [`head`].
 pub(super) fn data(kind: Kind, change: &Change, kinds: Kinds) -> Bytes {
     let view = ChangeView::of(kind, change, ResourceView::of(&change.row, kinds));
     let mut written = String::new();
@@ -144,7 +144,7 @@ pub(super) fn data(kind: Kind, change: &Change, kinds: Kinds) -> Bytes {
     written.into()
 }
 
-/// The client is cut off.
+/// Encodes the event that ends the watch with an error.
 fn overflow(detail: &str) -> Bytes {
     encode(Kind::Overflow, None, &json!({ "detail": detail }))
 }
@@ -155,7 +155,7 @@ fn encode(kind: Kind, id: Option<&Cursor>, data: &impl Serialize) -> Bytes {
     frame.into()
 }
 
-/// What comes before the data of an event.
+/// Returns the lines of an event that precede its data.
 fn head(kind: Kind, id: Option<&Cursor>) -> String {
     let name = kind.name();
     match id {
@@ -167,7 +167,7 @@ fn head(kind: Kind, id: Option<&Cursor>) -> String {
 fn push_data(frame: &mut String, data: &impl Serialize) {
     frame.push_str("data: ");
     // Compact JSON holds no line break, so one `data` line is the whole of it.
-    frame.push_str(&serde_json::to_string(data).expect("views are maps with text keys"));
+    frame.push_str(&serde_json::to_string(data).expect("views are maps with string keys"));
     frame.push_str("\n\n");
 }
 
@@ -187,7 +187,7 @@ mod tests {
             )
         );
         frames.place(Kind::Bookmark, &cursor, Millis(7));
-        assert!(frames.take().ends_with(b"}\n\n"), "it is said once");
+        assert!(frames.take().ends_with(b"}\n\n"), "`retry` is sent only once");
         let text = String::from_utf8(overflow("a\nb").to_vec()).unwrap();
         assert_eq!(text, "event: overflow\ndata: {\"detail\":\"a\\nb\"}\n\n");
     }

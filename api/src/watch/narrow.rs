@@ -1,4 +1,4 @@
-//! Which updates are news to a watch that has named its fields.
+//! Suppresses updates that change none of the fields that a watch selected.
 
 use std::{
     collections::HashMap,
@@ -11,14 +11,14 @@ use raft::Change;
 use super::select::Kind;
 use crate::view::Fields;
 
-/// Resources of which a watch remembers what it has told. Of others it may repeat itself.
+/// Maximum number of resources tracked per watch. Updates of others may be sent even if nothing changed.
 const REMEMBERED: usize = 8_192;
 
-/// See the module.
+/// The selected fields of a watch, and digests of what it last sent.
 pub(super) struct Narrow {
     pub(super) fields: Fields,
     hasher: RandomState,
-    /// Digests of ids, and of what was told last.
+    /// Maps the hash of a resource id to the hash of the fields last sent.
     told: HashMap<u64, u64>,
 }
 
@@ -27,11 +27,11 @@ impl Narrow {
         Self { fields, hasher: RandomState::new(), told: HashMap::new() }
     }
 
-    /// Whether a change is to be told.
+    /// Returns true if a change must be sent.
     pub(super) fn is_news(&mut self, kind: Kind, change: &Change, kinds: Kinds) -> bool {
         let resource = &change.row.resource;
         let is_update = kind == Kind::Updated;
-        // Every check of a sound resource may word its success anew.
+        // Ignore the reason of a healthy resource: its wording may change with every check.
         let is_well = resource.status() == HealthStatus::Healthy;
         let can_move = self.fields.moving().any(|name| name != "reason" || !is_well);
         if is_update && !can_move {

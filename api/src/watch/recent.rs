@@ -1,5 +1,5 @@
-//! The latest changes of each shard, shared by all watches of a node: read once from the store and
-//! written out once, however many are told of them.
+//! Cache of each shard's latest changes, shared by all watches of a node, so that a change is read and encoded only
+//! once.
 
 mod tail;
 
@@ -15,22 +15,22 @@ use tail::{Item, Page, Tail};
 
 const PAGE: usize = 256;
 
-/// See the module.
+/// The cache of recent changes.
 #[derive(Debug)]
 pub(crate) struct Recent {
-    /// In the order of the shards' numbers.
+    /// Indexed by shard number.
     tails: Vec<Mutex<Tail<Arc<Told>>>>,
 }
 
-/// A change, and what was written of it.
+/// A change and its cached encodings.
 #[derive(Debug)]
 pub(crate) struct Told {
     pub(crate) change: Change,
-    /// As what it is.
+    /// Server-sent event data for the change's own kind.
     own: OnceLock<Bytes>,
-    /// As the end of a row that leaves the filters.
+    /// Server-sent event data for a row that no longer matches the filters.
     removed: OnceLock<Bytes>,
-    /// The row, as a message of gRPC.
+    /// The row as a protobuf message.
     message: OnceLock<Bytes>,
 }
 
@@ -39,10 +39,11 @@ impl Recent {
         Self { tails: (0..shards).map(|_| Mutex::default()).collect() }
     }
 
-    /// Changes of a shard after a position.
+    /// Returns a shard's changes after a position.
     ///
     /// # Errors
-    /// The position is older than what is kept, or a record is damaged.
+    ///
+    /// Fails if the position is no longer retained or a record is corrupt.
     pub(super) fn after(
         &self,
         shards: &Shards,
@@ -61,19 +62,19 @@ impl Recent {
 }
 
 impl Told {
-    /// Nothing is written of it yet.
+    /// Wraps a change that has not been encoded yet.
     pub(super) fn of(change: Change) -> Self {
         let (own, removed, message) = Default::default();
         Self { change, own, removed, message }
     }
 
-    /// The change as it is told under `kind`.
+    /// Returns the server-sent event data for the change as `kind`.
     pub(super) fn data(&self, kind: Kind, kinds: Kinds) -> &Bytes {
         let written = if kind == Kind::of(self.change.kind) { &self.own } else { &self.removed };
         written.get_or_init(|| frame::data(kind, &self.change, kinds))
     }
 
-    /// The row as a message of gRPC, which `write` writes.
+    /// Returns the row as a protobuf message, encoding it with `write` on first use.
     pub(crate) fn message(&self, write: impl FnOnce(&Row) -> Bytes) -> &Bytes {
         self.message.get_or_init(|| write(&self.change.row))
     }

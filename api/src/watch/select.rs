@@ -1,8 +1,8 @@
-//! Which changes a watch is told, and as what.
+//! Decides which changes a watch receives, and as which kind of message.
 
 use raft::{Change, ChangeKind, Filter};
 
-/// What a message of a watch tells.
+/// The type of a watch message.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Kind {
     Snapshot,
@@ -16,7 +16,7 @@ pub(crate) enum Kind {
 }
 
 impl Kind {
-    /// As what a change is told to whom it matters before and after.
+    /// Returns the message type for a watch whose filter matches both before and after the change.
     pub(crate) const fn of(change: ChangeKind) -> Self {
         match change {
             ChangeKind::Declared => Self::Declared,
@@ -40,9 +40,9 @@ impl Kind {
     }
 }
 
-/// As what a change is told to a watch with this filter; `None` where it is none of its business.
+/// Returns the message type for a watch with this filter, or `None` if the change is irrelevant to it.
 ///
-/// A row that leaves the filter is told as removed; one that enters it comes under its own kind.
+/// A row that stops matching is reported as removed. One that starts matching keeps the change's own type.
 pub(super) fn told_as(filter: &Filter, change: &Change) -> Option<Kind> {
     let resource = &change.row.resource;
     let matches = filter.matches(resource);

@@ -1,4 +1,4 @@
-//! Where a watch begins.
+//! The starting point of a watch.
 
 use std::collections::VecDeque;
 
@@ -7,26 +7,26 @@ use raft::{Consistency, Filter, ListQuery, Page, ReadError, Row, Shards};
 
 use crate::headers::Stamp;
 
-/// See the module.
+/// The way in which a watch starts.
 pub(super) enum Start {
-    /// After a cursor that the client has.
+    /// Resume after the client's cursor.
     Resume(Cursor),
-    /// With all rows, then after the cursor.
+    /// Send all rows, then the changes after the snapshot's cursor.
     Snapshot(Box<Snapshot>),
 }
 
-/// The rows as they are, and where the changes to them begin.
+/// The initial rows of a watch, and the cursor for the changes that follow.
 pub(super) struct Snapshot {
     /// Taken before the rows.
     pub(super) cursor: Cursor,
-    /// What asks for the rows after these; without `after` there are none.
+    /// Query for the next page. If `after` is `None`, there is none.
     pub(super) question: ListQuery,
-    /// Rows that were not told yet.
+    /// Rows that have not been sent yet.
     pub(super) rows: VecDeque<Row>,
 }
 
 impl Start {
-    /// Finds out where a watch begins, and how old this node's view is, while an error can still be a status.
+    /// Determines the start of a watch and this node's staleness, while an error can still set the status code.
     pub(super) async fn find(
         shards: &Shards,
         cursor: Option<Cursor>,
@@ -36,13 +36,13 @@ impl Start {
         let consistency = Consistency::Stale;
         if let Some(cursor) = cursor {
             shards.check_cursor(&cursor).await?;
-            // What asks for one row is told how old all are.
+            // A one-row list is enough to get the staleness of all shards.
             let question =
                 ListQuery { limit: 1, consistency, partial: true, ..ListQuery::default() };
             let stamp = Stamp::of(&shards.list(&question).await?);
             return Ok((Self::Resume(cursor), stamp));
         }
-        // Taken before the rows: what changes while they are read is told again, never missed.
+        // Take the cursor before the rows, so that concurrent changes are repeated rather than missed.
         let cursor = shards.cursor();
         let question =
             ListQuery { filter: filter.clone(), after: None, limit, consistency, partial: false };
@@ -55,7 +55,7 @@ impl Start {
 }
 
 impl Snapshot {
-    /// Goes on with the next page.
+    /// Continues with the next page.
     pub(super) fn turn_to(&mut self, page: Page) {
         self.rows = page.rows.into();
         self.question.after = page.next;

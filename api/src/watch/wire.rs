@@ -1,58 +1,58 @@
-//! What the messages of a watch are written in: server-sent events, or those of gRPC or GraphQL.
+//! The encoding of a watch's messages: server-sent events, gRPC or GraphQL.
 
 use model::{Millis, cursor::Cursor};
 use raft::{ReadError, Row};
 
 use super::{recent::Told, select::Kind};
 
-/// Messages that wait to be handed over.
+/// Encodes and buffers the messages of a watch.
 pub(crate) trait Wire: Send + 'static {
-    /// Some of them.
+    /// A batch of encoded messages.
     type Chunk: Send;
 
-    /// Whether a change tells its client anything.
+    /// Returns true if a change must be sent to this client.
     fn is_news(&mut self, _: Kind, _: &Told) -> bool {
         true
     }
 
-    /// How many bytes wait, about.
+    /// Returns the approximate size of the buffer, in bytes.
     fn bytes(&self) -> usize;
 
-    /// A row of the snapshot. It has no cursor, because a watch cannot resume in the middle of one.
+    /// Adds a row of the snapshot. It has no cursor, because a watch cannot resume in the middle of a snapshot.
     fn row(&mut self, row: &Row);
 
-    /// `synced` or `bookmark`: everything up to the cursor was told, by a node that knows what was so long ago.
+    /// Adds `synced` or `bookmark`: everything up to `cursor` has been sent, and the node's data is at most `age` old.
     fn place(&mut self, kind: Kind, cursor: &Cursor, age: Millis);
 
-    /// A change, and the cursor of everything up to it.
+    /// Adds a change, with the cursor after it.
     fn change(&mut self, kind: Kind, cursor: &Cursor, told: &Told);
 
-    /// That the stream is alive.
+    /// Adds a keepalive.
     fn alive(&mut self);
 
-    /// All that wait.
+    /// Takes all buffered messages.
     fn take(&mut self) -> Self::Chunk;
 
-    /// What is said last. Where rows are still to come there is no `place` to come back to.
+    /// Returns the final messages. During a snapshot, there is no position to resume from.
     fn end(&mut self, end: &End, place: Option<(&Cursor, Millis)>) -> Self::Chunk;
 }
 
-/// Why a watch ends.
+/// The reason why a watch ends.
 #[derive(Debug)]
 pub(crate) enum End {
     /// The client is too slow.
     Slow,
-    /// The node stops.
+    /// The node is stopping.
     Stopping,
-    /// The changes cannot be read any more.
+    /// The changes can no longer be read.
     Lost(ReadError),
-    /// The client's credentials count no more.
+    /// The client's credentials are no longer valid.
     Unknown,
 }
 
-/// What a client is told whose credentials count no more.
-pub(crate) const UNKNOWN: &str = "the token was revoked or has expired; come back with another";
+/// Message for a client whose credentials are no longer valid.
+pub(crate) const UNKNOWN: &str = "the token was revoked or has expired; reconnect with a valid token";
 
-/// What a client is told that was too slow.
+/// Message for a client that is too slow.
 pub(crate) const TOO_SLOW: &str =
-    "the client is too slow; come back with the last cursor that was received";
+    "the client is too slow; reconnect with the last cursor that was received";

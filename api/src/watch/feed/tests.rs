@@ -7,7 +7,7 @@ use crate::watch::frame::Frames;
 
 const SHARDS: u32 = 2;
 
-/// Some 20 kB.
+/// Builds a declaration of about 20 kB.
 fn large(id: &str) -> Registration {
     let labels = (0..60).map(|n| (format!("l{n}-{}", "k".repeat(240)), "v".repeat(60).into()));
     let hour = Millis::from_secs(3_600);
@@ -59,11 +59,11 @@ async fn a_client_that_stays_behind_holds_each_shard_once() {
         for n in 0..8 {
             shards.declare(large(&format!("svc:{round}-{n}")), None).await.unwrap();
         }
-        // One chunk for each round is less than what comes.
+        // One chunk per round is less than what is produced.
         told += feed.next().await.ok().unwrap().len();
         assert!(feed.moved.len() <= SHARDS as usize, "{:?}", feed.moved);
         behind |= !feed.moved.is_empty();
     }
-    assert!(behind && told > 0, "it was level all the time");
+    assert!(behind && told > 0, "the client never fell behind");
     shards.close().await;
 }

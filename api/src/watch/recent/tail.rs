@@ -1,36 +1,35 @@
-//! The end of a long list, which many read at about the same pace.
+//! Cache of the end of a long list that many readers follow at about the same pace.
 //!
-//! Invariant: a tail holds everything between its ends that a reader at its beginning is to have.
+//! Invariant: a tail has no gaps: it holds every item that a reader needs between its two ends.
 
 use std::collections::VecDeque;
 
 use model::cursor::Position;
 
-/// A reader that is further behind reads for itself: the store has but the last of the
-/// measurements of each row.
+/// Maximum number of cached items. A reader that is further behind reads from the store, which has only the latest
+/// metrics of each row.
 pub(super) const MOST_ITEMS: usize = 64;
-/// What the items may take.
+/// Maximum total size of the cached items.
 pub(super) const MOST_BYTES: usize = 256 * 1024;
 
-/// What a tail holds.
+/// An item of a tail.
 pub(super) trait Item: Clone {
-    /// What is to be bounded of it. It may grow while it is held: what nobody has asked for yet is
-    /// not written.
+    /// Returns the item's size. It may grow while cached, because encodings are created on first use.
     fn bytes(&self) -> usize;
 }
 
-/// Some of the list, in order.
+/// A page of the list, in order.
 #[derive(Debug)]
 pub(in crate::watch) struct Page<T> {
-    /// Each with its position.
+    /// The items with their positions.
     pub(in crate::watch) items: Vec<(Position, T)>,
-    /// Everything up to here is in this page or before it.
+    /// Everything up to this position is in this page or an earlier one.
     pub(in crate::watch) upto: Position,
-    /// Whether there are more.
+    /// True if more items follow.
     pub(in crate::watch) more: bool,
 }
 
-/// What lies after `from`, up to `upto`.
+/// The cached items after `from`, up to and including `upto`.
 #[derive(Debug)]
 pub(super) struct Tail<T> {
     from: Position,
@@ -51,8 +50,8 @@ impl<T> Tail<T> {
 }
 
 impl<T: Item> Tail<T> {
-    /// What lies after a position, read on where the list has grown up to `end` since; `None`
-    /// where it is older than this tail.
+    /// Returns the items after a position, first reading more if the list has grown to `end`. Returns `None` if the
+    /// position is older than the tail.
     pub(super) fn after<E>(
         &mut self,
         position: Position,
@@ -63,7 +62,7 @@ impl<T: Item> Tail<T> {
             return Ok(None);
         }
         if position > self.upto {
-            // Nobody has read what lies between; whoever wants it reads for itself.
+            // No reader has read the gap, so restart the tail here. Readers that need the gap use the store.
             *self = Self::at(position);
         }
         let behind = self.upto < end;
@@ -76,7 +75,7 @@ impl<T: Item> Tail<T> {
         Ok(Some(Page { items, upto: self.upto, more }))
     }
 
-    /// Says whether there are more.
+    /// Appends a page. Returns true if more items follow.
     fn take_in(&mut self, page: Page<T>) -> bool {
         self.items.extend(page.items);
         self.upto = self.upto.max(page.upto);
@@ -88,7 +87,7 @@ impl<T: Item> Tail<T> {
         while self.items.len() > MOST_ITEMS || bytes > MOST_BYTES {
             let Some((at, oldest)) = self.items.pop_front() else { return };
             self.from = at;
-            // It may have grown since it was counted.
+            // The item may have grown since it was counted.
             bytes = bytes.saturating_sub(oldest.bytes());
         }
     }
@@ -118,7 +117,7 @@ mod tests {
         Position { index, place: u32::MAX }
     }
 
-    /// A list with an item at each index; a third of the indices have none.
+    /// A list with an item at every index that is not a multiple of 3.
     fn list(upto: u64) -> impl Iterator<Item = u64> {
         (1..=upto).filter(|index| index % 3 != 0)
     }
@@ -132,7 +131,7 @@ mod tests {
         Page { items, upto: last.unwrap_or_else(|| end(length).max(after)), more }
     }
 
-    /// Reads as a watch does: until it is told that there is no more.
+    /// Reads like a watch, until there are no more items.
     fn drain(tail: &mut Tail<u64>, place: &mut Position, length: u64) -> Vec<u64> {
         let mut found = Vec::new();
         loop {
@@ -171,7 +170,7 @@ mod tests {
         }
     }
 
-    /// Whose text is written by another reader, in the middle of it.
+    /// An item that grows while it is counted, as if another reader encoded it.
     #[derive(Clone)]
     struct Growing(Rc<Cell<usize>>);
 
@@ -189,7 +188,7 @@ mod tests {
         let mut tail = Tail::default();
         tail.after(at(0), end(100), read).unwrap();
         let first = tail.items.front().map_or(101, |(at, _)| at.index);
-        assert_eq!(tail.from, at(first - 1), "what is gone is not claimed");
+        assert_eq!(tail.from, at(first - 1), "the tail does not claim evicted items");
     }
 
     #[test]
