@@ -1,4 +1,4 @@
-//! Lists the compressed files that Vite has left in `built/pages`.
+//! Generates the table of embedded assets from the compressed files that Vite writes to `built/pages`.
 
 use std::{
     env, fs, io,
@@ -6,7 +6,7 @@ use std::{
 };
 
 fn main() -> io::Result<()> {
-    // This folder is always there: if it were not, cargo would compile the node anew each time.
+    // Watch `built`, which always exists. A missing path would make Cargo rebuild the node every time.
     println!("cargo::rerun-if-changed=built");
     let pages = env::current_dir()?.join("built/pages");
     let mut files = Vec::new();
@@ -20,7 +20,7 @@ fn main() -> io::Result<()> {
     fs::write(out.join("files.rs"), format!("&[{lines}]"))
 }
 
-/// What each compressed file of a folder is asked for by, and where it lies.
+/// Returns the URL path and the file path of each `.gz` file in a directory.
 fn packed(pages: &Path, folder: &str) -> impl Iterator<Item = (String, PathBuf)> {
     fs::read_dir(pages.join(folder)).into_iter().flatten().flatten().filter_map(move |entry| {
         let name = entry.file_name().into_string().ok()?;

@@ -1,4 +1,4 @@
-//! The pages that people look at, as `scripts/ui` has built them.
+//! The dashboard's static assets, built by `scripts/ui` and embedded in the binary.
 
-/// Each file by its path below `/ui/`, compressed with gzip. There is none if the pages were not built.
+/// Gzip-compressed assets by their path under `/ui/`. Empty if the dashboard was not built.
 pub static FILES: &[(&str, &[u8])] = include!(concat!(env!("OUT_DIR"), "/files.rs"));

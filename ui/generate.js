@@ -1,15 +1,16 @@
-// Writes src/api/schemas.d.ts from the schemas of the OpenAPI document. Only type checks need it; the build does not.
+// Generates src/api/schemas.d.ts from the OpenAPI schemas. Type checking needs it; the build does not.
 
 import { readFile, writeFile } from "node:fs/promises";
 import { compile } from "json-schema-to-typescript";
 
 const source = await readFile(new URL("../api/schemas.json", import.meta.url), "utf8");
 
-// The pages are served by the node that they were built with, so they meet no values from later versions.
+// Extensible enums can be closed here: the dashboard is served by the node it was built with, so it never sees values
+// from later versions.
 const { components } = JSON.parse(source, (_, schema) => {
   const values = schema?.["x-extensible-enum"];
   if (values) return { ...schema, enum: schema.type.includes("null") ? [...values, null] : values };
-  // A description beside a reference would have the type generated again, under a numbered name.
+  // Drop the siblings of `$ref`: a description there would generate a duplicate type with a numbered name.
   return schema?.$ref ? { $ref: schema.$ref } : schema;
 });
 

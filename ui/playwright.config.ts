@@ -2,7 +2,7 @@ import { defineConfig } from "@playwright/test";
 
 export default defineConfig({
   testDir: "browser",
-  // One at a time: each has nodes of its own.
+  // Run serially, because each test starts its own nodes.
   workers: 1,
   timeout: 180_000,
   expect: { timeout: 30_000 },

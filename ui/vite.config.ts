@@ -6,7 +6,7 @@ import { defineConfig, type Plugin } from "vite";
 const OUT = "built/pages";
 const node = process.env.BELLWETHER_SERVER ?? "http://127.0.0.1:7420";
 
-/** Leaves a compressed copy beside each file: those go into the binary. */
+/** Writes a gzip copy of each output file, to be embedded in the binary. */
 const pack: Plugin = {
   name: "pack",
   apply: "build",
@@ -18,12 +18,12 @@ const pack: Plugin = {
 };
 
 export default defineConfig({
-  // The node fills in where it is: a proxy may show it below a path.
+  // Relative URLs: the node fills in the path prefix, which depends on the reverse proxy.
   base: "./",
   plugins: [pack],
   build: {
     outDir: OUT,
-    // The content security policy allows no `data:`.
+    // The Content Security Policy forbids `data:` URLs.
     assetsInlineLimit: 0,
     cssTarget: ["chrome123", "firefox120", "safari17.5"],
     license: { fileName: "assets/licenses.txt" },

@@ -1,4 +1,4 @@
-// The pages work for everybody: on any screen, without a pointer, and whatever resources are called.
+// Accessibility and robustness: narrow screens, keyboard-only use, markup in resource names, and page weight.
 
 import { expect, type Page } from "@playwright/test";
 import axe from "axe-core";
@@ -57,7 +57,7 @@ test("axe finds nothing on any page, and markup stays text", async ({ shop, page
   }
 });
 
-/** Presses Tab until the focus is on what has this text or label. */
+/** Presses Tab until the focused element's label or text starts with `name`. */
 async function tabTo(page: Page, name: string): Promise<void> {
   for (let presses = 0; presses < 60; presses++) {
     await page.keyboard.press("Tab");
@@ -107,7 +107,7 @@ test("the keyboard finds, takes, mutes, undoes and announces work", async ({ sho
 test("a stranger's five questions are answered within one click", async ({ shop, page }) => {
   await page.goto(shop.url);
   const row = page.getByRole("region", { name: "Problems" }).getByRole("listitem").first();
-  // What, why, what else, where, since when, and who knows.
+  // One row shows the resource, reason, impact, location, duration and notified receivers.
   await expect(row).toHaveText(
     /database:orders.*connection refused.*2 more affected.*region eu-1.*\d+ (s|min).*Notified ops/,
   );

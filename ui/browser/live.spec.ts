@@ -1,4 +1,4 @@
-// What a page shows while things break: the fleet, a leader, the majority, the node.
+// Live updates during failures: resource outages, leader changes, quorum loss, and loss of the serving node.
 
 import { expect, type Page } from "@playwright/test";
 import { createClient } from "graphql-ws";
@@ -30,7 +30,7 @@ test("a wrong clock of the laptop changes no age", async ({ start, page }) => {
   const [node] = await start();
   await node.declare("service:shop");
   await node.report("service:shop", "critical");
-  // Without a shared worker, as on Android: the worker's clock cannot be set.
+  // Disable the shared worker, as on Android, because Playwright cannot set a worker's clock.
   await page.addInitScript("delete window.SharedWorker");
   await page.clock.setSystemTime(Date.now() + 5 * 3_600_000);
   await page.goto(node.url);
@@ -98,7 +98,8 @@ test("a tab that was frozen shows now when it is back", async ({ start, page, co
   await page.goto(`${node.url}/ui/resources`);
   await expect(page.getByText("2 resources")).toBeVisible();
   const browser = await context.newCDPSession(page);
-  // A browser that is driven takes every tab for visible, and freezes none: so the page is told, and its scripts are halted.
+  // An automated browser treats every tab as visible and never freezes one, so fake the visibility change and pause the
+  // page's scripts in the debugger.
   const hide = (value: boolean) =>
     page.evaluate((value) => {
       Object.defineProperty(document, "hidden", { value, configurable: true });
@@ -110,7 +111,7 @@ test("a tab that was frozen shows now when it is back", async ({ start, page, co
   await browser.send("Debugger.pause");
   await node.report("service:shop", "critical", "while the tab was hidden");
   await node.ask("DELETE", "/api/v1/infrastructure/resources/service:gone");
-  // The time away is what is tested: longer than data stays fresh.
+  // A fixed sleep is intended: the tab must stay frozen for longer than the staleness limit.
   await new Promise((done) => setTimeout(done, seconds * 1000));
   await browser.send("Debugger.resume");
   await hide(false);

@@ -1,4 +1,4 @@
-// Real nodes on this machine's loopback interface, for as long as a test runs.
+// Playwright fixtures that run real nodes on the loopback interface for the duration of a test.
 
 import { type ChildProcess, execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
@@ -40,15 +40,15 @@ export class Node {
       await once(running, "exit");
   }
 
-  /** A new token, which is made by the node's own socket. */
+  /** Creates a token through the node's Unix socket. */
   newToken(...options: string[]): string {
     const server = `unix:${join(this.folder, "data/api.sock")}`;
     const made = execFileSync(BINARY, ["--server", server, "token", "create", ...options], { stdio: "pipe" });
     return made.toString().match(/bw_\w+/)?.[0] ?? "";
   }
 
-  /** Asks until the node succeeds: a shard may be between two leaders. */
-  // biome-ignore lint/suspicious/noExplicitAny: tests say what they expect of it
+  /** Sends a request and retries until it succeeds, because a shard may be electing a leader. */
+  // biome-ignore lint/suspicious/noExplicitAny: each test asserts the shape that it expects
   async ask(method: string, path: string, body?: unknown): Promise<any> {
     let text = "";
     const headers = {
@@ -63,7 +63,7 @@ export class Node {
     return /^[[{]/.test(text) ? JSON.parse(text) : text;
   }
 
-  /** Declares a resource that others report on, and reports that it is well. */
+  /** Creates a resource with a push check and reports it healthy. */
   async declare(id: string, more: object = {}): Promise<void> {
     await this.ask("PUT", `${RESOURCES}/${id}`, { ...pushed(id), ...more });
     await this.report(id, "ok");
@@ -105,12 +105,12 @@ async function prepare(home: string, amount: number, more: object): Promise<Node
 }
 
 interface Fixtures {
-  /** Starts a cluster. `more` goes into the configuration of each node. */
+  /** Starts a cluster. The second argument is merged into each node's configuration. */
   start: (amount?: number, more?: object) => Promise<[Node, ...Node[]]>;
 }
 
 export const test = base.extend<Fixtures>({
-  // biome-ignore lint/correctness/noEmptyPattern: Playwright reads from this pattern what a fixture needs
+  // biome-ignore lint/correctness/noEmptyPattern: Playwright reads a fixture's dependencies from this pattern
   start: async ({}, provide) => {
     const [home, all] = [mkdtempSync(join(tmpdir(), "bellwether-ui-")), [] as Node[]];
     await provide(async (amount = 1, more = {}) => {
@@ -130,7 +130,7 @@ export const test = base.extend<Fixtures>({
     await Promise.all(all.map((node) => node.kill()));
     rmSync(home, { recursive: true });
   },
-  // A page that throws, or that the content security policy stops, fails its test.
+  // Uncaught exceptions and Content Security Policy violations fail the test.
   page: async ({ page }, provide) => {
     const faults: string[] = [];
     page.on("pageerror", (error) => faults.push(error.message));

@@ -1,4 +1,5 @@
-// 100,000 resources, of which 100 change each second, under 1,000 watching browsers. It prints figures, and is no gate.
+// Benchmark with 100,000 resources, 100 health changes per second and 1,000 connected browsers. It prints measurements
+// and enforces no limits.
 
 import { readFileSync } from "node:fs";
 import { get } from "node:http";
@@ -38,7 +39,7 @@ async function fill(node: Node): Promise<void> {
   }
 }
 
-/** Each second 50 resources fall ill and 50 recover, until `stop` is called. */
+/** Degrades 50 resources and recovers 50 others every second, until the returned function is called. */
 function churn(node: Node): () => Promise<void> {
   let isOn = true;
   const running = (async () => {
@@ -57,7 +58,7 @@ function churn(node: Node): () => Promise<void> {
   };
 }
 
-/** The longest time from an input to the next picture, by the browser's own account. It does not tell of less than 16 ms. */
+/** Returns the longest input-to-paint latency that the browser reports. The minimum it can report is 16 ms. */
 async function interaction(page: Page, act: () => Promise<unknown>): Promise<number> {
   await page.evaluate(`window.longest = 16; window.observer ??= new PerformanceObserver((list) => {
     for (const entry of list.getEntries()) if (entry.interactionId) longest = Math.max(longest, entry.duration);
@@ -80,7 +81,7 @@ async function browsers(node: Node): Promise<void> {
     return get(`${node.url}/api/v1/dashboard/situation/watch`, { agent: false }, (answer) => {
       open += 1;
       answer.on("error", () => {});
-      // One in a hundred has stopped reading.
+      // One client in a hundred never reads, to simulate stalled browsers.
       if (n % 100 === 0) return;
       answer.on("data", (piece: Buffer) => {
         bytes += piece.length;

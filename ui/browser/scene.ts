@@ -1,4 +1,4 @@
-// A shop whose database is down, and a receiver that is told of it.
+// Test fixture: a shop whose database is down, and a webhook receiver for its alerts.
 
 import { once } from "node:events";
 import { writeFileSync } from "node:fs";

@@ -1,4 +1,4 @@
-// What people change on the pages, as far as their role goes.
+// Sign-in, role-based access, and editing of thresholds and dashboards.
 
 import { readdirSync, readFileSync } from "node:fs";
 import { expect, type Page } from "@playwright/test";
@@ -89,7 +89,7 @@ test("the node takes every query of the templates and of the dashboards for Graf
   expect(files.flatMap(({ notes }) => notes.filter((note) => note.includes("was skipped")))).toEqual([]);
   const boards = [...Object.values(TEMPLATES), ...files.map(({ board }) => board)];
   expect(boards).toHaveLength(9);
-  // Some metrics are there only once a check was made.
+  // Some metrics exist only after the first check has run.
   const checked = {
     type: "ENDPOINT",
     name: "self",

@@ -1,16 +1,16 @@
 import { Store } from "../base/store";
 
-/** The path that a proxy shows the node below. The scripts are at `ROOT/ui/…`. */
+/** The path prefix added by a reverse proxy, derived from the script's URL (`ROOT/ui/…`). */
 export const ROOT = new URL(import.meta.url).pathname.replace(/\/ui\/(assets|src)\/.*$/, "");
 export const INFRASTRUCTURE = "/api/v1/infrastructure";
 const PATIENCE = 30_000;
 
-/** Whether the node has asked for credentials. */
+/** Set once the node has returned 401. */
 export const isStranger = new Store(false);
-/** Rises with each write, so that what is shown is read again. */
+/** Incremented after each write, so that active queries refetch. */
 export const writes = new Store(0);
 
-/** Why there is no answer, in words for people. The status is 0 if the node said nothing. */
+/** A failed request with a user-facing message. The status is 0 if there was no response. */
 export class Failure extends Error {
   readonly status: number;
 
@@ -22,7 +22,7 @@ export class Failure extends Error {
 
 export const why = (error: unknown): string => (error instanceof Error ? error.message : String(error));
 
-/** The node has three forms of errors: its own, Prometheus's and Alertmanager's. */
+/** Parses any of the node's three error formats: its own, Prometheus's and Alertmanager's. */
 async function failure(answer: Response): Promise<Failure> {
   const said = await answer.json().catch(() => null);
   const faults = said?.errors?.map((one: Record<string, string>) => `${one.pointer}: ${one.detail}`).join("; ");
@@ -30,7 +30,7 @@ async function failure(answer: Response): Promise<Failure> {
   return new Failure(answer.status, words ?? `The request failed with HTTP status ${answer.status}.`);
 }
 
-/** Asks the node. Anything but success is thrown. */
+/** Sends a request to the node. Throws on network errors, timeouts and non-2xx responses. */
 export async function send(path: string, options: RequestInit = {}): Promise<Response> {
   let answer: Response;
   try {

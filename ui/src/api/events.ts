@@ -1,4 +1,4 @@
-// Server-sent events over `fetch`: `EventSource` hides status codes, and gives up on a 503.
+// Server-sent events over `fetch`, because `EventSource` hides status codes and does not reconnect after a 503.
 
 import { send } from "./client";
 
@@ -8,7 +8,7 @@ export interface Told {
   data: string;
 }
 
-/** The whole events in a text, and the rest of it. */
+/** Splits a buffer into its complete events and the unparsed remainder. */
 export function split(text: string): [Told[], string] {
   const blocks = text.split("\n\n");
   const rest = blocks.pop() ?? "";
@@ -24,7 +24,7 @@ export function split(text: string): [Told[], string] {
   return [events, rest];
 }
 
-/** Hands over the events of a stream until it ends. It throws if the stream breaks, or is silent for too long. */
+/** Passes each event to the callback until the stream ends. Throws if the stream fails or stays idle for too long. */
 export async function listen(path: string, patience: number, stop: AbortSignal, take: (told: Told) => void) {
   const over = new AbortController();
   let timer = setTimeout(() => over.abort(), patience);
@@ -45,7 +45,7 @@ export async function listen(path: string, patience: number, stop: AbortSignal, 
   }
 }
 
-/** Waits before another try: longer after more failures, and at random, so that not all browsers come back at once. */
+/** Waits with exponential backoff. Jitter keeps browsers from all reconnecting at once. */
 export function pause(failures: number): Promise<void> {
   const longest = Math.min(8000, 500 * 2 ** failures);
   return new Promise((done) => setTimeout(done, longest * (0.5 + Math.random() / 2)));

@@ -2,7 +2,7 @@ import { address } from "../base/address";
 import { get } from "./client";
 import type { Labels } from "./types";
 
-/** A stretch of time, in milliseconds since 1970. */
+/** A time range in Unix milliseconds. */
 export interface Period {
   from: number;
   to: number;
@@ -10,19 +10,19 @@ export interface Period {
 
 export interface Series {
   labels: Labels;
-  /** Seconds since 1970, and the value. */
+  /** Pairs of Unix time in seconds and value. */
   points: [number, number][];
 }
 
 export interface Found {
   series: Series[];
-  /** Seconds between two points. */
+  /** Query resolution in seconds. */
   step: number;
   period: Period;
   warnings: string[];
 }
 
-/** The most series of one answer. */
+/** Maximum number of series requested per query. */
 export const MOST_SERIES = 100;
 
 type Sample = [number, string];
@@ -31,7 +31,7 @@ interface Answer {
   warnings?: string[];
 }
 
-/** Fills in the spans that dashboards of Grafana name. */
+/** Expands Grafana's built-in variables `$__range`, `$__range_s`, `$__interval` and `$__rate_interval`. */
 export function filledIn(expr: string, period: Period, step: number): string {
   const range = Math.round((period.to - period.from) / 1000);
   const values = { range_s: `${range}`, range: `${range}s`, rate_interval: `${Math.max(60, 4 * step)}s` };
@@ -39,11 +39,11 @@ export function filledIn(expr: string, period: Period, step: number): string {
   return expr.replace(/\$__(\w+)|\$\{__(\w+)\}/g, (found, bare, braced) => all[bare ?? braced] ?? found);
 }
 
-/** Evaluates at so many points of a period; with one, at its end. */
+/** Runs a range query with about `points` steps, or an instant query at the end of the range if `points` is 1. */
 export async function evaluate(expr: string, period: Period, points: number, signal?: AbortSignal): Promise<Found> {
   const step = Math.max(1, Math.ceil((period.to - period.from) / 1000 / (points > 1 ? points : 240)));
   const shared = { query: filledIn(expr, period, step), limit: `${MOST_SERIES}` };
-  // On a grid, so that a curve keeps its shape from one answer to the next.
+  // Align to the step, so that the graph keeps its shape between refreshes.
   const [start, end] = [period.from, period.to].map((at) => `${Math.floor(at / 1000 / step) * step}`);
   const path =
     points > 1
@@ -59,7 +59,7 @@ export async function evaluate(expr: string, period: Period, points: number, sig
   return { series, step, period, warnings };
 }
 
-/** What series are called: by a pattern such as `{{name}}`, else by what tells them apart. */
+/** Builds legend names from a template such as `{{name}}`, or else from the labels that differ between the series. */
 export function names(all: Series[], pattern = ""): string[] {
   const differs = (key: string) => all.some((other) => other.labels[key] !== all[0]?.labels[key]);
   const areResources = new Set(all.map((one) => one.labels.resource_id)).size === all.length;

@@ -2,13 +2,13 @@ import { createContext, useContext } from "react";
 import { setting } from "../base/store";
 import type { Caller } from "./types";
 
-/** None until the node has said who it is: what depends on a right waits. */
+/** Undefined until `/api/v1/me` responds. Controls that need a permission stay hidden until then. */
 export const CallerContext = createContext<Caller | undefined>(undefined);
 
-/** Who takes an incident on a node that knows nobody. */
+/** The name recorded on acknowledgements and silences when the node has no authentication. */
 export const ownName = setting("name", "");
 
-/** What the pages offer. The node decides all the same. */
+/** Determines which controls are shown. The node enforces permissions regardless. */
 export function useRights() {
   const caller = useContext(CallerContext);
   const seesAll = caller?.selector === "";

@@ -1,4 +1,4 @@
-// The API's types under the names that the pages use. `npm run generate` writes ./schemas.d.ts.
+// API types under the names that the dashboard uses. `npm run generate` writes ./schemas.d.ts.
 
 import type * as Api from "./schemas";
 
@@ -19,7 +19,7 @@ export type {
 export type Health = Api.Schemas["Health"];
 export type Labels = Api.InfrastructureResource["labels"];
 
-// The document describes `seconds` as a map, which always has every health.
+// The OpenAPI document types `seconds` as a map, but every health status is always present.
 export type Uptime = Api.Uptime & { seconds: Api.HealthCounts };
 export type Timeline = Api.UptimeTimeline & Uptime;
 export type Summary = Omit<Api.UptimeSummary, "by_type"> & { by_type: Record<string, Uptime> };
@@ -40,7 +40,7 @@ export type Listed = Pick<
   | "depends_on"
 >;
 
-/** The worst first. */
+/** Ordered by severity, worst first. */
 export const HEALTHS = ["CRITICAL", "WARNING", "UNKNOWN", "MAINTENANCE", "HEALTHY"] as const satisfies Health[];
 
 export const noCounts = (): Api.HealthCounts => ({ CRITICAL: 0, WARNING: 0, UNKNOWN: 0, MAINTENANCE: 0, HEALTHY: 0 });

@@ -1,15 +1,16 @@
 import { useEffect, useEffectEvent, useState } from "react";
 import { Failure, get, why, writes } from "./client";
 
-/** The last answer, and why there is no newer one. */
+/** The latest data, and the error if the latest request failed. */
 export interface Asked<T> {
   data?: T;
   failure?: Failure;
 }
 
 /**
- * Asks now, after each write, and every so many seconds while the tab is visible. `question` is a path, unless `load`
- * does the asking; nothing is asked without one. A change of `news` has it asked again, and keeps the last answer.
+ * Fetches on mount, after each write, and every `seconds` while the tab is visible. The first argument is the path to
+ * fetch, or only a cache key if `load` is given; null disables the query. A change of `news` triggers a refetch and
+ * keeps the previous data meanwhile.
  */
 export function useAsk<T>(
   question: string | null,
@@ -18,7 +19,7 @@ export function useAsk<T>(
 ): Asked<T> {
   const [last, setLast] = useState<Asked<T> & { question?: string }>({});
   const ask = useEffectEvent((path: string, signal: AbortSignal) => (load ? load(signal) : get<T>(path, signal)));
-  // biome-ignore lint/correctness/useExhaustiveDependencies: `news` is there to have it asked again
+  // biome-ignore lint/correctness/useExhaustiveDependencies: `news` is listed only to trigger a refetch
   useEffect(() => {
     if (question === null) return;
     let round = new AbortController();

@@ -2,7 +2,7 @@ import { useLocation, useSearch } from "wouter";
 
 export type Parameters = Record<string, string | string[] | null | undefined>;
 
-/** A path with those parameters that have a value. */
+/** Builds a URL from a path and query parameters, omitting empty values. */
 export function address(path: string, parameters: Parameters): string {
   const query = new URLSearchParams();
   for (const [name, given] of Object.entries(parameters)) {
@@ -11,15 +11,17 @@ export function address(path: string, parameters: Parameters): string {
   return query.size ? `${path}?${query}` : path;
 }
 
-/** One part of a path. Ids have colons, which are better read as they are. */
+/** Encodes a path segment. `:` and `@` stay unescaped, so that resource ids remain readable. */
 export const part = (text: string): string => encodeURIComponent(text).replaceAll("%3A", ":").replaceAll("%40", "@");
 
 export const resourcePage = (id: string): string => `/resources/${part(id)}`;
 
-/** The parameters of the page, and a way to change some. The page's state is in its address, so that it can be shared. */
+/**
+ * Returns the query parameters and a function that updates them. Page state lives in the URL so that it can be shared.
+ */
 export function useParameters(): [URLSearchParams, (changes: Parameters, isStep?: boolean) => void] {
   const [path, navigate] = useLocation();
-  // The router's own text is decoded in part, and cannot be read a second time.
+  // Only subscribe to changes: the router's value is partly decoded and cannot be parsed again safely.
   useSearch();
   const change = (changes: Parameters, isStep = false) => {
     const present = new URLSearchParams(location.search);

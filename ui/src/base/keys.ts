@@ -1,10 +1,10 @@
 import { useEffect, useEffectEvent } from "react";
 import { setting } from "./store";
 
-/** People who dictate switch them off. */
+/** Single-key shortcuts can be disabled because they interfere with speech input. */
 export const letterKeys = setting("letters", "on");
 
-/** Does something when a character is typed outside any field and dialog. */
+/** Registers a single-key shortcut. It is ignored in form fields and dialogs. */
 export function useLetter(letter: string, act: () => void): void {
   const pressed = useEffectEvent((event: KeyboardEvent) => {
     const target = event.target instanceof Element ? event.target : null;

@@ -1,6 +1,6 @@
 import { useSyncExternalStore } from "react";
 
-/** A value that lives outside React. */
+/** An observable value outside React. */
 export class Store<T> {
   #value: T;
   readonly #listeners = new Set<() => void>();
@@ -26,7 +26,7 @@ export function useStore<T>(store: Store<T>): T {
   return useSyncExternalStore(store.subscribe, store.get);
 }
 
-/** A text that the browser remembers, if it is allowed to: for all tabs, or for this one. */
+/** A string persisted in `localStorage` (all tabs) or `sessionStorage` (this tab), if the browser allows it. */
 export function setting(
   name: string,
   usual: string,
@@ -39,7 +39,7 @@ export function setting(
     store.subscribe(() => window[place].setItem(key, store.get()));
     addEventListener("storage", (event) => event.key === key && read());
   } catch {
-    // It then holds until the page is loaded again.
+    // Storage is unavailable, so the value lasts only until the page is reloaded.
   }
   return store;
 }

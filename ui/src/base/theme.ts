@@ -2,7 +2,7 @@ import { Store, setting } from "./store";
 
 /** `system`, `light` or `dark`. */
 export const theme = setting("theme", "system");
-/** Another whenever the colours have changed. */
+/** Changes whenever the effective colour scheme may have changed. */
 export const shade = new Store("");
 
 const dark = matchMedia("(prefers-color-scheme: dark)");

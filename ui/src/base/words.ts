@@ -1,4 +1,4 @@
-// Numbers, times and names as people read them.
+// Formatting and parsing of numbers, times and names.
 
 const whole = new Intl.NumberFormat("en");
 const rounded = new Intl.NumberFormat("en", { maximumSignificantDigits: 3 });
@@ -16,7 +16,7 @@ export function count(amount: number, one: string, many = `${one}s`): string {
 
 export const moment = (at: string | number): string => exact.format(new Date(at));
 
-/** The time of day if it was within the last 20 hours, else with the day. */
+/** Formats a timestamp as a time of day, and adds the date if it is 20 hours or more from now. */
 export function timeOfDay(at: string | number, now: number): string {
   const date = new Date(at);
   return Math.abs(now - date.getTime()) < 20 * 3_600_000 ? clock.format(date) : exact.format(date);
@@ -33,14 +33,14 @@ export function duration(millis: number): string {
 
 const UNITS: Record<string, number> = { ms: 1, s: 1e3, m: 6e4, h: 36e5, d: 864e5, w: 7 * 864e5, y: 365 * 864e5 };
 
-/** The milliseconds of such as `1h30m`; none if it is no duration. */
+/** Parses a duration such as `1h30m` into milliseconds. Returns undefined if it is invalid. */
 export function millis(text: string): number | undefined {
   if (!/^(\d+(ms|s|m|h|d|w|y))+$/.test(text)) return undefined;
   const parts = [...text.matchAll(/(\d+)(ms|s|m|h|d|w|y)/g)];
   return parts.reduce((sum, [, amount, unit]) => sum + Number(amount) * (UNITS[unit ?? ""] ?? 0), 0);
 }
 
-/** It is rounded down: only all is 100 %. */
+/** Rounds down, so that 99.999 is never shown as 100 %. */
 export function percent(value: number | null | undefined, digits = 2): string {
   if (value === null || value === undefined) return "unknown";
   return `${Math.floor(value * 10 ** digits + 1e-6) / 10 ** digits} %`;
@@ -53,7 +53,7 @@ function scaled(value: number, step: number, names: string[]): string {
 
 const BYTES = [" B", " KiB", " MiB", " GiB", " TiB", " PiB"];
 
-/** A measured value. Units go by Grafana's names. */
+/** Formats a metric value. Units use Grafana's identifiers. */
 export function measure(value: number | null | undefined, unit = ""): string {
   if (value === null || value === undefined || !Number.isFinite(value)) return "–";
   switch (unit) {
@@ -81,14 +81,14 @@ export function measure(value: number | null | undefined, unit = ""): string {
   }
 }
 
-/** The unit that a metric's name tells. */
+/** Infers the unit from the suffix of a metric name. */
 export function unitOf(metric: string): string {
   const name = metric.split(":")[0] ?? "";
   const endings = { _percent: "percent", _bytes_per_sec: "Bps", _bytes: "bytes", _ms: "ms", _seconds: "s" };
   return Object.entries(endings).find(([ending]) => name.endsWith(ending))?.[1] ?? "";
 }
 
-/** What a type of resource is called: `KUBERNETES_POD` is a pod. */
+/** Returns the display name of a resource type, such as "pod" for `KUBERNETES_POD`. */
 export function typeName(type: string, amount = 1): string {
   const name = type === "GPU" ? type : type.replace("KUBERNETES_", "").replaceAll("_", " ").toLowerCase();
   return amount === 1 ? name : `${name}s`;

@@ -15,7 +15,7 @@ import { Header } from "./Header";
 import { Sight } from "./Sight";
 import { SignIn } from "./SignIn";
 
-// The first load has the overview alone.
+// Only the overview is in the initial bundle.
 const Resources = lazy(() => import("../pages/resources/Resources"));
 const Resource = lazy(() => import("../pages/resource/Resource"));
 const Topology = lazy(() => import("../pages/topology/Topology"));
@@ -31,7 +31,7 @@ const Cluster = lazy(() => import("../pages/cluster/Cluster"));
 
 connect();
 
-/** A page that fails leaves the header, and with it the state of the fleet. */
+/** Contains a page's errors, so that the header with the overall status stays visible. */
 class Boundary extends Component<{ children: ReactNode }, { failure?: string }> {
   override state: { failure?: string } = {};
 
@@ -51,14 +51,14 @@ class Boundary extends Component<{ children: ReactNode }, { failure?: string }> 
   }
 }
 
-/** The router decodes all of a path but characters such as `:`. */
+/** Decodes the reserved characters that the router leaves escaped. */
 function decoded(text: string): string {
   return text.replace(/%3A/gi, ":").replace(/%40/g, "@").replace(/%2F/gi, "/");
 }
 
 function Pages() {
   const [[path], main, isFirst] = [useLocation(), useRef<HTMLElement>(null), useRef(true)];
-  // biome-ignore lint/correctness/useExhaustiveDependencies: the keyboard goes on at the top of each new page
+  // biome-ignore lint/correctness/useExhaustiveDependencies: focus must move to the top on each navigation
   useEffect(() => {
     if (!isFirst.current) main.current?.focus({ preventScroll: true });
     isFirst.current = false;

@@ -9,7 +9,7 @@ import { SECTIONS } from "./sections";
 
 const SHOWN = 10;
 
-/** Jumps to a page or a resource. */
+/** Command palette for jumping to a page or a resource. */
 export function Palette({ close }: { close: () => void }) {
   const [[typed, setTyped], [, navigate], { rows, trouble }] = [useState(""), useLocation(), useFleet()];
   const words = typed.toLowerCase().split(/\s+/).filter(Boolean);
@@ -19,7 +19,7 @@ export function Palette({ close }: { close: () => void }) {
   );
   if (words.length > 0) {
     const matches = rows.filter((row) => fits(row.text));
-    // The shortest ids are the nearest to what was typed.
+    // Rank shorter ids first, as they match the input most closely.
     const nearest = matches.slice(0, 2000).sort((a, b) => a.text.length - b.text.length);
     for (const { resource_id: id, health_status: health } of nearest.slice(0, SHOWN)) {
       found.push({ path: resourcePage(id), name: id, health: trouble ? undefined : health });

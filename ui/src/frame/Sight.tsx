@@ -10,7 +10,7 @@ import { pageTitle } from "../parts/layout";
 
 const ICONS = { HEALTHY: well, WARNING: warning, CRITICAL: critical, UNKNOWN: blind, MAINTENANCE: blind };
 
-/** Shows on every page, and on its tab, whether what it shows can be trusted. */
+/** Keeps the tab's title and icon in sync with the overall status, and shows a banner while the data is stale. */
 export function Sight() {
   const [{ health, headline, blind: cause }, title] = [useVerdict(), useStore(pageTitle)];
   useEffect(() => {

@@ -8,7 +8,7 @@ import blind from "../icons/blind.svg";
 import { heard } from "../live/situation";
 import { Form } from "../parts/notices";
 
-/** When this browser was last sent to the provider; empty if its user has not chosen that. */
+/** Time of the last redirect to the identity provider. Empty unless the user chose SSO. */
 const sent = setting("provider", "");
 
 function toProvider(): void {
@@ -34,13 +34,14 @@ async function withToken(field: (name: string) => string): Promise<void> {
 export function SignIn() {
   const hasProvider = useAsk<SignInMethods>("/auth/methods", 60).data?.provider;
   useEffect(() => {
-    // The tab must not go on saying that all is well.
+    // Replace the title and icon, which might otherwise keep showing a healthy status.
     document.title = "Sign in · Bellwether";
     document.querySelector("link[rel=icon]")?.setAttribute("href", blind);
-    // A session ends after an hour, and the provider renews it unasked. One that was just tried is not tried again.
+    // Sessions expire after an hour, and the provider renews them without a prompt. Redirect at most once in 10 minutes
+    // to avoid a loop.
     if (hasProvider && sent.get() && Date.now() - Number(sent.get()) > 600_000) toProvider();
   }, [hasProvider]);
-  // The node speaks again once another tab has signed in.
+  // The shared stream resumes once another tab has signed in.
   useEffect(() => heard.subscribe(() => heard.get().refusal ?? location.reload()), []);
   return (
     <main className="door">

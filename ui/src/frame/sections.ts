@@ -1,4 +1,4 @@
-/** The pages in the menu. Those that are not for a part of the resources need credentials without a selector. */
+/** Navigation entries. Pages that need access to all resources are hidden from users with a label selector. */
 export const SECTIONS = [
   { path: "/", name: "Overview", isForPart: true },
   { path: "/resources", name: "Resources", isForPart: true },

@@ -1,4 +1,5 @@
-// All resources, for the pages that search them: a list, and then a watch from its cursor, so that nothing is missed.
+// Client-side cache of all resources for the pages that search them. It lists them, then watches from the list's
+// cursor, so that no change is missed.
 
 import { useEffect } from "react";
 import { bounded, Failure, INFRASTRUCTURE, send, why } from "../api/client";
@@ -7,24 +8,24 @@ import type { Labels, Listed } from "../api/types";
 import { Store, useStore } from "../base/store";
 
 const FIELDS = "resource_type,name,namespace,cluster_id,region,labels,health_status,health_since,reason,depends_on";
-/** The node speaks every 15 s. */
+/** The node sends an event at least every 15 s. */
 const PATIENCE = 35_000;
-/** The first page is for the first view. */
+/** The first page is small so that it renders quickly. */
 const [FIRST_PAGE, PAGE] = [500, 5000];
 
 const CATCHING_UP = "Catching up on recent changes.";
 
 export interface Row extends Listed {
-  /** The id and the name, in lower case. */
+  /** Lower-cased id and name, for searching. */
   text: string;
 }
 
 export interface Fleet {
-  /** By id. A row that changes is replaced. */
+  /** Sorted by id. Rows are replaced, never mutated. */
   rows: Row[];
   byId: ReadonlyMap<string, Row>;
   isWhole: boolean;
-  /** Why it may be out of date. */
+  /** The reason why the data may be out of date, if any. */
   trouble?: string;
 }
 
@@ -44,12 +45,12 @@ function publish(): void {
   fleet.set({ rows: [...byId.values()], byId, isWhole: wasWhole, trouble });
 }
 
-/** Changes come in bursts, and each showing searches all rows. */
+/** Batches updates, because changes arrive in bursts and each render searches all rows. */
 function publishSoon(): void {
   timer ??= setTimeout(publish, byId.size > 10_000 ? 1000 : 200);
 }
 
-/** Many resources have the same labels: they share them. */
+/** Builds a row. Identical label sets are interned, because many resources share them. */
 function rowOf(listed: Listed, known?: Map<string, Labels>): Row {
   const key = JSON.stringify(listed.labels);
   const labels = known?.get(key) ?? listed.labels;
@@ -61,7 +62,7 @@ function rowOf(listed: Listed, known?: Map<string, Labels>): Row {
 
 async function list(stop: AbortSignal): Promise<void> {
   const [fresh, known] = [new Map<string, Row>(), new Map<string, Labels>()];
-  // A first list is shown as it comes. A later one replaces the former as a whole.
+  // The initial list is rendered page by page. A relist replaces the cache only once it is complete.
   if (!wasWhole) byId = fresh;
   for (let next = `limit=${FIRST_PAGE}`; ; ) {
     const path = `${INFRASTRUCTURE}/resources?fields=${FIELDS}&consistency=stale&${next}`;
@@ -92,7 +93,7 @@ async function keep(stop: AbortSignal): Promise<void> {
           if (name === "removed") byId.delete(listed.resource_id);
           else byId.set(listed.resource_id, rowOf(listed as Listed));
         }
-        // A bookmark says that all up to now was told.
+        // A bookmark means that the watch has caught up.
         if (name === "bookmark") [failures, trouble] = [0, undefined];
         if (listed.resource_id !== undefined || trouble !== fleet.get().trouble) publishSoon();
         if (name === "overflow") trouble = CATCHING_UP;
@@ -100,7 +101,7 @@ async function keep(stop: AbortSignal): Promise<void> {
       });
     } catch (error) {
       if (stop.aborted) return;
-      // The cursor is too old.
+      // The cursor has expired, so list again.
       if (error instanceof Failure && error.status === 410) cursor = undefined;
       trouble = cursor !== undefined && failures > 0 ? why(error) : CATCHING_UP;
       publishSoon();
@@ -111,7 +112,7 @@ async function keep(stop: AbortSignal): Promise<void> {
 let users = 0;
 let keeping: AbortController | undefined;
 
-/** The watch takes one of the browser's six connections: it is open only while somebody looks. */
+/** Runs the watch only while a visible page uses it, because it occupies one of the browser's six connections. */
 function look(): void {
   const isWanted = users > 0 && !document.hidden;
   if (isWanted && !keeping) {
@@ -120,7 +121,7 @@ function look(): void {
   } else if (!isWanted && keeping) {
     keeping.abort();
     keeping = undefined;
-    // So that it is not taken for now when it is shown again.
+    // Mark the cache stale, so that it does not look current when it is shown again.
     if (cursor !== undefined) trouble = CATCHING_UP;
     publish();
   }
@@ -133,7 +134,7 @@ export function useFleet(): Fleet {
     look();
     return () => {
       users -= 1;
-      // The next page may want it, too.
+      // Keep the watch open briefly, as the next page may need it too.
       setTimeout(look, 5000);
     };
   }, []);

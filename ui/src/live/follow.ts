@@ -2,20 +2,20 @@ import { Failure } from "../api/client";
 import { listen, pause } from "../api/events";
 import type { Situation } from "../api/types";
 
-/** What was heard of the node. */
+/** An update from the node's situation stream. */
 export interface News {
-  /** Absent if it is as before. */
+  /** Absent if unchanged. */
   situation?: Situation;
-  /** When, by the node's clock and by this machine's. */
+  /** The latest heartbeat: the node's time, the browser's time and the age of the data, in milliseconds. */
   beat?: { at: number; here: number; age: number };
-  /** Why the node refuses to tell. */
+  /** Set if the node rejected the request. */
   refusal?: { status: number; message: string };
 }
 
-/** The node speaks every second. */
+/** The node sends a heartbeat every second. */
 const PATIENCE = 12_000;
 
-/** Follows the situation until told to stop, or until the node asks for credentials. */
+/** Streams the situation and reconnects with backoff, until aborted or rejected with 401 or 403. */
 export async function follow(stop: AbortSignal, tell: (news: News) => void): Promise<void> {
   for (let failures = 0; !stop.aborted; await pause(failures++)) {
     try {

@@ -1,11 +1,11 @@
-// Searches the fleet by the parameters that the API has, and by `q`.
+// Client-side resource filtering with the API's query parameters, plus free-text search in `q`.
 
 import { HEALTHS, type Health, type Labels, noCounts } from "../api/types";
 import { address } from "../base/address";
 import type { Row } from "./fleet";
 
 const PLACES = ["namespace", "region", "cluster_id"] as const;
-/** The parameters that choose resources. */
+/** Query parameters that filter resources. */
 export const FILTERS = ["resource_type", ...PLACES, "labels", "name", "depends_on"] as const;
 
 const TEXT = String.raw`"(?:[^"\\]|\\.)*"|[^\s,=!()"]*`;
@@ -14,7 +14,7 @@ const TERM = String.raw`\s*(!?)\s*(${TEXT})\s*(?:(==?|!=)\s*(${TEXT})|(in|notin)
 const unquoted = (text: string): string => (text.startsWith('"') ? text.slice(1, -1).replace(/\\(.)/g, "$1") : text);
 const quoted = (text: string): string => (/^[\w./-]+$/.test(text) ? text : `"${text.replace(/["\\]/g, "\\$&")}"`);
 
-/** Reads a selector in Kubernetes syntax; none if it is none. */
+/** Parses a Kubernetes-style label selector into a predicate. Returns undefined if it is invalid. */
 export function selector(text: string): ((labels: Labels) => boolean) | undefined {
   const [tests, term] = [[] as ((labels: Labels) => boolean)[], new RegExp(TERM, "y")];
   while (term.lastIndex < text.trimEnd().length) {
@@ -28,7 +28,7 @@ export function selector(text: string): ((labels: Labels) => boolean) | undefine
   return (labels) => tests.every((test) => test(labels));
 }
 
-/** The parameter that chooses what has such as `zone=eu-1b`. */
+/** Converts a pair such as `zone=eu-1b` into the query parameter that filters by it. */
 export function choosing(pair: string): Record<string, string> {
   const [key, value] = [pair.slice(0, pair.indexOf("=")), pair.slice(pair.indexOf("=") + 1)];
   return PLACES.some((place) => place === key) ? { [key]: value } : { labels: `${quoted(key)}=${quoted(value)}` };
@@ -53,7 +53,7 @@ function tests(parameters: URLSearchParams): ((row: Row) => boolean)[] {
   const all: ((row: Row) => boolean)[] = [];
   const types = namesIn(parameters, "resource_type");
   if (types.length) all.push((row) => types.includes(row.resource_type));
-  // A label of the same name stands in for a field that is not set.
+  // An unset field falls back to the label of the same name.
   for (const place of PLACES) {
     const wanted = parameters.getAll(place);
     if (wanted.length) all.push((row) => wanted.includes(row[place] ?? row.labels[place] ?? ""));
@@ -75,7 +75,7 @@ function tests(parameters: URLSearchParams): ((row: Row) => boolean)[] {
   return all;
 }
 
-/** The rows that are chosen, the worst first; and how many there are of each health, whichever is chosen. */
+/** Returns the matching rows, worst first, and the count per health status before the health filter is applied. */
 export function search(rows: Row[], parameters: URLSearchParams) {
   const [all, counts] = [tests(parameters), noCounts()];
   const piles: Record<Health, Row[]> = { CRITICAL: [], WARNING: [], UNKNOWN: [], MAINTENANCE: [], HEALTHY: [] };
@@ -100,7 +100,7 @@ function shares(rows: Row[]): Map<string, number> {
   return found;
 }
 
-/** What sets some rows apart from the others of their types, the clearest first. Shares are from 0 to 1. */
+/** Finds the labels that best distinguish `some` from other resources of the same types. Ratios range from 0 to 1. */
 export function inCommon(some: Row[], all: Row[]): { pair: string; here: number; elsewhere: number }[] {
   const [ids, types] = [new Set(some.map((row) => row.resource_id)), new Set(some.map((row) => row.resource_type))];
   const others = shares(all.filter((row) => types.has(row.resource_type) && !ids.has(row.resource_id)));

@@ -4,7 +4,7 @@ import { Store, useStore } from "../base/store";
 import { follow, type News } from "./follow";
 import { judge, type Verdict } from "./verdict";
 
-/** All that was heard, the latest of each. */
+/** The latest value of each field received from the stream. */
 export const heard = new Store<News>({});
 const opened = Date.now();
 
@@ -14,7 +14,7 @@ function take(news: News): void {
   heard.set({ ...heard.get(), refusal: undefined, ...news });
 }
 
-/** Without a shared worker each tab has a stream while it is visible. */
+/** Fallback without a shared worker: each tab opens its own stream while it is visible. */
 function alone(): void {
   let stream = new AbortController();
   const look = () => {
@@ -26,7 +26,7 @@ function alone(): void {
   look();
 }
 
-/** Begins to follow the situation, for as long as the page is open. */
+/** Subscribes to the situation for the lifetime of the page. */
 export function connect(): void {
   try {
     const worker = new SharedWorker(new URL("./worker.ts", import.meta.url), { type: "module" });
@@ -41,7 +41,7 @@ export function connect(): void {
   }
 }
 
-/** What can be said now. It changes with time alone, too. */
+/** Returns the overall status. It is recomputed every second, because data goes stale without any event. */
 export function useVerdict(): Verdict {
   useStore(second);
   return judge(useStore(heard), Date.now(), opened);

@@ -1,29 +1,29 @@
-// Green is earned: "All well" takes fresh data, and checks that were made.
+// Computes the overall status. Green requires fresh data and enough check coverage, not just an absence of problems.
 
 import { type Health, total } from "../api/types";
 import { count, number, percent, timeOfDay } from "../base/words";
 import type { News } from "./follow";
 
-/** Data that is older tells nothing of now. */
+/** Data older than this many milliseconds is stale. */
 const TOO_OLD = 10_000;
 const ENOUGH_CHECKS = 0.99;
 
 export interface Verdict {
   health: Health;
   headline: string;
-  /** Why nothing can be said of now; absent while the data is fresh. */
+  /** The reason why the current status is unknown. Absent while the data is fresh. */
   blind?: string;
-  /** How old the data is. */
+  /** Age of the data in milliseconds. */
   age?: number;
 }
 
-/** `here` and `opened` are by this machine's clock. */
+/** Both time arguments use the browser's clock. */
 export function judge({ situation, beat, refusal }: News, here: number, opened: number): Verdict {
   if (!situation || !beat) {
     if (!refusal && here - opened < 3000) return { health: "UNKNOWN", headline: "Connecting…" };
     return { health: "UNKNOWN", headline: "Status unknown", blind: refusal?.message ?? "This node is not responding." };
   }
-  // Age decides, never the connection: a node without a majority answers, and shows everything as it was.
+  // Judge by the age of the data, not by the connection: a node without quorum still responds, with stale data.
   const silence = Math.abs(here - beat.here);
   const age = beat.age + silence;
   if (age > TOO_OLD) {

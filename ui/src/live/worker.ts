@@ -1,11 +1,12 @@
-// One stream for all tabs: over HTTP/1.1 a browser has six connections to a host, and the seventh tab would hang.
+// Shared worker that holds one stream for all tabs. Over HTTP/1.1, browsers allow six connections per host, so a
+// seventh tab with its own stream would hang.
 
 import { follow, type News } from "./follow";
 
 const tabs = new Set<MessagePort>();
 let stream = new AbortController();
 
-/** Each new tab begins it anew: its user may be another, and gets the whole situation at once. */
+/** Reconnects for each new tab, which needs a full snapshot and may belong to a different user. */
 function begin(): void {
   stream.abort();
   stream = new AbortController();

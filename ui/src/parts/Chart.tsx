@@ -8,7 +8,7 @@ import { shade } from "../base/theme";
 import { measure, moment, number } from "../base/words";
 import { aligned, type Line } from "./lines";
 
-/** None of them is a colour of health: those are for curves that are named after one. */
+/** Series palette. It avoids the health colours, which are reserved for series named after a health status. */
 const COLOURS = ["#2f7ed8", "#d9730d", "#0f9bb3", "#c2509b", "#7c8a1e", "#7b6fe0", "#a8714f", "#7d8794"];
 const NAMED = 12;
 const colour = (name: string, place: number) =>
@@ -20,7 +20,7 @@ interface Props {
   period: Period;
   unit?: string;
   height?: number;
-  /** Thresholds, by the health that they lead to. */
+  /** Threshold lines by health status. */
   limits?: { WARNING?: number | null; CRITICAL?: number | null };
   zoom?: (period: Period) => void;
 }
@@ -36,11 +36,11 @@ function tick(seconds: number, step: number): string {
     : time;
 }
 
-/** A time that would be cut by the right edge is left out. */
+/** Omits tick labels that the right edge would clip. */
 const times: Plot.Axis.Values = (plot, all, _, __, step) =>
   all.map((at) => (plot.valToPos(at, "x") > plot.bbox.width / devicePixelRatio - 24 ? "" : tick(at, step)));
 
-/** Curves over time. Dragging across it zooms in. */
+/** Time series chart. Dragging across it zooms in. */
 export function Chart({ title, lines, period, unit = "", height = 180, limits, zoom }: Props) {
   const [place, plot] = [useRef<HTMLDivElement>(null), useRef<Plot>(undefined)];
   const [pointed, setPointed] = useState<number | null>(null);
@@ -50,7 +50,7 @@ export function Chart({ title, lines, period, unit = "", height = 180, limits, z
   const amount = lines.length;
   const colours = lines.map(({ name }, n) => colour(name, n)).join(" ");
 
-  // biome-ignore lint/correctness/useExhaustiveDependencies: a canvas keeps its colours, so it is made anew with the scheme
+  // biome-ignore lint/correctness/useExhaustiveDependencies: a canvas must be recreated when the theme changes
   useEffect(() => {
     const element = place.current;
     if (!element) return;
@@ -111,7 +111,7 @@ export function Chart({ title, lines, period, unit = "", height = 180, limits, z
     };
   }, [colours, height, unit, scheme]);
 
-  // biome-ignore lint/correctness/useExhaustiveDependencies: the plot reads the period and the limits as it draws
+  // biome-ignore lint/correctness/useExhaustiveDependencies: the plot reads the time range and thresholds on redraw
   useEffect(() => plot.current?.setData(data), [data, period.from, period.to, limits?.WARNING, limits?.CRITICAL]);
 
   const at = pointed === null ? undefined : data[0][pointed];
@@ -123,7 +123,7 @@ export function Chart({ title, lines, period, unit = "", height = 180, limits, z
       {at !== undefined && <span className="pointed quiet">{moment(at * 1000)}</span>}
       <figcaption>
         {lines.slice(0, NAMED).map((line, n) => (
-          // biome-ignore lint/suspicious/noArrayIndexKey: names can repeat, and the place gives the colour
+          // biome-ignore lint/suspicious/noArrayIndexKey: names can repeat, and the index determines the colour
           <span key={n}>
             <i style={{ background: colour(line.name, n) }} />
             <span title={line.name}>{line.name}</span>

@@ -6,7 +6,7 @@ import { count, millis, timeOfDay } from "../base/words";
 import { Dialog } from "./layout";
 import { Form, say } from "./notices";
 
-/** Announces work on some resources. It shows nothing to a caller who may not. */
+/** Starts a maintenance window for the given resources. Hidden from users without write access. */
 export function MaintenanceButton({ ids, done }: { ids: string[]; done?: () => void }) {
   const [name, setName] = useState<string>();
   if (!useRights().mayChange) return null;
@@ -23,7 +23,7 @@ export function MaintenanceButton({ ids, done }: { ids: string[]; done?: () => v
     setName(undefined);
     done?.();
   };
-  // The name is made once, so that a second try sets the same window.
+  // Generate the name once per dialog, so that a retry updates the same window.
   const begin = () =>
     setName(`${new Date(now()).toISOString().slice(0, 16)}-${Math.random().toString(36).slice(2, 6)}`);
   return (

@@ -1,4 +1,4 @@
-// What PromQL has found, as a chart or a table.
+// Renders PromQL results as a chart or a table.
 
 import { useMemo } from "react";
 import { type Found, MOST_SERIES, names } from "../api/promql";
@@ -8,7 +8,7 @@ import { ResourceLink } from "./health";
 import { Quiet, Table } from "./layout";
 import { useTime } from "./period";
 
-/** The answers to some queries, each with the pattern that its series are called by. */
+/** Query results, each with its legend template. */
 export type Results = (Found & { legend?: string })[];
 
 export function named(results: Results) {

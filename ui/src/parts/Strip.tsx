@@ -7,7 +7,7 @@ import { now } from "../base/clock";
 import { capital, count, duration, moment } from "../base/words";
 import type { Time } from "./period";
 
-/** What a resource went through since a period began, and the period that it was asked for. */
+/** Fetches a resource's health timeline since the start of the time range, and returns it with that range. */
 export function useTimeline(id: string, time: Time, news?: unknown) {
   return useAsk<Timeline & { period: Period }>(`timeline ${id} ${time.key}`, time.every, {
     news,
@@ -19,7 +19,7 @@ export function useTimeline(id: string, time: Time, news?: unknown) {
   });
 }
 
-/** Health over time. Nothing is painted where nothing is known. */
+/** Health timeline. Periods without data stay blank. */
 export function Strip({ timeline, period }: Pick<Timeline, "timeline"> & { period: Period }) {
   const at = (time: string) =>
     Math.min(100, Math.max(0, (100 * (Date.parse(time) - period.from)) / (period.to - period.from)));

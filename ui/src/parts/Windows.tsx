@@ -23,7 +23,6 @@ function end({ name, selector, resource_ids, starts_at, ends_at, reason, covers 
 
 const hasBegun = (window: Window) => Date.parse(window.starts_at) <= now();
 
-/** Maintenance windows. */
 export function Windows({ all }: { all: Window[] }) {
   const { mayChange } = useRights();
   const button = (window: Window) => (

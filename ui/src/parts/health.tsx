@@ -1,4 +1,4 @@
-// How health looks: each has a shape of its own, so that colour is never all there is.
+// Health indicators. Each status has its own shape, so that none relies on colour alone.
 
 import { Link } from "wouter";
 import { type Brief, type Counts, HEALTHS, type Health, total } from "../api/types";
@@ -11,7 +11,7 @@ export function Mark({ health }: { health: Health }) {
   return <span className={`mark ${health}`} role="img" aria-label={capital(health)} title={capital(health)} />;
 }
 
-/** The mark and the word. */
+/** A health icon with its label. */
 export function State({ health }: { health: Health }) {
   return (
     <span className="state">
@@ -30,7 +30,7 @@ export function ResourceLink({ id, health }: { id: string; health?: Health }) {
   );
 }
 
-/** How long ago, by the node's clock. */
+/** Time elapsed since a timestamp, by the node's clock. */
 export function Age({ since }: { since: string }) {
   useStore(second);
   return (
@@ -45,7 +45,7 @@ export function inWords(counts: Counts, show: (amount: number) => string = numbe
   return some.map((health) => `${show(counts[health])} ${health.toLowerCase()}`).join(", ");
 }
 
-/** The shares of each health. What is not healthy is never too thin to be seen. */
+/** Stacked bar of health counts. Segments have a minimum width, so that a few unhealthy resources stay visible. */
 export function Bar({ counts, show }: { counts: Counts; show?: (amount: number) => string }) {
   const [words, all] = [inWords(counts, show) || "No data", total(counts)];
   return (
@@ -57,7 +57,7 @@ export function Bar({ counts, show }: { counts: Counts; show?: (amount: number) 
   );
 }
 
-/** A mark for each resource. They are for the pointer: the keyboard takes the link beside them to their list. */
+/** One tile per resource, for pointer users only. Keyboard users follow the adjacent link to the resource list. */
 export function Tiles({ resources }: { resources: Brief[] }) {
   return (
     <span className="tiles" aria-hidden>
@@ -70,7 +70,7 @@ export function Tiles({ resources }: { resources: Brief[] }) {
   );
 }
 
-/** How many are not healthy, as marks with numbers. */
+/** An icon and a count for each health status other than healthy. */
 export function Tally({ counts }: { counts: Counts }) {
   return (
     <span className="tally">

@@ -2,14 +2,14 @@ import { type ReactNode, useEffect, useId, useRef } from "react";
 import type { Asked } from "../api/useAsk";
 import { Store } from "../base/store";
 
-/** What the tab is called after the state of the fleet. */
+/** The page's part of the tab title, shown after the overall status. */
 export const pageTitle = new Store("");
 
 export function useTitle(title: string): void {
   useEffect(() => pageTitle.set(title), [title]);
 }
 
-/** A page's name, and what can be done with all of it. */
+/** Page title with page-level actions. */
 export function Heading({ title, mark, children }: { title: string; mark?: ReactNode; children?: ReactNode }) {
   useTitle(title);
   return (
@@ -45,7 +45,7 @@ export function Trouble({ children }: { children: ReactNode }) {
 
 export const Quiet = ({ children }: { children: ReactNode }) => <p className="quiet">{children}</p>;
 
-/** An answer once there is one. No answer never looks like an empty one. */
+/** Renders a query's loading, error or data state. Missing data never looks like an empty result. */
 export function Answer<T>({ to, children }: { to: Asked<T>; children: (data: T) => ReactNode }) {
   const { data, failure } = to;
   return (
@@ -61,7 +61,7 @@ export function Answer<T>({ to, children }: { to: Asked<T>; children: (data: T) 
   );
 }
 
-/** Named values side by side. */
+/** Labelled values shown side by side. */
 export function Facts({ all }: { all: [string, ReactNode, ReactNode?][] }) {
   return (
     <dl className="facts">
@@ -79,7 +79,7 @@ export function Facts({ all }: { all: [string, ReactNode, ReactNode?][] }) {
 export interface Column<T> {
   name: string;
   cell: (row: T) => ReactNode;
-  /** Numbers stand at the right, and a wide column takes the room that is left. */
+  /** `number` columns are right-aligned, and a `wide` column takes the remaining width. */
   kind?: "number" | "wide";
 }
 
@@ -87,11 +87,11 @@ interface TableProps<T> {
   rows: T[];
   columns: Column<T>[];
   id: (row: T) => string | number;
-  /** What is said instead of an empty table. */
+  /** Shown instead of an empty table. */
   none: ReactNode;
 }
 
-/** A short table. On a narrow screen each row is a block. */
+/** A table for short lists. On narrow screens each row becomes a block. */
 export function Table<T>({ rows, columns, id, none }: TableProps<T>) {
   if (rows.length === 0) return <Quiet>{none}</Quiet>;
   return (
@@ -120,7 +120,7 @@ export function Table<T>({ rows, columns, id, none }: TableProps<T>) {
   );
 }
 
-/** It is open while it is rendered. The browser keeps the focus in it, and gives it back. */
+/** A modal dialog that is open while mounted. It traps the focus and restores it on close. */
 export function Dialog({ title, close, children }: { title: string; close: () => void; children: ReactNode }) {
   const [dialog, id] = [useRef<HTMLDialogElement>(null), useId()];
   useEffect(() => {
@@ -145,7 +145,7 @@ export function Dialog({ title, close, children }: { title: string; close: () =>
 interface ChoiceProps {
   label: string;
   value: string;
-  /** Values, and what they are called. */
+  /** Option labels by value. */
   among: Record<string, string>;
   choose: (value: string) => void;
 }

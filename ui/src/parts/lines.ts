@@ -1,12 +1,12 @@
 export interface Line {
   name: string;
-  /** Seconds since 1970, and the value. */
+  /** Pairs of Unix time in seconds and value. */
   points: [number, number][];
-  /** Points that are further apart than so many seconds are not joined: nothing was measured in between. */
+  /** Points more than this many seconds apart are not connected, because data is missing between them. */
   reach: number;
 }
 
-/** Lines on one axis of time. A gap is null; where only other lines have a point, it is undefined. */
+/** Merges lines onto one time axis. A gap is null; a timestamp that only other lines have is undefined. */
 export function aligned(lines: Line[]): [number[], ...(number | null | undefined)[][]] {
   const values = lines.map(({ points, reach }) => {
     const all = new Map<number, number | null>();

@@ -1,4 +1,4 @@
-// What has come of an action, with ten seconds to undo it.
+// Toasts that report the result of an action and offer ten seconds to undo it.
 
 import { type FormEvent, type ReactNode, useState } from "react";
 import { why } from "../api/client";
@@ -18,7 +18,7 @@ export function say(said: Notice): void {
   if (!said.isFailure) setTimeout(() => notice.get() === said && notice.set(undefined), 10_000);
 }
 
-/** Does something, and says what has come of it. A failure stays until it is dismissed. */
+/** Runs an action and shows its result in a toast. Errors stay until they are dismissed. */
 export function act(action: () => Promise<Notice>): void {
   action().then(say, (error) => say({ text: why(error), isFailure: true }));
 }
@@ -54,13 +54,13 @@ export function Notices() {
 }
 
 interface FormProps {
-  /** What its button says. */
+  /** Label of the submit button. */
   action: string;
   submit: (field: (name: string) => string) => Promise<unknown>;
   children: ReactNode;
 }
 
-/** If the node refuses, the form stays as it was typed, and says why. */
+/** A form that keeps its input and shows the error if submitting fails. */
 export function Form({ action, submit, children }: FormProps) {
   const [state, setState] = useState<{ isBusy?: boolean; failure?: string }>({});
   const send = (event: FormEvent<HTMLFormElement>) => {

@@ -1,4 +1,4 @@
-// Taking and muting incidents, wherever they are shown.
+// Acknowledge and silence actions, shared by all pages that show incidents.
 
 import { type Failure, write } from "../api/client";
 import { ownName, useRights } from "../api/session";
@@ -8,7 +8,7 @@ import { Store, useStore } from "../base/store";
 import { Dialog } from "./layout";
 import { act, Form } from "./notices";
 
-/** What waits until its user has said who they are. */
+/** The action to run once the user has entered a name. */
 const unnamed = new Store<(() => void) | undefined>(undefined);
 
 export const healthOf = ({ severity, state }: Incident): Health =>
@@ -20,7 +20,7 @@ export const healthOf = ({ severity, state }: Incident): Health =>
         ? "UNKNOWN"
         : "WARNING";
 
-/** An incident that was resolved meanwhile is passed over. */
+/** Sets or removes acknowledgements. In a batch, incidents that were resolved meanwhile (409) are skipped. */
 async function each(ids: number[], method: string, body?: object): Promise<void> {
   for (const id of ids) {
     await write(method, `/api/v1/incidents/${id}/acknowledgement`, body).catch((error: Failure) => {
@@ -29,7 +29,9 @@ async function each(ids: number[], method: string, body?: object): Promise<void>
   }
 }
 
-/** Mutes the alerts of one resource, else what has all the labels that the incident's alerts share. */
+/**
+ * Creates a one-hour silence for one resource if given, or else for the labels that all the incident's alerts share.
+ */
 async function silence({ alerts, id, firing }: Incident, createdBy: string, only?: string) {
   if (!only && firing > alerts.length) {
     throw new Error(`Incident ${id} has too many alerts to silence here. Acknowledge it, or use amtool silence add.`);
@@ -46,7 +48,7 @@ async function silence({ alerts, id, firing }: Incident, createdBy: string, only
   return { text: `Silenced ${what} for 1 hour.`, undo: () => write("DELETE", `/api/v2/silence/${silenceID}`) };
 }
 
-/** None if the caller may not. */
+/** Returns undefined if the user is not allowed to acknowledge or silence incidents. */
 export function usePaging() {
   const { caller, mayChangeAll } = useRights();
   if (!mayChangeAll) return undefined;
@@ -83,7 +85,7 @@ export function IncidentActions({ incident, only }: { incident: Incident; only?:
   );
 }
 
-/** Asks once who is there, if the node knows nobody. */
+/** Prompts once for the user's name when the node has no authentication. */
 export function NameDialog() {
   const waiting = useStore(unnamed);
   if (!waiting) return null;

@@ -1,4 +1,4 @@
-// Which time a page shows: `t=1h` moves with the clock, `from` and `to` stand still.
+// The page's time range, stored in the URL: `t=1h` is relative, `from` and `to` are absolute.
 
 import type { Period } from "../api/promql";
 import { useParameters } from "../base/address";
@@ -17,9 +17,9 @@ const SPANS = {
 };
 
 export interface Time {
-  /** Another for another choice. */
+  /** Changes whenever the selected range changes. */
   key: string;
-  /** Seconds after which it is worth asking again. */
+  /** Refresh interval in seconds. */
   every: number;
   isFixed: boolean;
   period: () => Period;

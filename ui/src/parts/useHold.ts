@@ -1,11 +1,11 @@
 import { useRef, useState } from "react";
 
-/** A pointer that has not moved for so long was left there: a screen on a wall must not freeze. */
+/** Unfreeze after the pointer has been idle this long, so that wall displays keep updating. */
 const REST = 5000;
 
 /**
- * Keeps a list as it is while the pointer moves over it, so that no row slips away under a click. A change of
- * `question` is the user's own, and shows at once.
+ * Freezes a list while the mouse moves over it, so that rows do not shift under a click. A change of the second
+ * argument comes from the user, such as a new filter, and applies immediately.
  */
 export function useHold<T>(fresh: T, question = "") {
   const [held, setHeld] = useState<{ value: T; question: string }>();

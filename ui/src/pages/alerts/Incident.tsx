@@ -44,7 +44,7 @@ function Details({ incident }: { incident: Found }) {
             ["Acknowledged by", incident.acknowledged_by ?? "No one"],
           ]}
         />
-        {/* A runbook comes from labels, and so it may be any text. */}
+        {/* The runbook comes from a label and can be any text, so only HTTP(S) URLs become links. */}
         {runbook && <p>Runbook: {/^https?:\/\//i.test(runbook) ? <a href={runbook}>{runbook}</a> : runbook}</p>}
         {incident.similar.length > 0 && (
           <p className="tools">

@@ -6,7 +6,7 @@ import { count, number, percent } from "../../base/words";
 import { ResourceLink } from "../../parts/health";
 import { Answer, Card, Table } from "../../parts/layout";
 
-/** How much of the schedule was kept, and who went unwatched for each reason. */
+/** Check coverage, with the resources that missed checks for each reason. */
 export function Checks() {
   const [reason, setReason] = useState<string>();
   const coverage = useAsk<Coverage>("/api/v1/coverage?since=1h", 60);

@@ -67,7 +67,7 @@ function Nodes({ members: { nodes, node_id: own, meta, shards, moves } }: { memb
           {group("meta", meta)}
           {shards.map((one) => group(`shard ${one.shard}`, one, `, ${count(one.resources, "resource")}`))}
         </ul>
-        {moves.length > 0 && <Quiet>Rebalancing: {moves.join("; ")}</Quiet>}
+        {moves.length > 0 && <Quiet>Shard placement: {moves.join("; ")}</Quiet>}
       </Card>
     </>
   );

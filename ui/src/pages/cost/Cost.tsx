@@ -10,10 +10,10 @@ const GROUPS = { owner: "By owner", service: "By service", account: "By account"
 const SPANS = { "": "This month", 7: "Last 7 days", 30: "Last 30 days", 90: "Last 90 days" };
 const cents = new Intl.NumberFormat("en", { minimumFractionDigits: 2, maximumFractionDigits: 2 });
 const money = (amount: number, currency: string) => `${cents.format(amount)} ${currency}`;
-/** Currencies are never added up. */
+/** Lists amounts separately, because different currencies cannot be summed. */
 const sums = (all: [string, number][]) => all.map(([currency, amount]) => money(amount, currency)).join(" + ") || "–";
 
-/** Its share of the largest amount in the same currency. */
+/** Returns the row's cost as a CSS percentage of the largest cost in the same currency. */
 function share(row: Amount, all: Amount[]): string {
   const most = Math.max(...all.filter((one) => one.currency === row.currency).map((one) => one.effective_cost));
   return `${most > 0 ? Math.max(0, (100 * row.effective_cost) / most) : 0}%`;

@@ -17,10 +17,10 @@ interface Version {
   tag: string;
 }
 
-/** Drafts by path, as JSON. They outlast a visit to another page, and to the provider for a new session. */
+/** Unsaved edits by path, as JSON. They survive navigation and the redirect that renews an SSO session. */
 const drafts = setting("drafts", "{}", "sessionStorage");
 const NEW: Panel = { title: "", kind: "line", width: 6, queries: [] };
-/** A proxy that compresses makes the tag weak. */
+/** Strips the `W/` prefix that compressing proxies add to the ETag. */
 const tagOf = (answer: Response) => answer.headers.get("etag")?.replace("W/", "") ?? UNSAVED;
 
 async function read(name: string, signal: AbortSignal): Promise<Version> {
@@ -87,7 +87,7 @@ function Panels({ panels, tools }: { panels: Panel[]; tools?: (place: number) =>
   return (
     <div className="panels">
       {panels.map((panel, place) => (
-        // biome-ignore lint/suspicious/noArrayIndexKey: a panel has nothing but its place
+        // biome-ignore lint/suspicious/noArrayIndexKey: panels have no id
         <PanelView key={place} panel={panel} tools={tools?.(place)} />
       ))}
     </div>
@@ -105,7 +105,7 @@ export default function Dashboard({ name }: { name: string }) {
   const keep = async ({ board, tag }: Version) => {
     const answer = await save(name, board, tag);
     const since: Version | undefined = JSON.parse(drafts.get())[pathOf(name)];
-    // What was changed while it was on its way stays a draft.
+    // Edits made while the request was in flight remain a draft.
     const isSame = !since || JSON.stringify(since.board) === JSON.stringify(board);
     setDraft(isSame ? undefined : { board: since.board, tag: tagOf(answer) });
     return { text: "Dashboard saved." };

@@ -27,7 +27,7 @@ export function PanelDialog({ panel, keep, close }: { panel: Panel; keep: (panel
     const queries = places
       .map((n) => ({ expr: field(`expr${n}`), legend: field(`legend${n}`) }))
       .filter(({ expr }) => expr);
-    // A mistake is told here, where it can be mended.
+    // Run the queries first, so that errors appear while the dialog is still open.
     await Promise.all(queries.map(({ expr }) => evaluate(expr, time.period(), 1)));
     keep({ ...shape, title: field("title"), text: field("text"), queries });
     close();

@@ -14,7 +14,7 @@ function Shown({ panel: { kind, title, unit }, results }: { panel: Panel; result
   const all = named(results);
   if (kind === "table" || all.length > 1)
     return (
-      // biome-ignore lint/a11y/noNoninteractiveTabindex: the keyboard scrolls it
+      // biome-ignore lint/a11y/noNoninteractiveTabindex: a scrollable region must be focusable
       <div className="short" tabIndex={0}>
         <LastValues results={results} unit={unit} />
       </div>
@@ -22,7 +22,7 @@ function Shown({ panel: { kind, title, unit }, results }: { panel: Panel; result
   return all[0] ? <p className="stat">{measure(all[0].points.at(-1)?.[1], unit)}</p> : <p className="quiet">No data</p>;
 }
 
-/** Whether an element has come near the screen: a dashboard of a hundred panels does not ask for all at once. */
+/** Detects when an element first nears the viewport, so that large dashboards do not run all their queries at once. */
 function useSeen() {
   const place = useRef<HTMLDivElement>(null);
   const [wasSeen, setSeen] = useState(false);

@@ -4,7 +4,7 @@ import { part } from "../../base/address";
 export interface Panel {
   title: string;
   kind: "line" | "stat" | "table" | "text";
-  /** Of twelve columns. */
+  /** Width in columns of a 12-column grid. */
   width: number;
   unit?: string;
   text?: string;
@@ -16,15 +16,15 @@ export interface Board {
   panels: Panel[];
 }
 
-/** The tag of a dashboard that was never saved. */
+/** The ETag of a dashboard that has never been saved. */
 export const UNSAVED = '"none"';
 
 export const pathOf = (name: string): string => `/api/v1/dashboards/${part(name)}`;
 
-/** Saves over the version that has this tag, and over no other. */
+/** Saves the dashboard only if the stored version still has this ETag. */
 export const save = (name: string, board: Board, tag: string) => write("PUT", pathOf(name), board, { "if-match": tag });
 
-/** A name for the address, made from a title, that is not among those taken. */
+/** Derives a URL slug from the title, adding a number if the slug is taken. */
 export function freeName(title: string, taken: string[]): string {
   const words = title
     .normalize("NFKD")

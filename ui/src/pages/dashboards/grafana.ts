@@ -1,4 +1,4 @@
-// Reads a dashboard from a file: Grafana's JSON with its common panels, or what these pages export.
+// Imports dashboard JSON, either Grafana's (common panel types only) or Bellwether's own export.
 
 import type { Board, Panel } from "./board";
 
@@ -16,7 +16,7 @@ const objects = (value: unknown): Loose[] => (Array.isArray(value) ? value.map(o
 const text = (value: unknown, most: number): string =>
   typeof value === "string" ? [...value].slice(0, most).join("") : "";
 
-/** The text of a file as editors save it: UTF-8, UTF-16 with or without its mark, else Windows-1252. */
+/** Decodes UTF-8, or UTF-16 with or without a byte order mark, and falls back to Windows-1252. */
 export function decoded(bytes: Uint8Array): string {
   const [first, second] = bytes;
   if ((first === 0xff && second === 0xfe) || (first !== 0 && second === 0))
@@ -29,7 +29,7 @@ export function decoded(bytes: Uint8Array): string {
   }
 }
 
-/** What each variable is now; none if that is "all", or was never chosen. */
+/** Returns the current values of each template variable, or undefined for "All" and for unset variables. */
 function variables(file: Loose): Map<string, string[] | undefined> {
   const all = objects(object(file.templating).list).filter(({ type }) => type !== "datasource");
   return new Map(
@@ -48,7 +48,7 @@ function resolved(expr: string, known: Map<string, string[] | undefined>): strin
     [...value.matchAll(VARIABLE)].some(
       ([, a, b, c]) => known.has(a ?? b ?? c ?? "") && known.get(a ?? b ?? c ?? "")?.length !== 1,
     );
-  // A variable that stands for several values can only be matched as a pattern.
+  // A multi-value variable needs a regex matcher.
   const patterns = expr.replace(/(!?)="([^"]*)"/g, (found, not, value) =>
     isOpen(value) ? `${not ? "!~" : "=~"}"${value}"` : found,
   );
@@ -62,7 +62,7 @@ function resolved(expr: string, known: Map<string, string[] | undefined>): strin
 function parsed(json: string): Loose {
   try {
     const file = object(JSON.parse(json));
-    // Grafana's API wraps it.
+    // Grafana's HTTP API wraps the model in a `dashboard` field.
     return object(file.dashboard ?? file);
   } catch (error) {
     throw new Error(
@@ -71,7 +71,7 @@ function parsed(json: string): Loose {
   }
 }
 
-/** The dashboard, and what of the file is not in it. */
+/** Returns the dashboard, and notes on everything that was skipped or changed. */
 export function imported(json: string): { board: Board; notes: string[] } {
   const file = parsed(json);
   const [known, notes, panels] = [variables(file), [] as string[], [] as Panel[]];

@@ -1,4 +1,4 @@
-// The dashboards that every cluster has. One that is saved under the same name takes the place of its template.
+// Built-in dashboards. A dashboard saved under the same name overrides its template.
 
 import type { Board, Panel } from "./board";
 
@@ -6,9 +6,9 @@ const of = (metric: string) => `bellwether_resource_${metric}`;
 const HEALTH = of("health");
 const APPLICATIONS = 'resource_type=~"SERVICE|ENDPOINT|DATABASE|LOAD_BALANCER"';
 const having = (health: string, more = "") => `count(${HEALTH}{health_status="${health}"${more && `,${more}`}})`;
-/** Zero if there are resources but none that is so. Without any data it is no data. */
+/** Returns 0 if resources exist but none matches, and no data if there are no resources at all. */
 const counted = (health: string, more = "") => `${having(health, more)} or 0 * count(${HEALTH})`;
-/** The eight that were highest in the time shown: `topk` alone would choose anew at each point. */
+/** Selects the top eight over the whole time range. Plain `topk` would pick different series at each step. */
 const highest = (metric: string) => {
   const plain = `${of(metric)}{item=""}`;
   return `max by (resource_id) (${plain}) and on (resource_id) topk(8, max by (resource_id) (max_over_time(${plain}[$__range] @ end())))`;

@@ -62,7 +62,7 @@ function Editor({ expr, run }: { expr: string; run: (expr: string) => void }) {
   );
 }
 
-/** The health of a resource under its curve. */
+/** A resource's health timeline, shown below the graph. */
 function Health({ id }: { id: string }) {
   const { data } = useTimeline(id, useTime());
   return (

@@ -8,7 +8,10 @@ import { Bar, Mark, State, Tally, Tiles } from "../../parts/health";
 import { Card, Facts, Heading, Quiet, Trouble } from "../../parts/layout";
 import { ResourceList } from "../resources/ResourceList";
 
-/** A cluster with more pods has shares instead of marks; and of its nodes and namespaces the worst are drawn. */
+/**
+ * Above the pod limit, bars replace the per-pod tiles. Above the group limit, only the least healthy nodes and
+ * namespaces are shown.
+ */
 const [MARKED, GROUPS] = [2000, 60];
 
 function counted(rows: Row[]) {

@@ -74,7 +74,7 @@ function Line({ cause, isOver }: { cause: Cause; isOver: boolean }) {
   );
 }
 
-/** What is wrong: a row for each cause, those without an owner first. */
+/** Current problems, one row per root cause, unacknowledged ones first. */
 export function Causes({ situation: { causes, problems } }: { situation: Situation }) {
   const [{ shown, release, pointer }, paging] = [useHold(causes), usePaging()];
   const present = new Map(causes.map((cause) => [key(cause), cause]));

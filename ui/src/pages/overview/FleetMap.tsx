@@ -5,7 +5,7 @@ import { number, typeName } from "../../base/words";
 import { Bar, Tally, Tiles } from "../../parts/health";
 import { Card, Quiet } from "../../parts/layout";
 
-/** All resources by region and type: a mark for each in a small fleet, and shares in a large one. */
+/** All resources by region and type: one tile per resource in a small fleet, stacked bars in a large one. */
 export function FleetMap({ cells }: Pick<Situation, "cells">) {
   const isUnwell = ({ counts }: (typeof cells)[0]) => counts.CRITICAL + counts.WARNING + counts.UNKNOWN > 0;
   const regions = [...new Set([...cells.filter(isUnwell), ...cells].map((cell) => cell.region))];

@@ -12,7 +12,7 @@ const HALF_HOUR = 1_800_000;
 const UNWELL = 'bellwether_resource_health{health_status=~"WARNING|CRITICAL"}';
 const expr = `count(count by (resource_id) (last_over_time(${UNWELL}[30m])))`;
 
-/** Whether today is unusual: how many resources had trouble in each half hour. */
+/** Unhealthy resources per half hour over the last day, to show whether the current count is unusual. */
 export function LastDay() {
   const { seesAll } = useRights();
   const load = (signal: AbortSignal) => {

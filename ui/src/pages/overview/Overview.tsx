@@ -38,7 +38,7 @@ function Headline({ situation }: { situation?: Situation }) {
   );
 }
 
-/** How well the monitor itself sees. */
+/** The monitor's own status: check coverage, reachable nodes and data freshness. */
 function Eyesight({ situation: { coverage, nodes, cluster } }: { situation: Situation }) {
   const { age = 0, blind } = useVerdict();
   const answering = nodes.filter((node) => node.answers !== false).length;

@@ -8,7 +8,7 @@ import { capital, moment } from "../../base/words";
 import { State } from "../../parts/health";
 import { Answer, Card, Dialog, Facts, Table } from "../../parts/layout";
 
-/** The document leaves `decided_from` open, because it changes with the health rules. */
+/** The OpenAPI document leaves `decided_from` untyped, because its shape changes with the health rules. */
 type Happened = Event & { data: { decided_from?: { generation: number; input: { kind: string }; prior: object } } };
 
 const SHOWN = 20;
@@ -19,7 +19,7 @@ function what({ type, data: { infrastructure_status: status } }: Happened): stri
   return status.reason || (status.previous_status ? `Previously ${status.previous_status.toLowerCase()}.` : "");
 }
 
-/** What a transition was decided from. */
+/** Shows the input and the previous state that led to a health transition. */
 function Why({ event, resource, close }: { event: Happened; resource: Resource; close: () => void }) {
   const { infrastructure_status: status, decided_from: from } = event.data;
   return (

@@ -14,7 +14,7 @@ import { useTime } from "../../parts/period";
 import { Axis, Strip, useTimeline } from "../../parts/Strip";
 import { ThresholdDialog } from "./ThresholdDialog";
 
-/** Charts that are drawn before somebody asks for all. */
+/** Number of charts shown until the user expands the list. */
 const FIRST = 6;
 const MAIN = /^((cpu|memory|disk)_usage_percent|network_io_bytes_per_sec|load1|duration_ms)$/;
 
@@ -26,7 +26,7 @@ interface Measured {
 
 function Metric({ name, resource, measured }: { name: string; resource: Resource; measured: Measured }) {
   const [time, { mayChange }, [isOpen, setOpen]] = [useTime(), useRights(), useState(false)];
-  // A value that does not change is stored every three minutes.
+  // An unchanged value is stored only every three minutes, so shorter intervals are not gaps.
   const reach = Math.max(200, (3 * (millis(resource.interval) ?? 0)) / 1000, 1.5 * measured.step);
   const lines: Line[] = useMemo(() => [{ name, points: measured.series[name] ?? [], reach }], [name, measured, reach]);
   const limit: Threshold = resource.thresholds[name] ?? {};
@@ -44,7 +44,7 @@ function Metric({ name, resource, measured }: { name: string; resource: Resource
   );
 }
 
-/** Health and metrics over the same time. */
+/** Health timeline and metric charts for the same time range. */
 export function History({ resource }: { resource: Resource }) {
   const [id, time, [showsAll, setShowsAll]] = [resource.resource_id, useTime(), useState(false)];
   const timeline = useTimeline(id, time, resource.sequence);

@@ -29,7 +29,7 @@ function Checked({ resource }: { resource: Found }) {
   return `${percent(data.uptime_ratio * 100)} of ${count(data.expected, "check")} ran in the last hour${missed.join("")}`;
 }
 
-/** What a source reports on is as well watched as that source is. */
+/** Shows the discovery source's health, because the resource's data is only as reliable as its source. */
 function Source({ id }: { id: string }) {
   const { data, failure } = useAsk<Found>(`${INFRASTRUCTURE}/resources/${part(id)}?consistency=stale`, 5);
   return (
@@ -42,7 +42,7 @@ function Source({ id }: { id: string }) {
 function Summary({ resource }: { resource: Found }) {
   const { resource_id: id, health_status: health, health_since: since, suppressed_by: cause } = resource;
   const { seesAll } = useRights();
-  // Who is told of a cause is told of what follows from it.
+  // Notifications for a root cause also cover the resources it affects, so look up the cause.
   const about = (health !== "HEALTHY" && cause?.resource_id) || id;
   const { data: told, failure } = useAsk<WhyNot>(seesAll ? `/api/v1/why-not/${part(about)}` : null, 5, {
     news: health,

@@ -14,9 +14,9 @@ interface Props {
   close: () => void;
 }
 
-/** Moves the thresholds of a metric, and shows what they would have done with its past. */
+/** Edits a metric's thresholds and previews how often they would have fired on past data. */
 export function ThresholdDialog({ resource: present, chart, close }: Props) {
-  // As it was when the dialog opened: if somebody else changes it meanwhile, the node refuses.
+  // Snapshot the resource when the dialog opens, so that the node rejects the save after a concurrent change.
   const [resource] = useState(present);
   const [metric, points] = [chart.title, chart.lines[0]?.points ?? []];
   const before: Threshold = resource.thresholds[metric] ?? {};

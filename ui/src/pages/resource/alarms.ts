@@ -1,7 +1,10 @@
 import type { Threshold } from "../../api/types";
 import { millis } from "../../base/words";
 
-/** How often these values would have gone beyond a level for long enough. It is a preview: the node decides by each check. */
+/**
+ * Counts how often these values would have breached a threshold for its `for` duration. This is an estimate: the node
+ * evaluates every check result.
+ */
 export function alarms(points: [number, number][], level: number | null | undefined, limit: Threshold): number {
   if (level === null || level === undefined) return 0;
   const [sign, lasts] = [limit.direction === "below" ? -1 : 1, (millis(limit.for ?? "") ?? 0) / 1000];

@@ -38,7 +38,7 @@ function InCommon({ some, all, close }: { some: Row[]; all: Row[]; close: () => 
   );
 }
 
-/** All resources, or those of one cluster, with their filters in the page's address. */
+/** Lists all resources, or those of one cluster. Filters are stored in the URL. */
 export function ResourceList({ cluster }: { cluster?: string }) {
   const [fleet, [parameters, change], { mayChange }] = [useFleet(), useParameters(), useRights()];
   const [chosen, setChosen] = useState<ReadonlySet<string>>(new Set());

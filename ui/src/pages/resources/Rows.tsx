@@ -5,20 +5,20 @@ import type { Row } from "../../live/fleet";
 import { Age, ResourceLink } from "../../parts/health";
 import { useHold } from "../../parts/useHold";
 
-/** The most resources that one maintenance window names. */
+/** Maximum number of resource ids in one maintenance window. */
 const MOST_CHOSEN = 10_000;
 
 interface Props {
   rows: Row[];
   byId: ReadonlyMap<string, Row>;
-  /** Another for other filters. */
+  /** Changes whenever the filters change. */
   question: string;
   chosen: ReadonlySet<string>;
-  /** Absent if nothing can be done with a selection. */
+  /** Absent if the user has no bulk actions. */
   choose?: (ids: ReadonlySet<string>) => void;
 }
 
-/** The arrow keys go from row to row. */
+/** Moves the focus between rows with the arrow keys. */
 function move(event: KeyboardEvent): void {
   const row = (event.target as HTMLElement).closest("tr");
   const next = { ArrowDown: row?.nextElementSibling, ArrowUp: row?.previousElementSibling }[event.key];
@@ -27,7 +27,7 @@ function move(event: KeyboardEvent): void {
   next.querySelector("a")?.focus();
 }
 
-/** A table of any length: only what is in view is in the page. */
+/** A virtualized table that renders only the visible rows. */
 export function Rows({ rows: fresh, byId, question, chosen, choose }: Props) {
   const { shown: rows, release, pointer } = useHold(fresh, question);
   const scroller = useRef<HTMLDivElement>(null);
@@ -37,7 +37,7 @@ export function Rows({ rows: fresh, byId, question, chosen, choose }: Props) {
     estimateSize: () => 30,
     overscan: 8,
   });
-  // biome-ignore lint/correctness/useExhaustiveDependencies: another question begins at the top
+  // biome-ignore lint/correctness/useExhaustiveDependencies: a filter change scrolls back to the top
   useEffect(() => void scroller.current?.scrollTo(0, 0), [question]);
   const items = virtual.getVirtualItems();
   const flip = (id: string) =>
@@ -87,7 +87,7 @@ export function Rows({ rows: fresh, byId, question, chosen, choose }: Props) {
           </thead>
           <tbody style={{ height: virtual.getTotalSize(), paddingTop: items[0]?.start }} onKeyDown={move}>
             {items.map(({ index }) => {
-              // The order may be held, but never the health.
+              // The row order may be frozen, but health always comes from the live data.
               const held = rows[index] as Row;
               const [id, row] = [held.resource_id, byId.get(held.resource_id)];
               return (

@@ -9,7 +9,7 @@ const [WIDTH, GAP, INDENT, HEIGHT, PITCH] = [340, 56, 20, 30, 38];
 interface Props {
   all: Box[];
   root: string | null;
-  /** For a narrow screen: each box below its parent, and indented. */
+  /** Layout for narrow screens: each box is indented below its parent. */
   isOutline: boolean;
   pointed?: string;
   point: (key?: string) => void;
@@ -17,7 +17,7 @@ interface Props {
   open: (key: string) => void;
 }
 
-/** Boxes are links and buttons, so that the keyboard and screen readers reach them. Only the lines are a picture. */
+/** Boxes are links and buttons, so that keyboards and screen readers can reach them. Only the edges are SVG. */
 export function Drawing({ all, root, isOutline, pointed, point, opened, open }: Props) {
   const byKey = new Map(all.map((box) => [box.key, box]));
   const lit = reached(pointed ? [pointed] : [], (key) =>

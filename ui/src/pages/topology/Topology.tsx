@@ -9,7 +9,7 @@ import { boxes, childrenOf, MOST, reached } from "./graph";
 
 export default function Topology() {
   const [present, root] = [useFleet(), useParameters()[0].get("root")];
-  // The page comes first, and then what takes long in a large fleet.
+  // Render the page first, and defer the layout, which is slow for a large fleet.
   const fleet = useDeferredValue(present, { rows: [], byId: new Map(), isWhole: false });
   const [opened, setOpened] = useState<ReadonlySet<string>>(new Set());
   const [pointed, setPointed] = useState<string>();

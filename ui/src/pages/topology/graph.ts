@@ -1,21 +1,25 @@
-// Which resources are drawn, and where. Like siblings are one box, so that a fleet of any size fits on a screen.
+// Selects and lays out the boxes of the topology graph. Similar siblings collapse into one box, so that a fleet of any
+// size fits on screen.
 
 import { HEALTHS, type Health, type Listed } from "../../api/types";
 
-/** More siblings of one type and health are one box; more are let be if there is trouble in them or below them. */
+/**
+ * Larger groups of siblings with the same type and health collapse into one box. The second limit applies if they or
+ * their dependents are unhealthy.
+ */
 const [ALIKE, ALIKE_IN_TROUBLE] = [3, 8];
-/** Of a box that was opened. */
+/** Maximum number of resources shown for an expanded group. */
 const OPENED = 60;
 export const MOST = 400;
 
 export interface Box {
-  /** A resource's id, or what names some siblings. */
+  /** A resource id, or the key of a collapsed group. */
   key: string;
   health: Health;
   type: string;
-  /** Absent if it is one resource. */
+  /** Size of the collapsed group. Absent for a single resource. */
   siblings?: number;
-  /** Whether these siblings are healthy, but something that needs them is not. */
+  /** True if the group is healthy but has unhealthy dependents. */
   hidesTrouble?: boolean;
   parents: string[];
   column: number;
@@ -32,7 +36,7 @@ export function childrenOf(rows: Listed[]): Children {
   return children;
 }
 
-/** These, and all that can be reached from them. */
+/** Returns the start nodes and all nodes reachable from them. */
 export function reached(first: Iterable<string>, next: (id: string) => string[]): Set<string> {
   const all = new Set(first);
   for (const id of all) for (const other of next(id)) all.add(other);
@@ -45,7 +49,7 @@ export interface Fleet {
   children: Children;
 }
 
-/** The boxes around a resource, or of all that have dependencies. In an outline each has a line of its own. */
+/** Lays out the graph around `root`, or the whole graph if `root` is null. An outline has one box per line. */
 export function boxes(
   { rows, byId, children }: Fleet,
   root: string | null,
@@ -59,7 +63,8 @@ export function boxes(
     const box = { key, health: row.health_status, type: row.resource_type, parents: [], column: 0, line: 0, ...more };
     if (found.size < MOST) found.set(key, box);
   };
-  // A pod needs its node and its cluster, and the node needs that cluster: the pod is drawn behind the node alone.
+  // Skip transitive edges: if a pod depends on its node and its cluster, and the node on that cluster, only the pod's
+  // edge to the node is drawn.
   const isDirect = ({ depends_on: needs }: Listed, parent: string) =>
     needs.length < 2 || !needs.some((other) => byId.get(other)?.depends_on.includes(parent));
   const one = (row: Listed) => add(row.resource_id, row, { parents: row.depends_on.filter((id) => isDirect(row, id)) });
@@ -100,12 +105,12 @@ export function boxes(
   return arranged(found, isOutline);
 }
 
-/** Columns by the longest path, and lines as in a tree of each box's nearest parent: the same places every time. */
+/** Deterministic layout: the column is the longest path from a root, and lines follow the tree of nearest parents. */
 function arranged(found: Map<string, Box>, isOutline: boolean): Box[] {
   const [all, done] = [[...found.values()], new Set<Box>()];
   const parents = (box: Box) => box.parents.flatMap((key) => found.get(key) ?? []);
   const column = (box: Box): number => {
-    // Who is met again on the way is in a circle.
+    // Visiting each box only once ends the recursion on dependency cycles.
     if (!done.has(box) && done.add(box)) box.column = Math.max(-1, ...parents(box).map(column)) + 1;
     return box.column;
   };

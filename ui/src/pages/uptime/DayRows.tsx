@@ -39,7 +39,7 @@ function Row({ id, since }: { id: string; since: string }) {
   );
 }
 
-/** Each day of some resources, split into up, down and not checked. */
+/** One bar per day for each resource, split by the time spent in each health status. */
 export function DayRows({ ids, since }: { ids: string[]; since: string }) {
   return (
     <>

@@ -15,7 +15,7 @@ const lasted = (seconds: number) => duration(seconds * 1000);
 
 function Budget({ objective }: { objective: Objective }) {
   const { budget_seconds: all, budget_left_seconds: left, uptime } = objective;
-  // Time without checks spends nothing, and so it must not look like success.
+  // Unchecked time consumes no error budget, so low coverage must not look like success.
   const isKnown = (uptime.coverage_percent ?? 0) >= 90 && all > 0;
   return (
     <span className="named">

@@ -2,11 +2,11 @@ import { type Counts, noCounts, type Span } from "../../api/types";
 
 export interface Day {
   start: number;
-  /** In each health. They are fewer than a day has if the resource was not there for all of it. */
+  /** Seconds in each health status. The sum is less than a day if the resource did not exist for all of it. */
   seconds: Counts;
 }
 
-/** The last so many days of this browser's calendar, up to `now`. */
+/** Splits a timeline into the last `amount` calendar days up to `now`, in the browser's time zone. */
 export function days(timeline: Span[], amount: number, now: number): Day[] {
   const today = new Date(now);
   const midnight = (back: number) => new Date(today.getFullYear(), today.getMonth(), today.getDate() - back).getTime();
