@@ -1,5 +1,4 @@
-//! The files that were rotated away: their order, and the tails of shards that have
-//! written nothing since.
+//! Rotated files: their order, and the tails of shards that have written nothing since rotation.
 
 use std::{
     fs::{self, File},
@@ -18,11 +17,11 @@ use super::{
     scan::{Scan, Tails},
 };
 
-/// See the module.
+/// The rotated files of one sink.
 #[derive(Debug)]
 pub(super) struct Archive {
     path: PathBuf,
-    /// Not looked into yet, oldest first.
+    /// Files that have not been scanned yet, oldest first.
     unread: Vec<PathBuf>,
     tails: Tails,
 }
@@ -33,17 +32,17 @@ impl Archive {
         Ok(Self { path: path.to_owned(), unread, tails: Tails::new() })
     }
 
-    /// What is known of a shard without reading.
+    /// Returns a shard's tail if it is known without scanning.
     pub(super) fn known(&self, shard: ShardId) -> Option<Tail> {
         self.tails.get(&shard).copied()
     }
 
-    /// The newest file that was not looked into. Each is read once.
+    /// Returns the newest file that has not been scanned. Each file is scanned once.
     pub(super) fn unread(&self) -> Option<&PathBuf> {
         self.unread.last()
     }
 
-    /// Takes in what is in a file.
+    /// Records the tails found in a scanned file.
     pub(super) fn learn(&mut self, path: &Path, tails: Tails) {
         if self.unread.pop_if(|unread| unread == path).is_some() {
             for (shard, tail) in tails {
@@ -52,16 +51,16 @@ impl Archive {
         }
     }
 
-    /// Moves the current file here and forgets the oldest beyond `keep`.
+    /// Rotates the current file and deletes the oldest rotated files beyond `keep`.
     pub(super) fn take(&mut self, tails: &Tails, keep: usize) -> io::Result<()> {
         let files = Rotated::beside(&self.path)?;
         let number = files.last().map_or(1, |last| last.number.saturating_add(1));
         let next = Rotated { number, of: self.path.clone() };
-        // Remembered first: the file may be moved although moving it seems to fail.
+        // Record the tails first: the rename may take effect even if it reports an error.
         self.tails.extend(tails);
         move_to_free(&self.path, &next.path())?;
         sync_directory(&self.path)?;
-        // A name alone does not make a file ours.
+        // A matching name alone does not prove that a sink wrote the file.
         let ours: Vec<PathBuf> =
             files.iter().map(Rotated::path).filter(|path| is_events(path)).collect();
         let excess = (ours.len() + 1).saturating_sub(keep.max(1));
@@ -79,7 +78,7 @@ impl Archive {
     }
 }
 
-/// The last event of each shard in a file that was rotated away.
+/// Returns the last event of each shard in a rotated file.
 pub(super) fn tails_of(path: &Path, cluster: &ClusterIdentity) -> io::Result<Tails> {
     match File::open(path) {
         Ok(file) => Ok(Scan::of(file, cluster)?.tails),

@@ -1,4 +1,4 @@
-//! One shard's way to the file.
+//! One shard's connection to the file sink.
 
 use futures_util::future::{BoxFuture, FutureExt, pending};
 use kit::sink::{Batch, Connection, Held, Reach, SinkCursor, SinkError};
@@ -6,14 +6,14 @@ use model::{Offset, ShardId};
 
 use super::{Answered, FileSink};
 
-/// See the module.
+/// Passes one shard's batches to the writer thread.
 pub(super) struct FileConnection<'a> {
     sink: &'a FileSink,
     shard: ShardId,
-    /// What the writer was handed, and has not answered: one batch at most, because the writer
-    /// would go on with the next where this one has failed.
+    /// The pending append. There is at most one, because the writer would continue with the next batch after a failed
+    /// one.
     waiting: Option<Answered<Offset>>,
-    /// An answer that nobody has asked for yet.
+    /// An acknowledgement that the caller has not collected yet.
     answer: Option<Held>,
 }
 
@@ -31,8 +31,8 @@ impl<'a> FileConnection<'a> {
 }
 
 impl Connection for FileConnection<'_> {
-    /// SEMANTICS 11: the later of the cursor and the file's own tail. What lies between the
-    /// two stands in the files of other nodes.
+    /// Returns the later of the cursor and the file's own tail (SEMANTICS 11). Events between the two are in the files
+    /// of other nodes.
     fn read<'a>(&'a mut self, cursor: &'a SinkCursor) -> BoxFuture<'a, Result<Reach, SinkError>> {
         async move {
             let tail = self.sink.tail(self.shard).await?;
@@ -64,7 +64,7 @@ impl Connection for FileConnection<'_> {
     }
 }
 
-/// A file has no name for a place in it that outlives its rotation.
+/// Builds a position with only an offset: a file has no positions that survive rotation.
 fn held(offset: Offset) -> Held {
     Held { offset, position: None }
 }

@@ -1,4 +1,4 @@
-//! What file sinks declare.
+//! Configuration of file sinks.
 
 use std::{path::PathBuf, sync::Arc};
 
@@ -9,7 +9,7 @@ use serde::Deserialize;
 
 use crate::{FileSettings, FileSink};
 
-/// The smallest file that is worth rotating, in bytes.
+/// Minimum of `rotate_bytes`.
 const LEAST: u64 = 64 * 1024;
 
 /// See [`DeclaredSink::ABOUT`].
@@ -27,16 +27,16 @@ impl DeclaredSink for DeclaredFile {
         Key::new(
             "path",
             Takes::File(Holds::Output),
-            "The file; a relative path starts at the configuration file.",
+            "The file; a relative path is relative to the configuration file.",
         )
         .required(),
         Key::new(
             "rotate_bytes",
             Takes::Size(LEAST, 1 << 40),
-            "The size in bytes at which a new file begins.",
+            "The size in bytes at which the file is rotated.",
         )
         .or(Absent::Filled("134217728")),
-        Key::new("keep", Takes::Whole(1, 10_000), "Rotated files that are kept.")
+        Key::new("keep", Takes::Whole(1, 10_000), "Number of rotated files to keep.")
             .or(Absent::Filled("8")),
     ];
 

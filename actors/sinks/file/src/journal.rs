@@ -1,6 +1,6 @@
-//! The file that is being written.
+//! The active event file.
 //!
-//! Invariant: its first `len` bytes are complete lines and durable; `tails` says what is in them.
+//! Invariant: its first `len` bytes are complete, durable lines, and `tails` describes them.
 
 use std::{
     fs::{File, Metadata, OpenOptions},
@@ -20,7 +20,7 @@ use super::{
     scan::{Scan, Tails},
 };
 
-/// Which file, and how much of it is known to be durable.
+/// A file's identity and the length that is known to be durable.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Trusted {
     device: u64,
@@ -28,7 +28,7 @@ pub(super) struct Trusted {
     len: u64,
 }
 
-/// See the module.
+/// The open event file and its durable state.
 pub(super) struct Journal {
     path: PathBuf,
     file: File,
@@ -39,9 +39,8 @@ pub(super) struct Journal {
 }
 
 impl Journal {
-    /// Opens or creates the file, cuts off what is not a complete line or lies beyond what is
-    /// trusted, and syncs what remains before anybody builds on it. After a power cut there may be a hole before lines
-    /// that were never acknowledged: these go, too.
+    /// Opens or creates the file, truncates incomplete lines and anything beyond `trusted`, and syncs the rest before
+    /// it is used. A power loss may leave a hole before lines that were never acknowledged; those are truncated too.
     pub(super) fn open(
         path: &Path,
         cluster: &ClusterIdentity,
@@ -71,7 +70,7 @@ impl Journal {
         Ok(Self { path: path.to_owned(), file, trusted, medium, tails: scan.tails })
     }
 
-    /// How many bytes are durable.
+    /// Returns the number of durable bytes.
     pub(super) fn len(&self) -> u64 {
         self.trusted.len
     }
@@ -80,16 +79,17 @@ impl Journal {
         self.trusted
     }
 
-    /// Whether the path still names this file and nobody else has changed its length: lines
-    /// written to a file that was moved or deleted would be acknowledged and gone.
+    /// Returns true if the path still refers to this file and no other process has changed its length. Lines written to
+    /// a moved or deleted file would be acknowledged but lost.
     pub(super) fn is_intact(&self) -> bool {
         std::fs::metadata(&self.path).is_ok_and(|found| Trusted::of(&found) == self.trusted)
     }
 
-    /// Writes complete lines and makes them durable.
+    /// Appends complete lines and syncs them.
     ///
     /// # Errors
-    /// None of them count. The journal must not be used again.
+    ///
+    /// None of the lines count as written, and the journal must not be used again.
     pub(super) fn append(&mut self, lines: &[u8]) -> io::Result<()> {
         self.medium.write(&mut self.file, lines)?;
         self.medium.sync(&self.file)?;
@@ -97,8 +97,8 @@ impl Journal {
         Ok(())
     }
 
-    /// Takes back what a failed append left, so that it is not there to be believed. Opening
-    /// the file again does the same, should it fail here.
+    /// Truncates whatever a failed append left, so that it is not mistaken for durable data. If this fails, reopening
+    /// the file does the same.
     pub(super) fn take_back(&self) {
         let cut = self.file.set_len(self.trusted.len).and_then(|()| self.file.sync_data());
         if let Err(error) = cut {
@@ -113,7 +113,7 @@ impl Trusted {
     }
 }
 
-/// Opening a pipe or a device could block for ever.
+/// Rejects anything but a regular file: opening a pipe or a device could block forever.
 fn refuse_special(path: &Path) -> Result<(), SinkError> {
     match std::fs::metadata(path) {
         Ok(found) if !found.is_file() => Err(SinkError::NotEvents(path.to_owned())),
@@ -123,16 +123,16 @@ fn refuse_special(path: &Path) -> Result<(), SinkError> {
     }
 }
 
-/// After a failed sync the kernel may show bytes that never reached the disk, and reports the
-/// failure once only: they are written again rather than read back and believed.
+/// Truncates to the durable length. After a failed sync the kernel may return bytes that never reached the disk, and it
+/// reports the failure only once, so those bytes are rewritten instead of read back.
 fn cut_untrusted(file: &File, trusted: Option<Trusted>) -> io::Result<()> {
     let (found, Some(trusted)) = (Trusted::of(&file.metadata()?), trusted) else { return Ok(()) };
     let same = (found.device, found.inode) == (trusted.device, trusted.inode);
     if same && found.len > trusted.len { file.set_len(trusted.len) } else { Ok(()) }
 }
 
-/// Lines after a hole are cut off and written again. Should a disk have lost what it had synced, they are all that is
-/// left of them.
+/// Saves a copy of the lines after a hole before they are truncated and rewritten. If the disk lost synced data, the
+/// copy is all that remains of them.
 fn keep_copy(path: &Path, file: &File, from: u64) {
     let copied = create_copy(path).and_then(|(copy, mut to)| {
         let mut file = file;
@@ -143,10 +143,10 @@ fn keep_copy(path: &Path, file: &File, from: u64) {
     let path = path.display();
     match copied {
         Ok(copy) => {
-            warn!(%path, copy = %copy.display(), "a power cut left a hole in the event file; what follows it is written again");
+            warn!(%path, copy = %copy.display(), "a power loss left a hole in the event file; the events after it will be rewritten");
         }
         Err(error) => {
-            warn!(%path, %error, "a power cut left a hole in the event file; what follows it cannot be copied");
+            warn!(%path, %error, "a power loss left a hole in the event file; the events after it cannot be copied");
         }
     }
 }
@@ -154,21 +154,21 @@ fn keep_copy(path: &Path, file: &File, from: u64) {
 fn cut_torn(path: &Path, file: &File, scan: &Scan) -> io::Result<()> {
     let path = path.display();
     if scan.damaged > 0 {
-        warn!(%path, lines = scan.damaged, "the event file has damaged lines; they are left out");
+        warn!(%path, lines = scan.damaged, "the event file has damaged lines; they are skipped");
     }
     if scan.good == scan.len {
         return Ok(());
     }
-    warn!(%path, bytes = scan.len - scan.good, "removed the incomplete end that a crash has left");
+    warn!(%path, bytes = scan.len - scan.good, "truncated an incomplete line left by a crash");
     file.set_len(scan.good)
 }
 
-/// Makes the file's name durable.
+/// Makes the file's directory entry durable.
 pub(super) fn sync_directory(path: &Path) -> io::Result<()> {
     File::open(directory(path))?.sync_all()
 }
 
-/// The directory that a file is in.
+/// Returns the file's parent directory.
 pub(super) fn directory(path: &Path) -> &Path {
     match path.parent() {
         Some(parent) if !parent.as_os_str().is_empty() => parent,

@@ -1,7 +1,7 @@
-//! The file sink: the events of the shards that this node led, one CloudEvent a line.
+//! The file sink: writes the events of the shards that this node leads, one CloudEvent per line.
 //!
-//! Invariants (SEMANTICS 11): a line is complete or not there; an acknowledged line was
-//! synced; no offset of a shard stands twice in the file and those it was rotated to.
+//! Invariants (SEMANTICS 11): a line is either complete or absent; an acknowledged line has been synced; no offset of a
+//! shard occurs twice across the file and its rotated files.
 
 mod archive;
 mod boot;
@@ -44,47 +44,47 @@ use self::{
 };
 pub use self::{declared::DeclaredFile, rotated::Rotated};
 
-/// Files of JSON lines.
+/// The `file` sink kind.
 pub const KIND: SinkKind = SinkKind::of::<DeclaredFile>();
 
-/// Where a file sink writes, and how much it keeps.
+/// The path and rotation settings of a file sink.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct FileSettings {
     /// The sink's name.
     pub name: String,
-    /// The file. Rotated files stand beside it, numbered: `events.000001.jsonl`.
+    /// The file. Rotated files are numbered and in the same directory: `events.000001.jsonl`.
     pub path: PathBuf,
-    /// The size in bytes that the file does not outgrow, unless one batch is larger.
+    /// Maximum file size in bytes, unless a single batch is larger.
     pub rotate_bytes: u64,
-    /// How many rotated files are kept, at least 1.
+    /// Number of rotated files to keep, at least 1.
     pub keep: usize,
 }
 
 impl FileSettings {
-    /// The usual settings: 128 MiB a file, 8 rotated files.
+    /// Creates the default settings: 128 MiB per file, 8 rotated files.
     #[must_use]
     pub fn new(name: impl Into<String>, path: impl Into<PathBuf>) -> Self {
         Self { name: name.into(), path: path.into(), rotate_bytes: 128 << 20, keep: 8 }
     }
 }
 
-/// See the module. All shards of a node share one, and with it each fsync.
+/// A sink that appends events to a file. All shards of a node share it, and so share each fsync.
 pub struct FileSink {
     name: String,
     place: String,
     cluster: ClusterIdentity,
     queue: Mutex<Option<mpsc::Sender<Request>>>,
-    /// The turn to read what was rotated away.
+    /// Held while scanning rotated files.
     looking: tokio::sync::Mutex<()>,
     ended: watch::Receiver<()>,
 }
 
 impl FileSink {
-    /// Locks and reads the file, cuts off what a crash left half written, and starts the
-    /// thread that writes.
+    /// Locks and scans the file, truncates a partial write left by a crash, and starts the writer thread.
     ///
     /// # Errors
-    /// Another sink writes there, the file holds something else, it cannot be written, or it did not open in time.
+    ///
+    /// Another sink uses the file, it contains something else, it is not writable, or opening timed out.
     pub async fn open(settings: FileSettings, cluster: ClusterIdentity) -> Result<Self, SinkError> {
         let file = settings.clone();
         in_time(&file, Self::open_on(settings, cluster, Arc::new(System))).await
@@ -105,14 +105,14 @@ impl FileSink {
         Ok(Self { name, place, cluster, queue, looking, ended })
     }
 
-    /// The last event that the file holds of a shard.
+    /// Returns the last event of a shard in the file or its rotated files.
     async fn tail(&self, shard: ShardId) -> Result<Option<Tail>, SinkError> {
         let mut turn = None;
         loop {
             let asked = self.ask(|answer| Request::Tail { shard, answer }).await?;
             match self.answered(asked.await)? {
                 Found::Tail(tail) => return Ok(tail),
-                // Who had it before may have found it.
+                // Check again: the previous holder of the lock may have found the tail.
                 Found::PerhapsIn(_) if turn.is_none() => turn = Some(self.looking.lock().await),
                 Found::PerhapsIn(path) => self.look_into(path).await?,
             }
@@ -128,7 +128,7 @@ impl FileSink {
         self.tell(Request::Learn { path, tails }).await
     }
 
-    /// Hands a batch over to the writer.
+    /// Queues a batch for the writer.
     async fn hand_over(&self, batch: &Batch) -> Result<Answered<Offset>, SinkError> {
         let (shard, lines) = (batch.shard, encode(batch, &self.cluster));
         self.ask(|answer| Request::Append(Append { shard, lines, answer })).await
@@ -160,7 +160,7 @@ impl FileSink {
     }
 }
 
-/// Where the writer's thread answers, and where its answer is waited for.
+/// The two ends of a reply channel from the writer thread.
 type Answer<T> = oneshot::Sender<Result<T, SinkError>>;
 type Answered<T> = oneshot::Receiver<Result<T, SinkError>>;
 
@@ -189,7 +189,7 @@ impl EventSink for FileSink {
         ready(Ok(connection)).boxed()
     }
 
-    /// Gives the file free, too.
+    /// Also releases the file lock.
     fn close(&self) -> BoxFuture<'_, ()> {
         self.queue.lock().take();
         let mut ended = self.ended.clone();

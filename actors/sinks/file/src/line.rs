@@ -1,4 +1,4 @@
-//! A line of the file: an event as written, and what is read back of it.
+//! Encodes events as lines and parses them back.
 
 use kit::sink::{Attributes, Batch, Tail, Told};
 use model::{
@@ -8,25 +8,25 @@ use model::{
 use serde::de::IgnoredAny;
 use serde_json::Value;
 
-/// An encoded event and its place.
+/// An encoded event and its position.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Line {
     pub(super) tail: Tail,
-    /// JSON without a newline inside, and one at its end.
+    /// JSON with exactly one newline, at the end.
     pub(super) bytes: Vec<u8>,
 }
 
-/// How every line of ours begins: keys are in the order of the alphabet.
+/// The prefix of every line that a sink writes, since keys are sorted alphabetically.
 pub(super) const BEGIN: &[u8] = b"{\"clusterid\":\"";
 
-/// What a line that was read turned out to be.
+/// The classification of a parsed line.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Reading {
-    /// An event or a gap of this life of this cluster.
+    /// An event or a gap of this incarnation of this cluster.
     Ours(ShardId, Tail),
-    /// Some other JSON: of another cluster, or of a former life of this one (SEMANTICS 12).
+    /// Other JSON, such as an event of another cluster or of an earlier incarnation (SEMANTICS 12).
     Foreign,
-    /// No complete JSON: torn or damaged.
+    /// Invalid JSON: torn or corrupted.
     Damaged,
 }
 
@@ -51,7 +51,7 @@ fn line(tail: Tail, json: &Value) -> Line {
     Line { tail, bytes }
 }
 
-/// Reads a line without its newline.
+/// Parses a line without its newline.
 pub(super) fn read(bytes: &[u8], cluster: &ClusterIdentity) -> Reading {
     if let Ok(attributes) = serde_json::from_slice::<Attributes<'_>>(bytes) {
         let Some((shard, offset)) = attributes.place(cluster) else { return Reading::Foreign };

@@ -1,4 +1,4 @@
-//! Keeps two sinks from writing one file.
+//! Prevents two sinks from writing to the same file.
 
 use std::{
     ffi::OsString,
@@ -13,16 +13,16 @@ use tracing::warn;
 
 use super::neighbours::no_link;
 
-/// What a lock file holds: a boot, or zeros as long as none is known.
+/// Size of a lock file. It contains a boot id, or zeros until one is recorded.
 const BYTES: usize = 8;
 
-/// Held for as long as the file may be written. A lock on the file itself would move away
-/// with it at each rotation.
+/// A lock on a separate file, held for as long as the event file may be written. A lock on the event file itself would
+/// move with it on rotation.
 #[derive(Debug)]
 pub(super) struct PathLock {
-    /// It says in which boot of which machine the sink was opened last.
+    /// The lock file, which records the boot in which the sink was last opened.
     file: File,
-    /// Whether a sink has made it. One that could be somebody else's is locked, and never written to.
+    /// True if a sink created the file. A file that may belong to another program is locked but never written.
     is_ours: bool,
 }
 
@@ -42,11 +42,11 @@ impl PathLock {
             return Err(SinkError::NotOurs(side.to_owned()));
         }
         let mut options = OpenOptions::new();
-        // Whoever can read it can lock it, too, and keep the sink from its file.
+        // Owner only: any user who can read the file can lock it and block the sink.
         options.read(true).write(true).mode(0o600).custom_flags(no_link());
         let file = match options.clone().create_new(true).open(side) {
             Ok(file) => {
-                // Known as ours from now on. A full disk is told when events are written.
+                // Mark the file as ours. A full disk is reported later, when events are written.
                 let _ = file.write_all_at(&[0; BYTES], 0);
                 return Ok(Self { file, is_ours: true });
             }
@@ -58,28 +58,28 @@ impl PathLock {
         Ok(Self { file, is_ours })
     }
 
-    /// Whether the machine may have lost its power since the sink was opened last, or it was another one.
+    /// Returns true if the machine may have lost power since the sink was last opened, or is a different machine.
     pub(super) fn is_of_another_boot(&self, boot: u64) -> bool {
         let mut bytes = [0; BYTES];
         let read = self.file.read_exact_at(&mut bytes, 0);
         read.is_err() || u64::from_be_bytes(bytes) != boot
     }
 
-    /// Remembers the boot, once nothing is left of a power cut.
+    /// Records the boot id. Call this after recovery from a power loss is complete.
     pub(super) fn note(&self, boot: u64) {
         if !self.is_ours {
             return;
         }
         let noted = self.file.write_all_at(&boot.to_be_bytes(), 0);
         if let Err(error) = noted.and_then(|()| self.file.sync_data()) {
-            warn!(%error, "the sink's lock file cannot be written; the next start looks for traces of a power cut");
+            warn!(%error, "cannot write the sink's lock file; the next start will check for damage from a power loss");
         }
     }
 }
 
-/// Whether a sink has made a file; `None` if none has ever used it. In between is what could be somebody else's: a crash can
-/// leave an empty file of ours, which looks like that of flock(1), some boots are spelt like a text, and former versions
-/// wrote theirs over the beginning of whatever was there.
+/// Returns `Some(true)` if a sink created the file, `None` if no sink has ever used it, and `Some(false)` if that is
+/// ambiguous: a crash can leave an empty file, like that of flock(1); some boot ids look like text; and earlier
+/// versions overwrote the start of any existing file.
 fn is_ours(file: &File) -> Option<bool> {
     let found = file.metadata().ok().filter(std::fs::Metadata::is_file)?;
     let mut bytes = [0; BYTES];

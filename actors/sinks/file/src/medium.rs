@@ -1,4 +1,4 @@
-//! The calls on which durability rests, as a parameter: tests bring disks that fail.
+//! The write and sync calls behind a trait, so that tests can inject disk failures.
 
 use std::{
     fs::File,
@@ -7,17 +7,16 @@ use std::{
 
 use kit::failpoint;
 
-/// A file system's promises.
+/// The file operations that durability depends on.
 pub(super) trait Medium: Send + Sync + 'static {
-    /// Writes all of `bytes` at the end of the file, or fails with any part of it written.
+    /// Appends all of `bytes`. On failure, any part may have been written.
     fn write(&self, file: &mut File, bytes: &[u8]) -> io::Result<()>;
 
-    /// Returns when everything that was written is durable. After a failure it is unknown
-    /// what is, and a later success says nothing about it.
+    /// Makes all written data durable. After a failure it is unknown what is durable, even if a later sync succeeds.
     fn sync(&self, file: &File) -> io::Result<()>;
 }
 
-/// The system's own.
+/// The real file system.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct System;
 

@@ -1,6 +1,7 @@
-//! What others have put into the sink's folder.
+//! Protects other files in the sink's directory.
 //!
-//! Invariant: none of it is written to, replaced or deleted, whatever it is called, and no link of theirs is followed.
+//! Invariant: regardless of its name, no foreign file is written, replaced or deleted, and no untrusted symlink is
+//! followed.
 
 use std::{
     fs::{self, File, OpenOptions},
@@ -18,16 +19,16 @@ use rustix::{
 
 use super::{journal::directory, line::BEGIN};
 
-/// So many copies of one event file are kept.
+/// Maximum number of `.damaged` copies of one event file.
 const COPIES: u32 = 9;
 
-/// For a file that is no link, even if its name becomes one before it is opened.
+/// Returns open flags that never follow a symlink, even one created just before the open.
 pub(super) fn no_link() -> i32 {
     (OFlags::NOFOLLOW | OFlags::NONBLOCK).bits().cast_signed()
 }
 
-/// The flags to open an event file with: a link is followed, unless somebody can have laid it there to have us write
-/// elsewhere. The kernel has the same rule for folders like /tmp alone.
+/// Returns the flags for opening an event file. A symlink is followed unless another user could have created it to
+/// redirect writes. The kernel applies the same rule, but only to directories like /tmp.
 pub(super) fn open_flags(path: &Path) -> Result<i32, SinkError> {
     if !path.is_symlink() {
         return Ok(no_link());
@@ -43,13 +44,13 @@ pub(super) fn open_flags(path: &Path) -> Result<i32, SinkError> {
     }
 }
 
-/// Moves a file to a name that nothing has yet.
+/// Renames a file without replacing an existing one.
 pub(super) fn move_to_free(from: &Path, to: &Path) -> io::Result<()> {
     match renameat_with(CWD, from, CWD, to, RenameFlags::NOREPLACE) {
-        // Some file systems cannot promise it.
+        // Some file systems do not support `RENAME_NOREPLACE`.
         Err(Errno::INVAL | Errno::NOSYS | Errno::OPNOTSUPP) if !exists(to) => fs::rename(from, to),
         Err(Errno::EXIST | Errno::INVAL | Errno::NOSYS | Errno::OPNOTSUPP) => {
-            let taken = format!("{} is there already", to.display());
+            let taken = format!("{} already exists", to.display());
             Err(io::Error::new(ErrorKind::AlreadyExists, taken))
         }
         moved => Ok(moved?),
@@ -60,7 +61,7 @@ fn exists(path: &Path) -> bool {
     path.symlink_metadata().is_ok()
 }
 
-/// Makes a file for a copy: `events.damaged`, or the first of `events.damaged.1` and so on that nothing has.
+/// Creates the file for a copy: `events.damaged`, or the first unused name from `events.damaged.1` on.
 pub(super) fn create_copy(path: &Path) -> io::Result<(PathBuf, File)> {
     let more = (1..COPIES).map(|number| format!("damaged.{number}"));
     let mut names =
@@ -74,13 +75,13 @@ pub(super) fn create_copy(path: &Path) -> io::Result<(PathBuf, File)> {
     };
     let full = || {
         Err(io::Error::other(format!(
-            "there are {COPIES} copies already; look at them, and move them away"
+            "there are already {COPIES} copies; inspect them and move them away"
         )))
     };
     names.by_ref().map(create).find(|made| !taken(made)).unwrap_or_else(full)
 }
 
-/// Whether a file begins as those of sinks do.
+/// Returns true if the file starts like an event file.
 pub(super) fn is_events(path: &Path) -> bool {
     let mut begin = [0; BEGIN.len()];
     let is_file = path.symlink_metadata().is_ok_and(|found| found.is_file());

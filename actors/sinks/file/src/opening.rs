@@ -1,4 +1,5 @@
-//! How long a file may take to be opened. The node votes by then, and a start that hangs tells nobody why.
+//! The timeout for opening the file. The node is already a Raft voter at that point, and a hanging startup would give
+//! no hint of the cause.
 
 use std::{pin::pin, time::Duration};
 
@@ -7,15 +8,15 @@ use tokio::time::timeout;
 
 use super::FileSettings;
 
-/// The least.
+/// The minimum timeout.
 const OPENING: Duration = Duration::from_secs(30);
-/// All of a file is read then, and so many bytes a second at least: one may be larger than usual.
+/// Assumed minimum read rate, in bytes per second. Opening scans the whole file, which may be larger than the default.
 const READ_A_SECOND: u64 = 32 << 20;
 /// The timeout is counted in these steps. A step that ends late counts once, so a process that is
 /// paused or short of CPU does not blame the disk.
 const STEP: Duration = Duration::from_millis(20);
 
-/// Waits until a file sink is open, unless the disk hangs that its file is on.
+/// Waits for a file sink to open, and fails if its disk hangs.
 pub(super) async fn in_time<T>(
     file: &FileSettings,
     opening: impl Future<Output = Result<T, SinkError>>,
@@ -29,7 +30,7 @@ pub(super) async fn in_time<T>(
     }
     Err(SinkError::Unavailable {
         place: file.path.display().to_string(),
-        problem: format!("sink {} was not open after {} s", file.name, limit.as_secs()),
+        problem: format!("sink {} did not open within {} s", file.name, limit.as_secs()),
         remedy: "check the disk or mount that the file is on, or choose another path for the sink",
     })
 }
@@ -56,7 +57,7 @@ mod tests {
     async fn a_file_on_a_disk_that_hangs_ends_the_start_and_is_named_with_its_sink() {
         let file = FileSettings::new("archive", "/mnt/gone/events.jsonl");
         let opened = timeout(2 * OPENING, in_time(&file, pending::<Result<(), SinkError>>())).await;
-        let refused = opened.expect("it is given up").unwrap_err().to_string();
+        let refused = opened.expect("opening times out").unwrap_err().to_string();
         for word in ["sink archive", "/mnt/gone/events.jsonl", "30 s", "check the disk"] {
             assert!(refused.contains(word), "{refused}");
         }

@@ -1,4 +1,4 @@
-//! What files are called that were rotated away: `events.jsonl` becomes `events.000001.jsonl`.
+//! Names of rotated files: `events.jsonl` becomes `events.000001.jsonl`.
 
 use std::{
     fs, io,
@@ -7,17 +7,17 @@ use std::{
 
 use super::journal::directory;
 
-/// A file that a sink has rotated away.
+/// A rotated event file.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Rotated {
-    /// Its number, from 1 on.
+    /// Its number, starting at 1.
     pub number: u64,
-    /// The file that the sink writes to.
+    /// The active file that it was rotated from.
     pub of: PathBuf,
 }
 
 impl Rotated {
-    /// Reads a name. `None` where rotation would have given another: the file is somebody else's.
+    /// Parses a file name. Returns `None` unless rotation would produce exactly this name.
     #[must_use]
     pub fn parse(path: &Path) -> Option<Self> {
         let (stem, last) = (Path::new(path.file_stem()?), path.extension()?);
@@ -34,9 +34,10 @@ impl Rotated {
         (found.path() == path).then_some(found)
     }
 
-    /// All that stand beside a file, oldest first.
+    /// Lists the rotated files of `path`, oldest first.
     ///
     /// # Errors
+    ///
     /// The directory cannot be read.
     pub fn beside(path: &Path) -> io::Result<Vec<Self>> {
         let mut found = Vec::new();
@@ -48,7 +49,7 @@ impl Rotated {
         Ok(found)
     }
 
-    /// Where it is.
+    /// Returns the file's path.
     #[must_use]
     pub fn path(&self) -> PathBuf {
         let mut name = self.of.file_stem().unwrap_or_default().to_owned();

@@ -1,4 +1,4 @@
-//! Reads a file from its beginning: the last offset of each shard, and where it ends well.
+//! Scans an event file for the last offset of each shard and the end of the last valid line.
 
 use std::{
     collections::BTreeMap,
@@ -10,33 +10,33 @@ use model::{ShardId, event::ClusterIdentity};
 
 use super::line::{self, BEGIN, Reading};
 
-/// The most bytes of one line that are looked at; ours are a few thousand.
+/// Maximum bytes of a line that are parsed. Event lines have a few thousand.
 const MAX_LINE: u64 = 1 << 20;
 const BUFFER: usize = 1 << 18;
-/// So near its end a file can lack what was never synced: one write of ours is no longer, see `writer`.
+/// Unsynced data can only be this close to the end of a file, because no single write is larger; see `writer`.
 const UNSYNCED: u64 = 8 << 20;
 
 /// The last event of each shard.
 pub(super) type Tails = BTreeMap<ShardId, Tail>;
 
-/// What a file holds.
+/// The result of scanning a file.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(super) struct Scan {
     pub(super) tails: Tails,
-    /// Where the last complete line ends.
+    /// The end of the last complete line.
     pub(super) good: u64,
-    /// Where the file ends.
+    /// The length of the file.
     pub(super) len: u64,
-    /// Damaged lines before `good`; they are kept.
+    /// Number of damaged lines before `good`. They are not removed.
     pub(super) damaged: u64,
-    /// Whether, without one good line, the file is still what our own torn writes leave.
+    /// True if a file without any valid line looks like a torn write of a sink.
     torn_by_us: bool,
-    /// What comes before blocks near the end that the file system had assigned and not written.
+    /// The scan up to a hole near the end: blocks that the file system allocated but never wrote.
     before_hole: Option<Box<Self>>,
 }
 
 impl Scan {
-    /// Reads all of `file` from its beginning.
+    /// Scans the whole file.
     pub(super) fn of(file: impl Read, cluster: &ClusterIdentity) -> io::Result<Self> {
         let mut lines = Lines { reader: BufReader::with_capacity(BUFFER, file), inside: false };
         let (mut scan, mut piece) = (Self::default(), Vec::new());
@@ -66,20 +66,20 @@ impl Scan {
         Ok(scan)
     }
 
-    /// The same of a file that was written to until the power failed: what follows a hole may be there although what
-    /// was in the hole is lost. None of it was acknowledged.
+    /// Returns the scan up to the hole, if there is one. After a power loss, data after a hole may have survived
+    /// although the data in the hole is lost. None of it was acknowledged.
     pub(super) fn after_power_cut(&self) -> Option<Self> {
         let before = self.before_hole.as_deref()?.clone();
         Some(Self { len: self.len, torn_by_us: self.torn_by_us, ..before })
     }
 
-    /// Whether somebody else's file is there, in which nothing may be cut.
+    /// Returns true if the file belongs to another program and must not be truncated.
     pub(super) fn is_not_events(&self) -> bool {
         self.good == 0 && self.len > 0 && !self.torn_by_us
     }
 }
 
-/// Moves a shard's tail forward.
+/// Advances a shard's tail.
 pub(super) fn raise(tails: &mut Tails, shard: ShardId, tail: Tail) {
     let last = tails.entry(shard).or_default();
     if tail.offset > last.offset {
@@ -87,27 +87,27 @@ pub(super) fn raise(tails: &mut Tails, shard: ShardId, tail: Tail) {
     }
 }
 
-/// A file's first piece after a crash in its first write: the beginning of a line, or blocks
-/// that the file system had assigned but not written.
+/// Returns true if a file's first chunk could result from a crash during the first write: the start of a line, or
+/// blocks that were allocated but never written.
 fn could_be_torn(piece: &[u8]) -> bool {
     let written = piece.iter().position(|byte| *byte == 0).unwrap_or(piece.len());
     let (written, hole) = piece.split_at(written);
-    // Text of two bytes a character has a zero in every other place, and is somebody else's.
+    // UTF-16 text has a zero in every other byte, and is not from a sink.
     let is_hole = hole.iter().take(2).all(|byte| *byte == 0);
     let is_ours = written.starts_with(BEGIN) || BEGIN.starts_with(written);
     is_hole && is_ours && !written.ends_with(b"\n")
 }
 
-/// Splits at newlines, in bounded memory.
+/// Splits input at newlines, in bounded memory.
 struct Lines<R> {
     reader: BufReader<R>,
-    /// Whether the next piece continues a line.
+    /// True if the next chunk continues a line.
     inside: bool,
 }
 
 impl<R: Read> Lines<R> {
-    /// Reads the next piece. The answer has the length of the line without its newline, or
-    /// `Some(None)` for a piece that is no whole line.
+    /// Reads the next chunk. Returns the length of the line without its newline, or `Some(None)` if the chunk is not a
+    /// complete line.
     fn next(&mut self, piece: &mut Vec<u8>) -> io::Result<Option<Option<usize>>> {
         piece.clear();
         self.reader.by_ref().take(MAX_LINE).read_until(b'\n', piece)?;

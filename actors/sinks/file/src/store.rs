@@ -1,7 +1,7 @@
-//! The file, its rotated files and its lock: what is held, and how more is added.
+//! Manages the event file, its rotated files and its lock.
 //!
-//! Invariant: a failure closes the file. It is opened and read anew before anything is added,
-//! and what the failed write may have left is cut off first.
+//! Invariant: a failure closes the file. Before the next append it is reopened and rescanned, and any remains of the
+//! failed write are truncated.
 
 use std::{
     fs::{self, File},
@@ -29,13 +29,13 @@ use super::{
     scan::{Tails, raise},
 };
 
-/// See the module.
+/// The storage of a file sink, owned by the writer thread.
 pub(super) struct Store {
     settings: FileSettings,
     cluster: ClusterIdentity,
     medium: Arc<dyn Medium>,
     journal: Option<Journal>,
-    /// What was durable when the file was last closed by a failure.
+    /// The durable extent when a failure last closed the file.
     trusted: Option<Trusted>,
     archive: Archive,
     lock: PathLock,
@@ -49,7 +49,7 @@ impl Store {
     ) -> Result<Self, SinkError> {
         let folder = fs::create_dir_all(directory(&settings.path));
         folder.map_err(|error| SinkError::io(&settings.path, &error))?;
-        // Two names of one file are one sink's, and it is the file that is rotated, not a link to it.
+        // Resolve a symlink, so that two names of one file share a lock and rotation moves the file, not the link.
         if settings.path.is_symlink() {
             open_flags(&settings.path)?;
             let file = File::options().create(true).append(true).open(&settings.path);
@@ -68,7 +68,7 @@ impl Store {
         Ok(store)
     }
 
-    /// The last event of a shard in the file or those it was rotated to, as far as these were read.
+    /// Looks up a shard's last event in the active file and the rotated files scanned so far.
     pub(super) fn tail(&mut self, shard: ShardId) -> Result<Found, SinkError> {
         let current = self.journal()?.tails.get(&shard).copied();
         Ok(match (current.or(self.archive.known(shard)), self.archive.unread()) {
@@ -77,12 +77,12 @@ impl Store {
         })
     }
 
-    /// Takes in what is in a file that was rotated away.
+    /// Records the tails found in a rotated file.
     pub(super) fn learn(&mut self, path: &Path, tails: Tails) {
         self.archive.learn(path, tails);
     }
 
-    /// Adds the lines that are not there yet, all or, on failure, none.
+    /// Appends the lines that are not stored yet: all of them or, on failure, none.
     pub(super) fn commit<'a>(
         &mut self,
         batches: impl Iterator<Item = (ShardId, &'a [Line])>,
@@ -106,13 +106,13 @@ impl Store {
         Ok(())
     }
 
-    /// What is known of a shard without reading; complete for one whose tail was asked.
+    /// Returns a shard's last offset as known without scanning. It is exact once the shard's tail has been looked up.
     pub(super) fn known(&self, shard: ShardId) -> Offset {
         let current = self.journal.as_ref().and_then(|journal| journal.tails.get(&shard).copied());
         current.or(self.archive.known(shard)).unwrap_or_default().offset
     }
 
-    /// The current file, opened again where a failure or somebody else has got at it.
+    /// Returns the active file, reopening it after a failure or an external change.
     fn journal(&mut self) -> Result<&mut Journal, SinkError> {
         let journal = match self.journal.take() {
             Some(journal) if journal.is_intact() => journal,
@@ -150,16 +150,16 @@ impl Store {
     }
 }
 
-/// Where a shard ends.
+/// The result of looking up a shard's tail.
 #[derive(Debug)]
 pub(super) enum Found {
-    /// Here, or nowhere.
+    /// The tail, or `None` if the shard has no events.
     Tail(Option<Tail>),
-    /// That takes a look into this file.
+    /// This rotated file must be scanned first.
     PerhapsIn(PathBuf),
 }
 
-/// What one write adds.
+/// The data and new tails of one write.
 #[derive(Default)]
 struct Addition {
     bytes: Vec<u8>,

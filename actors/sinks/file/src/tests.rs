@@ -1,4 +1,4 @@
-//! The file sink on real files, with disks that fail where a test says so.
+//! Tests of the file sink on real files, with injected disk failures.
 
 mod crashes;
 mod faults;
@@ -26,7 +26,7 @@ use tempfile::TempDir;
 
 use super::{FileSettings, FileSink, medium::Medium, medium::System};
 
-/// A directory with a sink's file in it.
+/// A temporary directory for a sink's file.
 struct Place {
     directory: TempDir,
 }
@@ -61,7 +61,7 @@ impl Place {
     }
 }
 
-/// The (shard, offset) of each line; every line must be whole.
+/// Returns the (shard, offset) of each line. Every line must be complete.
 fn places(path: &Path) -> Vec<(u64, u64)> {
     let text = fs::read_to_string(path).unwrap();
     assert!(text.is_empty() || text.ends_with('\n'), "the file ends within a line");
@@ -95,17 +95,17 @@ fn held(offset: u64) -> Held {
     Held { offset: Offset(offset), position: None }
 }
 
-/// What a disk does wrong.
+/// An injected disk failure.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Wrong {
     Nothing,
-    /// Writes half, then has no space.
+    /// Writes half of the data, then runs out of space.
     Full,
-    /// Writes all, but the sync fails.
+    /// Writes all data, but the sync fails.
     Sync,
 }
 
-/// A disk that fails as told, one entry a write; then it works.
+/// A disk that follows a script of failures, one entry per write, and then works.
 #[derive(Default)]
 struct Faulty {
     script: Mutex<VecDeque<Wrong>>,

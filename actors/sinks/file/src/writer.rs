@@ -1,4 +1,4 @@
-//! The thread that writes: it drains its queue, writes once, syncs once, answers all.
+//! The writer thread, which does group commit: it drains its queue, writes once, syncs once, and replies to all.
 
 use std::{io, path::PathBuf, thread};
 
@@ -13,19 +13,19 @@ use super::{
     store::{Found, Store},
 };
 
-/// Requests that wait; who finds the queue full waits for a place.
+/// Capacity of the request queue. Senders wait while it is full.
 const QUEUE: usize = 64;
-/// Requests that share one sync, and the bytes beyond which no more do: what a power cut may leave in part is bounded.
+/// Maximum requests and bytes that share one sync. This bounds what a power loss can leave partly written.
 const GROUP: usize = 64;
 const GROUP_BYTES: usize = 4 << 20;
 
-/// What the thread is asked.
+/// A request to the writer thread.
 pub(super) enum Request {
-    /// What is held of a shard, everything that was handed over before included.
+    /// Looks up a shard's tail, including all batches queued earlier.
     Tail { shard: ShardId, answer: Answer<Found> },
-    /// To know what is in a file that was rotated away. It is read elsewhere: that takes seconds, and others wait here.
+    /// Records the tails of a rotated file. The scan takes seconds, so it runs on another thread.
     Learn { path: PathBuf, tails: Tails },
-    /// To hold more.
+    /// Appends lines.
     Append(Append),
 }
 
@@ -33,7 +33,7 @@ pub(super) enum Request {
 pub(super) struct Append {
     pub(super) shard: ShardId,
     pub(super) lines: Vec<Line>,
-    /// Up to which offset the shard is held then.
+    /// Receives the shard's last stored offset after the append.
     pub(super) answer: Answer<Offset>,
 }
 
@@ -46,8 +46,7 @@ impl Request {
     }
 }
 
-/// Starts the thread. It ends, and lets the second channel close, when the first is closed
-/// and empty.
+/// Starts the thread. Once the request channel is closed and empty, the thread exits and the watch channel closes.
 pub(super) fn start(mut store: Store) -> io::Result<(mpsc::Sender<Request>, watch::Receiver<()>)> {
     let (queue, mut requests) = mpsc::channel(QUEUE);
     let (running, ended) = watch::channel(());
@@ -72,7 +71,7 @@ fn group(first: Request, requests: &mut mpsc::Receiver<Request>) -> Vec<Request>
     group
 }
 
-/// Appends come first: a tail that saw less than was handed over would be out of date.
+/// Handles appends first, so that a tail includes every queued batch.
 fn serve(store: &mut Store, group: Vec<Request>) {
     let (mut appends, mut tails) = (Vec::new(), Vec::new());
     for request in group {
@@ -87,7 +86,7 @@ fn serve(store: &mut Store, group: Vec<Request>) {
         answer(store, appends, &done);
     }
     for (shard, answer) in tails {
-        // Who has stopped waiting needs no answer.
+        // The caller may have stopped waiting.
         let _ = answer.send(store.tail(shard));
     }
 }

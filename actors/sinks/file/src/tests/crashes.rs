@@ -1,12 +1,12 @@
-//! Power cuts between a write and its sync: what the disk keeps is any part of what was not
-//! synced. Each is found again by its seed.
+//! Tests of power loss between a write and its sync, after which any part of the unsynced data may survive. Each case
+//! is reproducible from its seed.
 
 use kit::testing::batch;
 use rand::{RngExt as _, SeedableRng as _, rngs::StdRng};
 
 use super::*;
 
-/// A disk that loses power at its n-th sync and leaves an image of what it kept.
+/// A disk that loses power at its n-th sync and saves an image of the surviving data.
 struct PowerCut {
     image: PathBuf,
     state: Mutex<Power>,
@@ -31,7 +31,7 @@ impl Medium for PowerCut {
             let kept = power.dice.random_range(synced..=len);
             let mut bytes = fs::read(self.image.with_file_name("events.jsonl"))?;
             bytes.truncate(usize::try_from(kept).unwrap());
-            // Blocks are written in any order: one that is not reads as zeros.
+            // Blocks are written in any order, and an unwritten block reads as zeros.
             let mut block = || power.dice.random_range(synced..=kept).next_multiple_of(512);
             for at in (block()..block()).filter(|at| *at < kept) {
                 bytes[usize::try_from(at).unwrap()] = 0;
@@ -68,7 +68,7 @@ async fn a_power_cut_loses_nothing_acknowledged_and_repeats_nothing() {
     }
 }
 
-/// The place, and the last acknowledged offset of each shard.
+/// Returns the directory and the last acknowledged offset of each shard.
 async fn run_until_the_power_is_cut(seed: u64) -> (Place, [u64; 3]) {
     let place = Place::new();
     let mut dice = StdRng::seed_from_u64(seed);

@@ -1,4 +1,4 @@
-//! Disks that fail, and callers that go away.
+//! Tests of disk failures and cancelled callers.
 
 use std::{sync::mpsc, task::Poll};
 
@@ -36,7 +36,7 @@ async fn after_a_failed_sync_what_the_file_shows_is_not_believed() {
     assert_eq!(places(&place.path()), of_shard(0, 1..=6));
 }
 
-/// Its first sync after opening waits for the test.
+/// A disk whose first sync after opening blocks until the test releases it.
 struct Gate {
     opened: Mutex<mpsc::Receiver<()>>,
     syncs: Mutex<u64>,
@@ -65,7 +65,7 @@ async fn shards_that_wait_for_the_disk_share_one_sync() {
     let sink = place.open_on(Arc::clone(&gate) as Arc<dyn Medium>).await;
     let batches: Vec<_> = (0..20).map(|shard| batch(shard, 1..=3)).collect();
     let mut appends = join_all(batches.iter().map(|batch| sink.append(batch)));
-    // One poll hands over all of them; the thread is at most at the first one's sync.
+    // One poll queues all batches; the writer gets no further than the first sync.
     let first =
         poll_fn(|cx| Poll::Ready(std::future::Future::poll(std::pin::Pin::new(&mut appends), cx)))
             .await;

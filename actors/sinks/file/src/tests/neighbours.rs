@@ -1,4 +1,4 @@
-//! Files of others beside the sink's, under every name that it would give to one of its own.
+//! Tests with foreign files under each name that the sink uses for its own files.
 
 use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _, lchown, symlink};
 
@@ -17,7 +17,7 @@ async fn a_lock_file_of_somebody_else_is_named_and_left_as_it_was() {
         assert!(refused.to_string().contains("move it away"), "{refused}");
         assert_eq!(fs::read_to_string(&lock).unwrap(), text);
     }
-    assert!(!place.path().exists(), "nothing is made beside it");
+    assert!(!place.path().exists(), "no event file is created");
 }
 
 #[tokio::test]
@@ -67,7 +67,7 @@ async fn a_file_that_is_called_like_a_rotated_one_is_not_deleted() {
     }
     assert_eq!(fs::read(&mine).unwrap(), b"mine");
     let files = fs::read_dir(place.directory.path()).unwrap().count();
-    assert_eq!(files, 4, "mine, the lock, the file and the newest of those that were rotated");
+    assert_eq!(files, 4, "the foreign file, the lock, the active file and the newest rotated file");
 }
 
 #[tokio::test]
@@ -94,7 +94,7 @@ async fn a_link_that_others_could_have_laid_is_not_followed() {
     let target = place.directory.path().join("target");
     symlink(&target, place.path()).unwrap();
     if lchown(place.path(), Some(65_534), None).is_err() {
-        let _ = writeln!(io::stderr(), "skipped: a_link_that_others_could_have_laid: needs root");
+        let _ = writeln!(io::stderr(), "skipped: untrusted_symlink_is_not_followed: needs root");
         return;
     }
     let folder = place.directory.path();
@@ -102,5 +102,5 @@ async fn a_link_that_others_could_have_laid_is_not_followed() {
     assert_eq!(place.try_open().await.err(), Some(SinkError::PlantedLink(place.path())));
     assert!(!target.exists());
     fs::set_permissions(folder, fs::Permissions::from_mode(0o755)).unwrap();
-    assert!(place.try_open().await.is_ok(), "nobody else can have laid it");
+    assert!(place.try_open().await.is_ok(), "no other user can have created it");
 }

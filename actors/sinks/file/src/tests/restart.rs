@@ -1,4 +1,4 @@
-//! Opening again: what the file holds decides.
+//! Tests of reopening: the file's content determines where publishing resumes.
 
 use kit::{
     sink::{Reach, SinkCursor},

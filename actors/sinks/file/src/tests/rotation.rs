@@ -1,4 +1,4 @@
-//! Files that are full are numbered and kept, and still count.
+//! Tests of rotation: full files are numbered and retained, and their events still count.
 
 use kit::testing::batch;
 
@@ -117,7 +117,7 @@ async fn a_link_to_the_file_of_a_sink_is_no_other_sink() {
 async fn who_looks_for_a_shard_in_old_files_holds_up_no_other() {
     let place = Place::new();
     let old = place.directory.path().join("events.000001.jsonl");
-    // Nothing is read of a pipe until somebody writes to it.
+    // Reading the pipe blocks until the test writes to it.
     let made = std::process::Command::new("mkfifo").arg(&old).status().unwrap();
     assert!(made.success());
     let sink = Arc::new(place.open().await);
@@ -131,7 +131,7 @@ async fn who_looks_for_a_shard_in_old_files_holds_up_no_other() {
             sink.append(&batch(0, [n])).await.unwrap();
         }
     };
-    tokio::time::timeout(std::time::Duration::from_secs(20), more).await.expect("it goes on");
+    tokio::time::timeout(std::time::Duration::from_secs(20), more).await.expect("appends continue");
     assert!(!looking.is_finished());
     let line = fs::read(place.path()).unwrap();
     fs::write(&old, String::from_utf8(line).unwrap().replace("\"shard\":0", "\"shard\":7"))

@@ -1,4 +1,4 @@
-//! Lines: whole or not there, whatever is in them.
+//! Tests that a line is either complete or absent, whatever it contains.
 
 use kit::{
     sink::{Batch, Gap},
