@@ -1,5 +1,4 @@
-//! How a sink gets in: whom it trusts, and as who it comes. All of it is asked for anew for each
-//! connection.
+//! TLS settings and credentials of the sink. Both are reloaded for each connection.
 
 use std::{
     fmt::Display,
@@ -19,22 +18,22 @@ use super::{
     oauth2::{PulsarOAuth2, TokenSource},
 };
 
-/// The most bytes of a token.
+/// Maximum size of a token, in bytes.
 const MOST_TOKEN: u64 = 64 << 10;
 
-/// How a sink says who it is.
+/// The sink's authentication method.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub enum PulsarAuth {
-    /// Not at all, or by the certificate of [`PulsarTls`].
+    /// No authentication, or the client certificate of [`PulsarTls`].
     #[default]
     None,
-    /// By the token in a file.
+    /// A token from a file.
     TokenFile(PathBuf),
-    /// By a token that an issuer gives.
+    /// A token from an OAuth 2.0 issuer.
     OAuth2(PulsarOAuth2),
 }
 
-/// See the module.
+/// Provides the TLS configuration and credentials for connections.
 pub(super) struct Access {
     tls: PulsarTls,
     who: Who,
@@ -48,10 +47,10 @@ enum Who {
     Issued(TokenSource),
 }
 
-/// What a broker is shown.
+/// The credentials to present to a broker.
 pub(super) enum Shown {
     Nothing,
-    /// It was shown when TLS began.
+    /// The client certificate, already presented in the TLS handshake.
     Certificate,
     Token(String),
 }
@@ -67,7 +66,7 @@ impl Access {
         Self { tls, who, subscribes_as: String::new() }
     }
 
-    /// Has the names of subscriptions begin so.
+    /// Sets the prefix of subscription names.
     pub(super) fn subscribing_as(self, prefix: &str) -> Self {
         Self { subscribes_as: prefix.to_owned(), ..self }
     }
@@ -80,7 +79,7 @@ impl Access {
         Ok(self.tls.load().await?)
     }
 
-    /// What is to be shown now: a token may be replaced while the node runs.
+    /// Returns the current credentials. A token may be rotated while the node runs.
     pub(super) async fn shown(&self) -> Result<Shown, SinkError> {
         Ok(match &self.who {
             Who::Nobody => Shown::Nothing,
@@ -90,7 +89,7 @@ impl Access {
         })
     }
 
-    /// What was shown is not wanted.
+    /// Reports that the broker rejected the credentials, so that a cached token may be dropped.
     pub(super) fn refused(&self) {
         if let Who::Issued(source) = &self.who {
             source.forget();
@@ -99,7 +98,7 @@ impl Access {
 }
 
 impl Shown {
-    /// As the protocol calls it.
+    /// Returns the name of the authentication method in the Pulsar protocol.
     pub(super) fn method(&self) -> Option<&'static str> {
         match self {
             Self::Nothing => None,
@@ -125,8 +124,8 @@ async fn token_in(path: &Path) -> Result<String, SinkError> {
 fn unreadable(path: &Path, error: &dyn Display) -> SinkError {
     SinkError::Unfit {
         place: path.display().to_string(),
-        problem: format!("the token cannot be read: {error}"),
-        remedy: "let the node's user read the file that token_file names",
+        problem: format!("cannot read the token: {error}"),
+        remedy: "make token_file readable by the node's user",
     }
 }
 

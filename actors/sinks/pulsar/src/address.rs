@@ -1,4 +1,4 @@
-//! Where a broker is: `pulsar://HOST:PORT`, or `pulsar+ssl://HOST:PORT` behind TLS.
+//! Parses broker addresses: `pulsar://HOST:PORT`, or `pulsar+ssl://HOST:PORT` for TLS.
 
 use kit::sink::SinkError;
 use url::Url;
@@ -6,7 +6,7 @@ use url::Url;
 const PLAIN_PORT: u16 = 6650;
 const TLS_PORT: u16 = 6651;
 
-/// See the module.
+/// The address of a broker.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Address {
     pub(super) host: String,
@@ -15,8 +15,11 @@ pub(super) struct Address {
 }
 
 impl Address {
+    /// Parses a broker URL.
+    ///
     /// # Errors
-    /// It is none.
+    ///
+    /// The URL is not a valid broker address.
     pub(super) fn parse(url: &str) -> Result<Self, SinkError> {
         let unfit = |problem: String| SinkError::Unfit {
             place: shown(url),
@@ -27,8 +30,8 @@ impl Address {
         if !parsed.username().is_empty() || parsed.password().is_some() {
             return Err(SinkError::Unfit {
                 place: "the broker's address".to_owned(),
-                problem: "it holds a user or password".to_owned(),
-                remedy: "put a token into a file, and name it as token_file",
+                problem: "it contains a user or password".to_owned(),
+                remedy: "put a token in a file and set token_file",
             });
         }
         if !matches!(parsed.path(), "" | "/") || parsed.query().is_some() {
@@ -37,10 +40,10 @@ impl Address {
         let (is_secure, usual_port) = match parsed.scheme() {
             "pulsar" => (false, PLAIN_PORT),
             "pulsar+ssl" => (true, TLS_PORT),
-            other => return Err(unfit(format!("{other}:// is not spoken"))),
+            other => return Err(unfit(format!("the scheme {other}:// is not supported"))),
         };
         let host = parsed.host_str().filter(|host| !host.is_empty());
-        let host = host.ok_or_else(|| unfit("it names no host".to_owned()))?.to_owned();
+        let host = host.ok_or_else(|| unfit("it has no host".to_owned()))?.to_owned();
         Ok(Self { host, port: parsed.port().unwrap_or(usual_port), is_secure })
     }
 
@@ -50,7 +53,7 @@ impl Address {
     }
 }
 
-/// An address without what may be a password in it.
+/// Redacts any user and password in a URL.
 pub(super) fn shown(url: &str) -> String {
     match url.rsplit_once('@') {
         Some((_, rest)) => format!("…@{rest}"),

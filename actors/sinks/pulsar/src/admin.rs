@@ -1,4 +1,4 @@
-//! The broker's administrative interface: has the topic as it must be.
+//! Client for the broker's admin API, which creates and validates the topic.
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -21,26 +21,26 @@ use super::{
     wire::short,
 };
 
-/// Where brokers are administered usually, without TLS and with it.
+/// Default ports of the admin API, without and with TLS.
 const PORT: u16 = 8080;
 const TLS_PORT: u16 = 8443;
-/// The property that names a topic's life: one that was deleted and made again has another.
+/// The topic property that identifies its incarnation. A deleted and recreated topic has a new one.
 const LIFE: &str = "bellwether-life";
-/// How often a call may be sent on.
+/// Maximum number of redirects.
 const HOPS: usize = 5;
-/// The most bytes of what is told of a topic.
+/// Maximum size of a topic's statistics, in bytes.
 const MOST_STATS: usize = 8 << 20;
-/// Longer than two nodes that name a topic at the same time are apart.
+/// Longer than the time between the writes of two nodes that set a topic's incarnation concurrently.
 const SETTLED: Duration = Duration::from_secs(2);
 
-/// See the module.
+/// The admin API endpoint of a sink.
 pub(super) struct Admin {
     base: Url,
-    /// Shards of a node name a topic's life one after the other.
+    /// Serializes this node's shards when they set a topic's incarnation.
     naming: Mutex<()>,
 }
 
-/// What one is asked on behalf of who shows a token.
+/// An admin API client with the current credentials.
 pub(super) struct Asked<'a> {
     base: &'a Url,
     http: Client,
@@ -49,11 +49,11 @@ pub(super) struct Asked<'a> {
     token: Option<String>,
 }
 
-/// What is asked for.
+/// A request to the admin API.
 pub(super) struct Request<'a> {
     pub(super) method: Method,
     pub(super) path: &'a str,
-    /// Its kind and itself.
+    /// The content type and the body.
     body: Option<(&'static str, String)>,
 }
 
@@ -67,7 +67,7 @@ impl<'a> Request<'a> {
     }
 }
 
-/// That of a target.
+/// Returns the admin API endpoint of a target.
 pub(super) fn of(target: &PulsarTarget) -> Result<Admin, SinkError> {
     let Address { host, is_secure, .. } = Address::parse(&target.url)?;
     let usual = || match is_secure {
@@ -82,17 +82,17 @@ impl Admin {
         let unfit = |problem: String| SinkError::Unfit {
             place: shown(url),
             problem,
-            remedy: "write the administrative address as http://HOST:PORT or https://HOST:PORT",
+            remedy: "write the admin URL as http://HOST:PORT or https://HOST:PORT",
         };
         let base = Url::parse(url).map_err(|error| unfit(error.to_string()))?;
         if !matches!(base.scheme(), "http" | "https") || base.host_str().is_none() {
-            return Err(unfit("it is not an address of HTTP".to_owned()));
+            return Err(unfit("it is not an HTTP URL".to_owned()));
         }
         if !base.username().is_empty() || base.password().is_some() {
             return Err(SinkError::Unfit {
-                place: "the administrative address".to_owned(),
-                problem: "it holds a user or password".to_owned(),
-                remedy: "put a token into a file, and name it as token_file",
+                place: "the admin URL".to_owned(),
+                problem: "it contains a user or password".to_owned(),
+                remedy: "put a token in a file and set token_file",
             });
         }
         Ok(Self { base, naming: Mutex::default() })
@@ -104,7 +104,7 @@ impl Admin {
         let http = http::client(tls.as_ref()).map_err(|problem| SinkError::Unavailable {
             place: base.to_string(),
             problem,
-            remedy: "look at the node's log; it is tried again by itself",
+            remedy: "check the node's log; retrying automatically",
         })?;
         let token = access.shown().await?.token().map(str::to_owned);
         Ok(Asked { base, http, naming, access, token })
@@ -112,7 +112,7 @@ impl Admin {
 }
 
 impl Asked<'_> {
-    /// Has the topic with as many partitions as there are shards, and nothing that drops messages.
+    /// Ensures that the topic exists and has one partition per shard.
     pub(super) async fn topic(&self, topic: &TopicName, shards: u32) -> Result<(), SinkError> {
         let present = match self.partitions(topic).await? {
             0 => self.create(topic, shards).await?,
@@ -122,7 +122,7 @@ impl Asked<'_> {
             return Err(SinkError::Unfit {
                 place: topic.to_string(),
                 problem: "there is a topic of this name without partitions".to_owned(),
-                remedy: "delete it, which a consumer that came first may have made, or give the sink another topic",
+                remedy: "delete it (a consumer that connected first may have created it), or give the sink another topic",
             });
         }
         if present != shards {
@@ -135,7 +135,7 @@ impl Asked<'_> {
         Ok(())
     }
 
-    /// How many partitions a topic has; 0 where there is no such topic.
+    /// Returns the number of partitions of a topic, or 0 if it does not exist.
     pub(super) async fn partitions(&self, topic: &TopicName) -> Result<u32, SinkError> {
         let path = format!("persistent/{}/partitions", topic.path());
         let Some(answer) = self.get(&path).await? else { return Ok(0) };
@@ -157,8 +157,8 @@ impl Asked<'_> {
         self.partitions(topic).await
     }
 
-    /// The life that the topic says it is of. One that others have made is given one. It counts for a
-    /// connection that was opened before: a topic that is deleted later ends that.
+    /// Returns the topic's incarnation, and sets one if the topic was created externally. The result is valid for a
+    /// connection that was opened earlier, because deleting the topic would close that connection.
     pub(super) async fn life(&self, topic: &TopicName) -> Result<String, SinkError> {
         let _one_at_a_time = self.naming.lock().await;
         let path = format!("persistent/{}/properties", topic.path());
@@ -168,13 +168,13 @@ impl Asked<'_> {
         let request = Request::new(Method::PUT, &path).with_json(&json!({ LIFE: new_life() }));
         let answer = self.send(request).await?;
         self.well(&path, answer).await?;
-        // Another node may be naming it at the same time: the last one counts.
+        // Another node may be setting it concurrently; the last write wins.
         sleep(SETTLED).await;
         self.named_life(&path).await?.ok_or_else(|| self.odd(&path))
     }
 
-    /// The last place that a partition remembers to have given, also where nothing is kept there. One whose ledger is
-    /// still listed was not taken away: it is lost.
+    /// Returns the last position that a partition assigned, if its messages have been trimmed. If the position's ledger
+    /// is still listed, the messages were lost, not trimmed.
     pub(super) async fn last_position(&self, partition: &str) -> Result<Option<Place>, SinkError> {
         let path = partition.trim_start_matches("persistent://");
         let stats = self.get_large(&format!("persistent/{path}/internalStats")).await?;
@@ -189,12 +189,12 @@ impl Asked<'_> {
         Ok(life.filter(|life| Uuid::try_parse(life).is_ok()).map(str::to_owned))
     }
 
-    /// What stands there; none where there is nothing.
+    /// Gets a JSON document, or `None` if it does not exist.
     async fn get(&self, path: &str) -> Result<Option<Value>, SinkError> {
         self.read(path, http::MOST).await
     }
 
-    /// The same of what grows with partitions and consumers.
+    /// Like `get`, with a higher limit for documents that grow with partitions and consumers.
     pub(super) async fn get_large<T: DeserializeOwned>(
         &self,
         path: &str,
@@ -218,8 +218,8 @@ impl Asked<'_> {
         serde_json::from_str(&text).map(Some).map_err(|_| self.odd(path))
     }
 
-    /// Asks, and goes where it is sent on to: each broker answers for its own topics, and sends callers on to the others.
-    /// They have the token from us as the first one has it.
+    /// Sends a request and follows redirects, with the token: each broker serves its own topics and redirects to the
+    /// others.
     pub(super) async fn send(&self, asked: Request<'_>) -> Result<Response, SinkError> {
         let mut url = self.url(asked.path)?;
         for _ in 0..HOPS {
@@ -231,18 +231,17 @@ impl Asked<'_> {
             let to = answer.headers().get(LOCATION).and_then(|to| to.to_str().ok());
             url = match to.filter(|_| is_sent_on).map(|to| url.join(to)) {
                 None => return Ok(answer),
-                // A token that was to stay behind TLS must not leave it.
+                // A token meant for TLS must not be sent without it.
                 Some(Ok(next)) if next.scheme() == self.base.scheme() && is_same(&url, &next) => {
                     next
                 }
                 Some(_) => {
-                    let problem = "it redirects to an address without TLS, or to something else than the same call \
-                                   at another broker";
+                    let problem = "it redirects to an address without TLS, or to something other than the same call at another broker";
                     return Err(self.failed(asked.path, problem.to_owned()));
                 }
             };
         }
-        Err(self.failed(asked.path, "its brokers redirect in a circle".to_owned()))
+        Err(self.failed(asked.path, "its brokers redirect in a loop".to_owned()))
     }
 
     fn url(&self, path: &str) -> Result<Url, SinkError> {
@@ -262,7 +261,7 @@ impl Asked<'_> {
         sent.map_err(|error| self.failed(asked.path, root_cause(&error)))
     }
 
-    /// What it answered, where it is no refusal.
+    /// Returns the body of a successful response, or an error for any other status.
     pub(super) async fn well(&self, path: &str, answer: Response) -> Result<String, SinkError> {
         self.text(path, answer, http::MOST).await
     }
@@ -278,18 +277,18 @@ impl Asked<'_> {
         Err(match status {
             StatusCode::UNAUTHORIZED => {
                 self.access.refused();
-                self.unfit(path, problem, "give the sink a token that is valid")
+                self.unfit(path, problem, "give the sink a valid token")
             }
             StatusCode::FORBIDDEN => self.unfit(
                 path,
                 problem,
-                "let the sink's role administer the tenant, or make the topic for it, as docs/events.md says",
+                "let the sink's role administer the tenant, or create the topic as described in docs/events.md",
             ),
             _ => self.failed(path, problem),
         })
     }
 
-    /// Why it refuses, in its own words.
+    /// Returns the reason in an error response.
     pub(super) async fn reason(&self, answer: Response) -> String {
         let text = http::text(answer, http::MOST).await.ok().flatten();
         reason_in(&text.unwrap_or_default())
@@ -307,20 +306,20 @@ impl Asked<'_> {
         SinkError::Unavailable {
             place: self.place(path),
             problem,
-            remedy: "check that the broker runs and that the namespace exists; it is tried again by itself",
+            remedy: "check that the broker is running and that the namespace exists; retrying automatically",
         }
     }
 
     fn odd(&self, path: &str) -> SinkError {
-        self.failed(path, "it answered something that is not understood".to_owned())
+        self.failed(path, "it returned an unexpected response".to_owned())
     }
 }
 
-/// Whether another broker is asked for the same. Which one has a topic is theirs to say, and not what is done there: that
-/// may be no broker at all.
+/// Returns true if a redirect leads to the same call at another broker. Brokers may choose the host but not the
+/// operation, because the target might not be a broker at all.
 fn is_same(asked: &Url, next: &Url) -> bool {
     let (asked, next) = (asked.path(), next.path());
-    // A gateway may show the brokers below a path of its own.
+    // A gateway may expose the brokers under a path prefix.
     let call = asked.find("/admin/v2/").map_or(asked, |start| &asked[start..]);
     next.eq_ignore_ascii_case(asked) || next.eq_ignore_ascii_case(call)
 }
@@ -334,7 +333,7 @@ fn new_life() -> String {
     Uuid::new_v4().simple().to_string()
 }
 
-/// The last place of which a partition's statistics say that it was written, where its ledger was deleted since.
+/// Returns the last confirmed position in a partition's statistics, if its ledger has since been deleted.
 fn taken_away(stats: &Value) -> Option<Place> {
     let written = stats["lastConfirmedEntry"].as_str()?;
     let (_, place) = Place::read(&format!(":{written}"))?;
@@ -355,7 +354,7 @@ mod tests {
     use super::*;
     use crate::{PulsarAuth, PulsarTls};
 
-    /// Answers everybody alike, and tells what it is asked. It ends with the test.
+    /// Starts a server that always sends the same response and reports each request line. It stops with the test.
     async fn serve(answer: String) -> (String, mpsc::UnboundedReceiver<String>) {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let url = format!("http://{}", listener.local_addr().unwrap());
@@ -365,7 +364,7 @@ mod tests {
                 let mut request = vec![0; 4_096];
                 let length = stream.read(&mut request).await.unwrap();
                 let first = String::from_utf8_lossy(&request[..length]);
-                // Not every test asks what was asked here.
+                // Some tests drop the receiver.
                 let _ = tell.send(first.lines().next().unwrap_or_default().to_owned());
                 let answer = format!("HTTP/1.1 {answer}\r\nconnection: close\r\n\r\n");
                 stream.write_all(answer.as_bytes()).await.unwrap();

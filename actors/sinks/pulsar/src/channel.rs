@@ -1,4 +1,4 @@
-//! The way to one broker: TCP, and TLS over it.
+//! Opens the transport to a broker: TCP, optionally with TLS.
 
 use std::{
     io::{self, ErrorKind},
@@ -16,15 +16,16 @@ use tokio_rustls::TlsConnector;
 
 use super::address::Address;
 
-/// How long a host may take to let us in, and one of its addresses where it has others: it may swallow all.
+/// Timeouts for connecting to a host, and to one of its addresses when more remain, since an address may drop all
+/// packets.
 const CONNECT: Duration = Duration::from_secs(10);
 const ADDRESS: Duration = Duration::from_secs(3);
 
-/// What frames go over.
+/// The byte stream that carries frames.
 pub(super) trait Channel: AsyncRead + AsyncWrite + Send + Unpin {}
 impl<T: AsyncRead + AsyncWrite + Send + Unpin> Channel for T {}
 
-/// Connects. The error is for people.
+/// Connects to a broker. The error is a message for the user.
 pub(super) async fn dial(
     address: &Address,
     tls: Option<&Arc<ClientConfig>>,
@@ -37,17 +38,17 @@ pub(super) async fn dial(
             Some(config) => secure(address, stream, config).await,
         }
     };
-    timeout(CONNECT, open).await.unwrap_or_else(|_| Err("no answer".to_owned()))
+    timeout(CONNECT, open).await.unwrap_or_else(|_| Err("timed out connecting".to_owned()))
 }
 
-/// Tries the host's addresses in their order.
+/// Tries the host's addresses in order.
 async fn connect(address: &Address) -> io::Result<TcpStream> {
     let mut failed = io::Error::new(ErrorKind::NotFound, "the host has no address");
     let mut all = lookup_host((address.bare_host(), address.port)).await?.peekable();
     while let Some(found) = all.next() {
         let patience = if all.peek().is_some() { ADDRESS } else { CONNECT };
         let silent =
-            || Err(io::Error::new(ErrorKind::TimedOut, format!("{found} does not answer")));
+            || Err(io::Error::new(ErrorKind::TimedOut, format!("timed out connecting to {found}")));
         match timeout(patience, TcpStream::connect(found)).await.unwrap_or_else(|_| silent()) {
             Ok(stream) => return Ok(stream),
             Err(error) => failed = error,
@@ -62,7 +63,7 @@ async fn secure(
     config: &Arc<ClientConfig>,
 ) -> Result<Box<dyn Channel>, String> {
     let name = ServerName::try_from(address.bare_host().to_owned());
-    let name = name.map_err(|_| format!("{} is no name for TLS", address.host))?;
+    let name = name.map_err(|_| format!("{} is not a valid TLS server name", address.host))?;
     let secured = TlsConnector::from(Arc::clone(config)).connect(name, stream).await;
     let secured = secured.map_err(|error| format!("TLS: {error}"))?;
     Ok(Box::new(secured))

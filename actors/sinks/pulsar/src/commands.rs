@@ -1,4 +1,4 @@
-//! The commands that a sink gives a broker, and what belongs to an answer.
+//! Builds Pulsar protocol commands and matches responses to requests.
 
 use pulsar::message::{
     Message,
@@ -12,24 +12,24 @@ use pulsar::message::{
 
 use super::{access::Shown, place::Place};
 
-/// That of a client that the answers of all brokers since 2.6 are meant for.
+/// The protocol version to announce; all brokers since 2.6 support it.
 const PROTOCOL: i32 = 19;
-/// There is one of each on a connection.
+/// The producer id. A connection has only one producer.
 pub(super) const PRODUCER: u64 = 1;
 
-/// What a broker is told of who asks.
+/// The client version sent to the broker.
 const CLIENT: &str = concat!("bellwether-", env!("CARGO_PKG_VERSION"));
 
 fn command(of: Type) -> BaseCommand {
     BaseCommand { r#type: of as i32, ..BaseCommand::default() }
 }
 
-/// A command goes alone.
+/// Wraps a command in a message without a payload.
 pub(super) fn alone(command: BaseCommand) -> Message {
     Message { command, payload: None }
 }
 
-/// `through` is the broker that a proxy is to connect with.
+/// Builds `CONNECT`. `through` is the broker that a proxy should connect to.
 pub(super) fn connect(shown: &Shown, through: Option<String>) -> BaseCommand {
     let connect = CommandConnect {
         client_version: CLIENT.to_owned(),
@@ -78,7 +78,7 @@ pub(super) fn lookup(topic: &str, authoritative: bool, request_id: u64) -> BaseC
     BaseCommand { lookup_topic: Some(lookup_topic), ..command(Type::Lookup) }
 }
 
-/// The broker names the producer: two of one name would shut each other out.
+/// Builds `PRODUCER`. The broker assigns the name, because two producers with the same name would exclude each other.
 pub(super) fn produce(topic: &str, definition: &str, request_id: u64) -> BaseCommand {
     let schema = Schema {
         name: "status".to_owned(),
@@ -97,7 +97,7 @@ pub(super) fn produce(topic: &str, definition: &str, request_id: u64) -> BaseCom
     BaseCommand { producer: Some(producer), ..command(Type::Producer) }
 }
 
-/// Reads from a place on, and leaves nothing behind at the broker.
+/// Builds a non-durable `SUBSCRIBE` from a position, which leaves no state at the broker.
 pub(super) fn read_from(
     topic: &str,
     place: Place,
@@ -133,13 +133,13 @@ pub(super) fn close_consumer(consumer_id: u64, request_id: u64) -> BaseCommand {
     BaseCommand { close_consumer: Some(close_consumer), ..command(Type::CloseConsumer) }
 }
 
-/// Lets the broker send so many more messages.
+/// Builds `FLOW`, which permits the broker to send this many more messages.
 pub(super) fn flow(consumer_id: u64, messages: u32) -> BaseCommand {
     let flow = CommandFlow { consumer_id, message_permits: messages };
     BaseCommand { flow: Some(flow), ..command(Type::Flow) }
 }
 
-/// Which request an answer belongs to; none where it is not one.
+/// Returns the request id of a response, or `None` if the command is not a response.
 pub(super) fn answers(command: &BaseCommand) -> Option<u64> {
     let success = command.success.as_ref().map(|answer| answer.request_id);
     let error = command.error.as_ref().map(|answer| answer.request_id);

@@ -1,4 +1,4 @@
-//! One producer on one connection, and what it has sent.
+//! One producer on one connection, and its in-flight messages.
 
 use std::collections::VecDeque;
 
@@ -17,24 +17,24 @@ use super::{
     wire::Wire,
 };
 
-/// See the module.
+/// A shard's connection to its partition.
 pub(super) struct PulsarConnection<'a> {
     sink: &'a PulsarSink,
     wire: Wire<'a>,
     admin: Asked<'a>,
     shard: ShardId,
     topic: String,
-    /// Which life of the topic it is.
+    /// The incarnation of the topic.
     life: String,
     sender: Sender,
     sequence: u64,
-    /// The numbers of messages without a receipt, and the offsets that they reach up to.
+    /// The sequence id and last offset of each message without a receipt.
     sent: VecDeque<(u64, Offset)>,
     flight: Flight<Place>,
 }
 
 impl<'a> PulsarConnection<'a> {
-    /// Opens the producer, and registers the schema of what it is going to send.
+    /// Creates the producer and registers the schema of its messages.
     pub(super) async fn produce(
         sink: &'a PulsarSink,
         mut wire: Wire<'a>,
@@ -44,12 +44,12 @@ impl<'a> PulsarConnection<'a> {
         let topic = sink.topic.partition(shard);
         let answer = wire.ask(|id| commands::produce(&topic, DEFINITION, id)).await?;
         let Some(producer) = answer.command.producer_success else {
-            return Err(wire.failed("it answered something else", "is this a broker?"));
+            return Err(wire.failed("it returned an unexpected response", "is this a broker?"));
         };
         let (name, schema_version) = (producer.producer_name, producer.schema_version);
         let compression = sink.settings.target.compression;
         let sender = Sender { name, schema_version, epoch: 0, compression };
-        // A topic that is deleted from here on ends the connection.
+        // From here on, deleting the topic closes the connection.
         let life = admin.life(&sink.topic).await?;
         let (flight, sent) = (Flight::after(Offset(0), None), VecDeque::new());
         Ok(Self { sink, wire, admin, shard, topic, life, sender, sequence: 0, sent, flight })
@@ -94,15 +94,15 @@ impl<'a> PulsarConnection<'a> {
         }
     }
 
-    /// Takes a receipt in. Says whether more is held than before.
+    /// Processes a receipt. Returns true if the acknowledged offset advanced.
     fn received(&mut self, receipt: &CommandSendReceipt) -> Result<bool, SinkError> {
         let position = receipt.message_id.as_ref().map(place).filter(Place::is_message);
-        // A broker that drops repeated messages acknowledges so what it takes for one. It counts by the producer's
-        // name, which is a new one for each connection, so that this would be its mistake.
+        // A deduplicating broker acknowledges duplicates without a position. It deduplicates by producer name, which is
+        // new for each connection, so this would be a broker error.
         let Some(position) = position else {
             let remedy =
-                "look at the broker's log, and at the deduplication of the topic's namespace";
-            return Err(self.wire.failed("it acknowledged a message that it did not keep", remedy));
+                "check the broker's log and the deduplication setting of the topic's namespace";
+            return Err(self.wire.failed("it acknowledged a message that it did not store", remedy));
         };
         let number = receipt.sequence_id;
         let Ok(found) = self.sent.binary_search_by_key(&number, |(number, _)| *number) else {

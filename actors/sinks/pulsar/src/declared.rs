@@ -1,4 +1,4 @@
-//! What Pulsar sinks declare: a topic, and how the node gets in.
+//! Configuration of Pulsar sinks: the topic, TLS and authentication.
 
 use std::{path::PathBuf, sync::Arc};
 
@@ -16,10 +16,10 @@ use crate::{
     PulsarTls,
 };
 
-/// The longest address or name, in bytes.
+/// Maximum length of an address or name, in bytes.
 const LONGEST: usize = 1_000;
 
-/// The keys of the document.
+/// The sink as written in the configuration.
 #[derive(Deserialize)]
 pub(super) struct Written {
     url: String,
@@ -74,7 +74,7 @@ const OAUTH2: &[Key] = &[
     Key::new("scope", Takes::Text(LONGEST), "The scope of the token, if the issuer needs one."),
 ];
 
-/// Text that the sink can do something with.
+/// Decodes a string and validates it with `check`.
 fn checked(value: &Value, check: fn(&str) -> Result<(), SinkError>) -> Result<Value, String> {
     let text = text(LONGEST)(value)?;
     check(&text).map(|()| text.into()).map_err(|unfit| unfit.to_string())
@@ -128,8 +128,8 @@ impl DeclaredSink for PulsarTarget {
         Key::new(
             "subscription_prefix",
             Takes::Text(200),
-            "What the names of the sink's short-lived subscriptions begin with: the node's role, if the namespace's \
-             subscription authorization mode is `Prefix`.",
+            "Prefix for the names of the sink's temporary subscriptions. Set it to the node's role if the \
+             namespace's subscription authorization mode is `Prefix`.",
         ),
         Key::new(
             "compression",
@@ -169,19 +169,19 @@ fn certificate(tls: &Map<String, Value>, has_token: bool, found: &mut Findings) 
         _ => {}
     }
     if has_token && tls.contains_key("cert_file") {
-        let twice = "a certificate says who the node is, and so does a token; set one of them";
+        let twice = "a certificate and a token both authenticate the node; set only one of them";
         found.add("tls", twice);
     }
 }
 
-/// What is said in the clear, and TLS that nobody speaks.
+/// Rejects unused TLS settings, and a token that would be sent in clear text.
 fn transport(document: &Map<String, Value>, found: &mut Findings) {
     let Ok(target) = PulsarTarget::deserialize(document) else { return };
     if target.leaves_tls_unused() {
-        found.add("tls", "nothing goes over TLS; write `url` as pulsar+ssl://HOST:PORT");
+        found.add("tls", "no connection uses TLS; write `url` as pulsar+ssl://HOST:PORT");
     }
     if target.shows_token_in_the_clear() {
-        let clear = "the token would go there in the clear; write it as https://HOST:PORT";
+        let clear = "the token would be sent in the clear; write it as https://HOST:PORT";
         found.add("admin_url", clear);
     }
 }

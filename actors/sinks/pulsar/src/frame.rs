@@ -1,5 +1,5 @@
-//! Frames as the crate reads and writes them, with a bound: a broker that announces more than it may
-//! send must not have us wait for it, and keep what comes.
+//! Wraps the `pulsar` crate's codec with a frame size limit, so that a broker that announces an oversized frame cannot
+//! make the sink wait for it and buffer it.
 
 use kit::failpoint;
 use pulsar::{
@@ -11,12 +11,13 @@ use tokio_util::{
     codec::{Decoder, Encoder},
 };
 
-/// The largest message that brokers usually allow, that which one may say it allows, and a message's head.
+/// The default maximum message size of brokers, the highest maximum that a broker may announce, and the allowance for a
+/// message's header.
 const USUAL: u32 = 5 << 20;
 const MOST: u32 = 64 << 20;
 const HEAD: u32 = 64 << 10;
 
-/// See the module.
+/// A codec that rejects oversized frames.
 pub(super) struct Bounded {
     codec: Codec,
     most: u32,
@@ -29,7 +30,7 @@ impl Default for Bounded {
 }
 
 impl Bounded {
-    /// Takes messages as large as the broker says that others may send.
+    /// Sets the limit from the maximum message size that the broker announced.
     pub(super) fn expect(&mut self, largest: Option<i32>) {
         let largest = largest.and_then(|largest| u32::try_from(largest).ok()).unwrap_or(USUAL);
         self.most = largest.clamp(USUAL, MOST) + HEAD;
@@ -44,7 +45,7 @@ impl Decoder for Bounded {
         if let Some(announced) = bytes.first_chunk::<4>().copied().map(u32::from_be_bytes)
             && announced > self.most
         {
-            let text = format!("a frame of {announced} bytes; at most {} are taken", self.most);
+            let text = format!("a frame of {announced} bytes exceeds the limit of {}", self.most);
             return Err(ConnectionError::Decoding(text));
         }
         match unsealed(bytes) {
@@ -57,11 +58,11 @@ impl Decoder for Bounded {
     }
 }
 
-/// Stands before the checksum of a message.
+/// The magic number that precedes a message's checksum.
 const MAGIC: [u8; 2] = [0x0e, 0x01];
 
-/// Where a whole frame at the beginning holds a message without a checksum, which old clients send and the crate does not
-/// read: how long it is up to the message, and as a whole.
+/// Detects a complete first frame whose message has no checksum, which old clients send and the crate cannot decode.
+/// Returns the offset of the message and the length of the frame.
 fn unsealed(bytes: &[u8]) -> Option<(usize, usize)> {
     let number = |at: usize| {
         let four = bytes.get(at..)?.first_chunk::<4>()?;
@@ -73,7 +74,7 @@ fn unsealed(bytes: &[u8]) -> Option<(usize, usize)> {
     (!message.is_empty() && !message.starts_with(&MAGIC)).then_some((before, length))
 }
 
-/// The same frame with a checksum.
+/// Returns the frame with a checksum added.
 fn sealed(frame: &[u8], before: usize) -> BytesMut {
     let (head, message) = frame.split_at(before);
     let added = MAGIC.len() + 4;

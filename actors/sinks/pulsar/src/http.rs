@@ -6,14 +6,14 @@ use client::http::{Builder, read_body, root_cause};
 use reqwest::{Client, Response};
 use rustls::ClientConfig;
 
-/// How long an answer may take.
+/// Timeout for a whole request.
 const ANSWER: Duration = Duration::from_secs(20);
-/// How long a host may take to let us in, all its addresses together.
+/// Timeout for connecting to a host, across all its addresses.
 const CONNECT: Duration = Duration::from_secs(10);
-/// The most bytes of a usual answer that are read.
+/// Maximum size of an ordinary response body, in bytes.
 pub(super) const MOST: usize = 64 << 10;
 
-/// One that trusts whom the sink trusts; whom this system trusts where nothing is said.
+/// Builds a client with the sink's TLS configuration, or with the system's CAs if there is none.
 pub(super) fn client(tls: Option<&Arc<ClientConfig>>) -> Result<Client, String> {
     let builder = Builder {
         timeout: Some(ANSWER),
@@ -25,7 +25,7 @@ pub(super) fn client(tls: Option<&Arc<ClientConfig>>) -> Result<Client, String> 
     builder.build().map_err(|error| root_cause(&error))
 }
 
-/// The text of an answer; none where it is longer than any that is meant for us.
+/// Reads a response body as text. Returns `None` if it is longer than `most` bytes.
 pub(super) async fn text(mut answer: Response, most: usize) -> Result<Option<String>, String> {
     let body = read_body(&mut answer, most).await.map_err(|error| root_cause(&error))?;
     Ok(body.map(|body| String::from_utf8_lossy(&body).into_owned()))

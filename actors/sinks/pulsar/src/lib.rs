@@ -1,9 +1,9 @@
-//! The Pulsar sink: one partition of a topic for each shard, an event a message, keyed by resource.
+//! The Pulsar sink: one topic partition per shard and one message per event, keyed by resource.
 //!
-//! A connection of this sink is one TCP connection to the broker that serves the partition, with one
-//! producer on it. Neither is ever replaced (decision 16), which is why it speaks the protocol's few
-//! messages itself: the client of the `pulsar` crate connects again and sends again by itself, and
-//! cannot be told not to. The crate's codec and messages are what this is made of.
+//! A connection of this sink is one TCP connection to the broker that serves the partition, with one producer. Neither
+//! is ever replaced (decision 16). The client of the `pulsar` crate reconnects and resends automatically and cannot be
+//! configured not to, so this sink implements the few protocol commands itself and uses only the crate's codec and
+//! message types.
 
 mod access;
 mod address;
@@ -38,33 +38,32 @@ pub use message::PulsarCompression;
 pub use oauth2::PulsarOAuth2;
 pub use reader::{ReadPlace, Take, TopicReader};
 
-/// Topics of Apache Pulsar.
+/// The `pulsar` sink kind.
 pub const KIND: SinkKind = SinkKind::of::<PulsarTarget>();
 
-/// A topic, and the way to it.
+/// A topic and the settings for connecting to it.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
 #[serde(from = "declared::Written")]
 pub struct PulsarTarget {
-    /// The broker or proxy: `pulsar://HOST:PORT`, or `pulsar+ssl://HOST:PORT` behind TLS.
+    /// The broker or proxy: `pulsar://HOST:PORT`, or `pulsar+ssl://HOST:PORT` for TLS.
     pub url: String,
-    /// Its administrative interface: `http://HOST:PORT` or `https://HOST:PORT`; port 8080 of the
-    /// broker's host, or 8443 behind TLS, where absent.
+    /// The admin API: `http://HOST:PORT` or `https://HOST:PORT`. Defaults to port 8080 of the broker's host, or 8443
+    /// with TLS.
     pub admin_url: Option<String>,
-    /// The topic, `persistent://TENANT/NAMESPACE/NAME`. It is created where it does not exist.
+    /// The topic, `persistent://TENANT/NAMESPACE/NAME`. It is created if it does not exist.
     pub topic: String,
-    /// Whom the sink trusts, and by which certificate it is known.
+    /// The CA certificates and the client certificate.
     pub tls: PulsarTls,
-    /// How it says who it is.
+    /// The authentication method.
     pub auth: PulsarAuth,
-    /// How the bodies of messages are compressed.
+    /// The compression of message bodies.
     pub compression: PulsarCompression,
-    /// What the names of subscriptions begin with, where the broker wants that: by the authorization mode `Prefix` with
-    /// the role of the node.
+    /// Prefix for subscription names. With the authorization mode `Prefix`, the broker requires the node's role here.
     pub subscription_prefix: String,
 }
 
 impl PulsarTarget {
-    /// Whether there are settings for TLS, and nothing goes over it.
+    /// Returns true if TLS is configured but no connection uses it.
     #[must_use]
     pub fn leaves_tls_unused(&self) -> bool {
         self.tls != PulsarTls::default()
@@ -72,8 +71,7 @@ impl PulsarTarget {
             && !self.admin_url.iter().any(|url| url.starts_with("https:"))
     }
 
-    /// Whether the administrative interface would be shown a token in the clear, which the broker is
-    /// shown behind TLS.
+    /// Returns true if the token would be sent to the admin API in clear text although the broker connection uses TLS.
     #[must_use]
     pub fn shows_token_in_the_clear(&self) -> bool {
         self.auth != PulsarAuth::None
@@ -82,52 +80,56 @@ impl PulsarTarget {
     }
 }
 
-/// What a Pulsar sink publishes, and where.
+/// The settings of a Pulsar sink.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PulsarSettings {
     /// The sink's name.
     pub name: String,
     /// The topic.
     pub target: PulsarTarget,
-    /// How many shards the cluster has, and the topic partitions.
+    /// The number of shards in the cluster, and of partitions in the topic.
     pub shards: u32,
 }
 
 impl PulsarSettings {
-    /// Whether brokers can be found by an address.
+    /// Validates a broker URL.
     ///
     /// # Errors
-    /// Why not.
+    ///
+    /// The URL is invalid.
     pub fn check_url(url: &str) -> Result<(), SinkError> {
         Address::parse(url).map(drop)
     }
 
-    /// Whether an administrative interface can be found by an address.
+    /// Validates an admin API URL.
     ///
     /// # Errors
-    /// Why not.
+    ///
+    /// The URL is invalid.
     pub fn check_admin_url(url: &str) -> Result<(), SinkError> {
         Admin::new(url).map(drop)
     }
 
-    /// Whether tokens can be asked for at an address.
+    /// Validates an OAuth 2.0 issuer URL.
     ///
     /// # Errors
-    /// Why not.
+    ///
+    /// The URL is invalid.
     pub fn check_issuer_url(url: &str) -> Result<(), SinkError> {
         TokenSource::check(url)
     }
 
-    /// Whether events can be kept in a topic of a name.
+    /// Validates a topic name.
     ///
     /// # Errors
-    /// Why not.
+    ///
+    /// It is not the name of a persistent topic.
     pub fn check_topic(name: &str) -> Result<(), SinkError> {
         TopicName::parse(name).map(drop)
     }
 }
 
-/// See the module.
+/// A sink that publishes events to a Pulsar topic.
 pub struct PulsarSink {
     settings: PulsarSettings,
     topic: TopicName,
@@ -137,10 +139,11 @@ pub struct PulsarSink {
 }
 
 impl PulsarSink {
-    /// Takes the settings in; connects to nothing yet.
+    /// Creates the sink without connecting.
     ///
     /// # Errors
-    /// An address or the topic's name is none.
+    ///
+    /// An address or the topic name is invalid.
     pub fn new(settings: PulsarSettings, cluster: ClusterIdentity) -> Result<Self, SinkError> {
         let target = &settings.target;
         let topic = TopicName::parse(&target.topic)?;

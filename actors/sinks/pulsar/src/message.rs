@@ -1,6 +1,6 @@
-//! An event as a message, and what a message says of itself.
+//! Converts between events and Pulsar messages.
 //!
-//! CloudEvents 1.0: the attributes are properties, the data is the body.
+//! The format is CloudEvents 1.0: attributes are message properties, and the data is the body.
 
 use std::{borrow::Cow, collections::BTreeMap, time::SystemTime};
 
@@ -21,22 +21,21 @@ use serde_json::{Map, Value};
 
 use super::commands::PRODUCER;
 
-/// The epoch of the sink's cursor in which it was sent: what was sent before a reset does not count.
+/// The property with the cursor epoch in which a message was sent. Messages sent before a reset are ignored.
 const EPOCH: &str = "sinkepoch";
-/// Properties that are none of an event's attributes.
+/// Properties that are not event attributes.
 const BESIDE: [&str; 3] = ["content-type", EPOCH, FROM];
-/// The most bytes of a body: what a broker takes.
+/// Maximum size of a body: the broker's default limit.
 const MOST_BODY: usize = 5 << 20;
-/// Zstandard's own usual one.
+/// Zstandard's default level.
 const ZSTD_LEVEL: i32 = 3;
-/// The first offset of those that a gap stands for.
+/// The property with the first offset of a gap.
 const FROM: &str = "from";
 
-/// The data of an event, as a definition in Avro's form, which is how Pulsar keeps the schemas of
-/// JSON.
+/// The schema of an event's data in Avro notation, which Pulsar also uses for JSON schemas.
 pub(super) const DEFINITION: &str = r#"{"type":"record","name":"StatusUpdated","namespace":"io.bellwether","fields":[{"name":"event_id","type":"string"},{"name":"timestamp","type":"string"},{"name":"infrastructure_status","type":{"type":"record","name":"InfrastructureStatus","fields":[{"name":"resource_id","type":"string"},{"name":"resource_type","type":"string"},{"name":"health_status","type":"string"},{"name":"previous_status","type":["null","string"],"default":null},{"name":"reason","type":"string"},{"name":"metrics","type":{"type":"record","name":"Metrics","fields":[{"name":"cpu_usage_percent","type":["null","double"],"default":null},{"name":"memory_usage_percent","type":["null","double"],"default":null},{"name":"pod_count","type":"long"}]}}]}}]}"#;
 
-/// What is sent of a batch: the offset that each message reaches up to.
+/// An event or gap to send, with the last offset that it covers.
 pub(super) struct Outgoing {
     pub(super) last: Offset,
     key: Option<String>,
@@ -44,7 +43,7 @@ pub(super) struct Outgoing {
     from: Option<Offset>,
 }
 
-/// What all messages of a producer have in common.
+/// The metadata common to all messages of a producer.
 pub(super) struct Sender {
     pub(super) name: String,
     pub(super) schema_version: Option<Vec<u8>>,
@@ -52,18 +51,18 @@ pub(super) struct Sender {
     pub(super) compression: PulsarCompression,
 }
 
-/// How the bodies of messages are compressed. Readers see it in each message.
+/// The compression of message bodies. Each message records it for readers.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum PulsarCompression {
-    /// Not at all.
+    /// No compression.
     #[default]
     None,
-    /// By Zstandard (RFC 8878).
+    /// Zstandard (RFC 8878).
     Zstd,
 }
 
-/// A batch, its gap first.
+/// Converts a batch to messages, its gap first.
 pub(super) fn outgoing(batch: &Batch, cluster: &ClusterIdentity) -> Vec<Outgoing> {
     let gap = batch.gap.map(|gap: Gap| Outgoing {
         last: gap.to,
@@ -81,7 +80,7 @@ pub(super) fn outgoing(batch: &Batch, cluster: &ClusterIdentity) -> Vec<Outgoing
 }
 
 impl Outgoing {
-    /// The message, by its number among those of its producer.
+    /// Builds the message with this sequence id.
     pub(super) fn message(self, sender: &Sender, sequence: u64) -> Message {
         let is_event = self.from.is_none();
         let (properties, data) = self.parts(sender.epoch);
@@ -124,7 +123,7 @@ impl Outgoing {
 }
 
 impl PulsarCompression {
-    /// What is sent of a body, and what it is compressed by: nothing where that makes it no shorter.
+    /// Compresses a body and returns the codec used, or leaves it uncompressed if that is no smaller.
     fn of(self, data: Vec<u8>) -> (Option<CompressionType>, Vec<u8>) {
         let shorter = match self {
             Self::None => None,
@@ -137,7 +136,7 @@ impl PulsarCompression {
     }
 }
 
-/// The event that a message is, in CloudEvents 1.0 JSON format; none where it is not one.
+/// Decodes a message to an event in CloudEvents 1.0 JSON format, or `None` if it is not an event.
 pub(super) fn event(payload: &Payload) -> Option<Value> {
     let Payload { metadata, data } = payload;
     let mut event: Map<String, Value> = metadata
@@ -155,7 +154,7 @@ pub(super) fn event(payload: &Payload) -> Option<Value> {
     Some(Value::Object(event))
 }
 
-/// The body as it was before it was compressed.
+/// Returns the decompressed body.
 fn body<'a>(metadata: &MessageMetadata, data: &'a [u8]) -> Option<Cow<'a, [u8]>> {
     let kind = CompressionType::try_from(metadata.compression.unwrap_or_default()).ok()?;
     match kind {
@@ -178,14 +177,14 @@ fn now() -> u64 {
     u64::try_from(since.as_millis()).unwrap_or(u64::MAX)
 }
 
-/// What a message says of itself.
+/// The delivery metadata of a published message.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Sent {
-    /// In which epoch of the sink's cursor it was sent.
+    /// The cursor epoch in which it was sent.
     pub(super) epoch: u64,
-    /// What of its shard it stands for.
+    /// The offsets that it covers.
     pub(super) span: Span,
-    /// Which event it is; none where it is a gap.
+    /// The event's identity; `None` for a gap.
     pub(super) told: Option<Told>,
 }
 
@@ -195,7 +194,8 @@ impl Sent {
     }
 }
 
-/// What a message of a shard is; none where it is not of this life of this cluster.
+/// Reads the delivery metadata of a message. Returns `None` unless it is from this shard and this incarnation of the
+/// cluster.
 pub(super) fn read(
     metadata: &MessageMetadata,
     shard: ShardId,
@@ -263,7 +263,7 @@ mod tests {
         let sent = messages(&batch(2, [7]));
         let metadata = &sent[0].metadata;
         assert_eq!(read(metadata, ShardId(1), &cluster(1, 1)), None, "another shard");
-        assert_eq!(read(metadata, ShardId(2), &cluster(1, 2)), None, "another life");
+        assert_eq!(read(metadata, ShardId(2), &cluster(1, 2)), None, "another incarnation");
         assert_eq!(read(metadata, ShardId(2), &cluster(2, 1)), None, "another cluster");
         assert_eq!(read(&MessageMetadata::default(), ShardId(2), &cluster(1, 1)), None);
     }
@@ -292,7 +292,7 @@ mod tests {
             event(&one.message(&sender, 0).payload.unwrap())
         };
         let written = batch(2, [7]).events[0].to_cloudevent(&cluster(1, 1));
-        // Attributes are texts in properties.
+        // Properties store all attributes as strings.
         let texts = |mut event: Value| {
             for (_, value) in event.as_object_mut().unwrap() {
                 if value.is_number() {

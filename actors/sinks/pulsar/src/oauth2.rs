@@ -1,5 +1,5 @@
-//! A token from an OAuth 2.0 issuer, by client credentials (RFC 6749, section 4.4), found by its
-//! metadata (OpenID Connect Discovery 1.0).
+//! Gets tokens from an OAuth 2.0 issuer with client credentials (RFC 6749, section 4.4). The token endpoint comes from
+//! the issuer's metadata (OpenID Connect Discovery 1.0).
 
 use std::{
     fs::File,
@@ -19,32 +19,32 @@ use url::{Url, form_urlencoded};
 
 use super::{PulsarTls, address::shown, http};
 
-/// The most bytes of a key.
+/// Maximum size of the key file, in bytes.
 const MOST_KEY: u64 = 64 << 10;
-/// A token is renewed when so much of its life is left.
+/// A token is refreshed when this fraction of its lifetime remains.
 const MARGIN: f64 = 0.1;
-/// A token that is younger is kept although a broker does not want it: where that one's clock is behind the issuer's, it
-/// counts only a moment later, and a newer token would count later still.
+/// A token younger than this stays cached even if a broker rejects it. If the broker's clock is behind the issuer's,
+/// the token becomes valid shortly, and a newer one would become valid even later.
 const YOUNG: Duration = Duration::from_millis(if cfg!(test) { 200 } else { 60_000 });
-/// How long one counts that says nothing of it.
+/// The assumed lifetime of a token without `expires_in`.
 const USUAL_LIFE: Duration = Duration::from_secs(60);
 
-/// Who gives tokens, and to whom.
+/// The OAuth 2.0 issuer and client credentials.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
 pub struct PulsarOAuth2 {
     /// The issuer: `https://HOST/…`.
     pub issuer_url: String,
-    /// JSON with `client_id` and `client_secret`, as Pulsar's other clients take it.
+    /// A JSON file with `client_id` and `client_secret`, in the format of other Pulsar clients.
     pub key_file: PathBuf,
-    /// The authorities that the issuer's certificate may be of; those of the system where absent.
+    /// CA certificates for verifying the issuer; the system's if absent.
     pub ca_file: Option<PathBuf>,
-    /// Whom the token is for, where the issuer wants to know.
+    /// The audience of the token, if the issuer requires one.
     pub audience: Option<String>,
-    /// What the token is for, where the issuer wants to know.
+    /// The scope of the token, if the issuer requires one.
     pub scope: Option<String>,
 }
 
-/// See the module.
+/// Fetches and caches access tokens.
 pub(super) struct TokenSource(Arc<Issuer>);
 
 struct Issuer {
@@ -52,7 +52,7 @@ struct Issuer {
     kept: Mutex<Kept>,
 }
 
-/// A token, and the asking for the next one.
+/// The cached token and the request in flight for the next one.
 #[derive(Default)]
 struct Kept {
     token: Option<Issued>,
@@ -65,7 +65,8 @@ struct Issued {
     until: Instant,
 }
 
-/// Goes on whether or not anybody waits: who waits for a broker's messages may give up at any moment.
+/// A token request. It continues without waiters, because a caller that waits for broker messages may be cancelled at
+/// any time.
 type Asking = Shared<BoxFuture<'static, Result<String, SinkError>>>;
 
 #[derive(Deserialize)]
@@ -77,13 +78,13 @@ struct Key {
 #[derive(Deserialize)]
 struct Metadata {
     token_endpoint: String,
-    /// How clients say who they are; by HTTP Basic alone where absent (RFC 8414, section 2).
+    /// The supported client authentication methods; only HTTP Basic if absent (RFC 8414, section 2).
     #[serde(default)]
     token_endpoint_auth_methods_supported: Option<Vec<String>>,
 }
 
 impl Metadata {
-    /// Whether the secret may not stand in the form.
+    /// Returns true if the issuer accepts the secret by HTTP Basic but not in the form body.
     fn wants_basic(&self) -> bool {
         let methods = self.token_endpoint_auth_methods_supported.as_deref().unwrap_or_default();
         let offers = |name: &str| methods.iter().any(|method| method == name);
@@ -97,7 +98,7 @@ struct Granted {
     expires_in: Option<Seconds>,
 }
 
-/// A number; some issuers write it as text.
+/// A number of seconds, which some issuers send as a string.
 #[derive(Deserialize)]
 #[serde(try_from = "Value")]
 struct Seconds(u64);
@@ -124,10 +125,11 @@ impl TokenSource {
         Self(Arc::new(Issuer { settings, kept: Mutex::default() }))
     }
 
-    /// Whether tokens can be asked for there.
+    /// Validates an issuer URL.
     ///
     /// # Errors
-    /// Why not.
+    ///
+    /// The URL has credentials, or is neither HTTPS nor HTTP on loopback.
     pub(super) fn check(issuer: &str) -> Result<(), SinkError> {
         let parsed = Url::parse(issuer).ok().filter(|url| {
             let is_local = matches!(url.host_str(), Some("127.0.0.1" | "[::1]" | "localhost"));
@@ -137,12 +139,12 @@ impl TokenSource {
         });
         parsed.map(drop).ok_or_else(|| SinkError::Unfit {
             place: shown(issuer),
-            problem: "it is not the address of an issuer".to_owned(),
+            problem: "it is not a valid issuer URL".to_owned(),
             remedy: "write the issuer's address as https://HOST",
         })
     }
 
-    /// A token that is valid, as far as is known. May be dropped, and then asked again.
+    /// Returns a token that has not expired. Cancel-safe.
     pub(super) async fn token(&self) -> Result<String, SinkError> {
         let asking = {
             let mut kept = self.0.kept.lock();
@@ -154,7 +156,7 @@ impl TokenSource {
         asking.await
     }
 
-    /// The broker does not want the token: another is asked for next time, where that may be of use.
+    /// Drops the cached token after a broker has rejected it, unless the token is very recent.
     pub(super) fn forget(&self) {
         self.0.kept.lock().token.take_if(|issued| issued.at.elapsed() > YOUNG);
     }
@@ -175,7 +177,7 @@ fn ask(issuer: Arc<Issuer>) -> Asking {
     let lost = |panic: tokio::task::JoinError| SinkError::Unavailable {
         place: "the issuer".to_owned(),
         problem: panic.to_string(),
-        remedy: "look at the node's log; it is tried again by itself",
+        remedy: "check the node's log; retrying automatically",
     };
     async move { asking.await.unwrap_or_else(|panic| Err(lost(panic))) }.boxed().shared()
 }
@@ -190,7 +192,7 @@ impl Issuer {
         let asked = client.get(&at).send().await;
         let metadata: Metadata = self.understood(asked).await?;
         if TokenSource::check(&metadata.token_endpoint).is_err() {
-            return Err(self.failed("its metadata name no place for tokens behind TLS".to_owned()));
+            return Err(self.failed("its metadata has no token endpoint that uses TLS".to_owned()));
         }
         let key = self.key().await?;
         let ask = async |basic: bool| {
@@ -199,7 +201,7 @@ impl Issuer {
                 .header("content-type", "application/x-www-form-urlencoded")
                 .header("accept", "application/json")
                 .body(self.form((!basic).then_some(&key)));
-            // Both are encoded as in a form before they are put together (RFC 6749, section 2.3.1).
+            // Both are form-encoded before they are joined (RFC 6749, section 2.3.1).
             let encoded =
                 |text: &str| form_urlencoded::byte_serialize(text.as_bytes()).collect::<String>();
             let request = match basic {
@@ -211,7 +213,7 @@ impl Issuer {
             self.understood(request.send().await).await
         };
         match ask(metadata.wants_basic()).await {
-            // Not every issuer that wants it so says so before.
+            // Some issuers require HTTP Basic without advertising it.
             Err(error)
                 if !metadata.wants_basic() && error.to_string().contains("invalid_client") =>
             {
@@ -221,7 +223,7 @@ impl Issuer {
         }
     }
 
-    /// What is asked for, and by whom where that is not said by HTTP.
+    /// Builds the form body, with the client credentials unless they are sent by HTTP Basic.
     fn form(&self, key: Option<&Key>) -> String {
         let mut form = form_urlencoded::Serializer::new(String::new());
         form.append_pair("grant_type", "client_credentials");
@@ -243,7 +245,7 @@ impl Issuer {
         let unfit = |problem: String| SinkError::Unfit {
             place: self.settings.key_file.display().to_string(),
             problem,
-            remedy: "have JSON with client_id and client_secret in the file that key_file names",
+            remedy: "key_file must contain JSON with client_id and client_secret",
         };
         let read = OF_SINKS.run(&name, move || {
             let mut text = String::new();
@@ -253,8 +255,8 @@ impl Issuer {
         });
         let text = read.await.map_err(io::Error::other).flatten();
         let text = text.map_err(|error| unfit(format!("it cannot be read: {error}")))?;
-        // What serde says of a file that holds a secret might quote it.
-        serde_json::from_str(&text).map_err(|_| unfit("it holds no key".to_owned()))
+        // The serde error is dropped, because it could quote the secret.
+        serde_json::from_str(&text).map_err(|_| unfit("it contains no client credentials".to_owned()))
     }
 
     async fn understood<T: for<'a> Deserialize<'a>>(
@@ -272,15 +274,15 @@ impl Issuer {
             return Err(self.failed(format!("{status}{why}")));
         }
         serde_json::from_str(&text)
-            .map_err(|_| self.failed("it answered something that is not understood".to_owned()))
+            .map_err(|_| self.failed("it returned an unexpected response".to_owned()))
     }
 
     fn failed(&self, problem: String) -> SinkError {
         SinkError::Unavailable {
             place: self.settings.issuer_url.clone(),
             problem,
-            remedy: "check the issuer, whom oauth2.ca_file trusts, and the key that oauth2.key_file names; it is \
-                     tried again by itself",
+            remedy: "check the issuer, the CAs in oauth2.ca_file and the credentials in oauth2.key_file; retrying \
+             automatically",
         }
     }
 }
@@ -301,7 +303,7 @@ mod tests {
     trait Stream: AsyncRead + AsyncWrite + Send + Unpin {}
     impl<S: AsyncRead + AsyncWrite + Send + Unpin> Stream for S {}
 
-    /// An issuer that says the same to all who ask for a token, and tells what it is asked.
+    /// A mock issuer that sends the same response to every token request and reports the requests.
     struct Server {
         url: String,
         asked: mpsc::UnboundedReceiver<String>,
@@ -368,7 +370,7 @@ mod tests {
         }
     }
 
-    /// A request with its body.
+    /// Reads a request with its body.
     async fn read(stream: &mut dyn Stream) -> String {
         let mut text = String::new();
         loop {
@@ -402,14 +404,14 @@ mod tests {
             "{form}"
         );
         assert_eq!(source.token().await.unwrap(), "abc");
-        assert!(issuer.asked.try_recv().is_err(), "it was kept");
+        assert!(issuer.asked.try_recv().is_err(), "the token is cached");
         source.forget();
         source.token().await.unwrap();
-        assert!(issuer.asked.try_recv().is_err(), "another would be as young");
+        assert!(issuer.asked.try_recv().is_err(), "a recent token is not replaced");
         tokio::time::sleep(2 * YOUNG).await;
         source.forget();
         source.token().await.unwrap();
-        assert!(issuer.asked.try_recv().is_ok(), "it was asked for again");
+        assert!(issuer.asked.try_recv().is_ok(), "a new token was requested");
     }
 
     #[tokio::test]
@@ -453,13 +455,13 @@ mod tests {
         let mut issuer =
             Server::start("200 OK", r#"{"access_token": "abc", "expires_in": "3600"}"#).await;
         let source = issuer.source(&directory, KEY);
-        // Whoever waits gives up again and again, as one who waits for messages does.
+        // Cancel repeatedly, as a caller that waits for messages does.
         for _ in 0..50 {
             let _ = tokio::time::timeout(Duration::from_millis(1), source.token()).await;
         }
         assert_eq!(source.token().await.unwrap(), "abc");
         issuer.asked.recv().await.unwrap();
-        assert!(issuer.asked.try_recv().is_err(), "it was asked once");
+        assert!(issuer.asked.try_recv().is_err(), "only one token was requested");
     }
 
     #[tokio::test]

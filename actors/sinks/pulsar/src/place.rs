@@ -1,4 +1,4 @@
-//! Names of topics, and places in them.
+//! Topic names and message positions.
 
 use std::fmt;
 
@@ -14,12 +14,15 @@ pub(super) struct TopicName {
 }
 
 impl TopicName {
+    /// Parses a topic name.
+    ///
     /// # Errors
-    /// It is none, or one of a topic that keeps nothing.
+    ///
+    /// The name is invalid, or the topic is not persistent.
     pub(super) fn parse(text: &str) -> Result<Self, SinkError> {
         let unfit = || SinkError::Unfit {
             place: text.to_owned(),
-            problem: "it is not the name of a topic that keeps its messages".to_owned(),
+            problem: "it is not the name of a persistent topic".to_owned(),
             remedy: "write it as persistent://TENANT/NAMESPACE/NAME",
         };
         let rest = text.strip_prefix("persistent://").ok_or_else(unfit)?;
@@ -37,7 +40,7 @@ impl TopicName {
         }
     }
 
-    /// The topic that holds a shard's events.
+    /// Returns the name of the partition that holds a shard's events.
     pub(super) fn partition(&self, shard: ShardId) -> String {
         format!("{self}-partition-{shard}")
     }
@@ -59,7 +62,7 @@ impl fmt::Display for TopicName {
     }
 }
 
-/// A message's place in a partition. Places of one life of a topic are in the order of its messages.
+/// A message's position in a partition. Within one incarnation of a topic, positions are in message order.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Place {
     pub(super) ledger: u64,
@@ -67,23 +70,23 @@ pub(super) struct Place {
 }
 
 impl Place {
-    /// That before the first.
+    /// The position before the first message.
     pub(super) const EARLIEST: Self = Self { ledger: u64::MAX, entry: u64::MAX };
 
-    /// That after the last.
+    /// The position after the last message.
     pub(super) const LATEST: Self = Self { ledger: i64::MAX as u64, entry: i64::MAX as u64 };
 
-    /// Brokers say −1 where there is nothing.
+    /// Returns false for −1, which brokers send if there is no message.
     pub(super) fn is_message(&self) -> bool {
         i64::try_from(self.ledger).is_ok() && i64::try_from(self.entry).is_ok()
     }
 
-    /// As a cursor keeps it: which life of the topic it is of, and where it is.
+    /// Encodes the position and the topic's incarnation, as stored in a cursor.
     pub(super) fn written(self, life: &str) -> String {
         format!("{life}:{}:{}", self.ledger, self.entry)
     }
 
-    /// The life and the place; none for what is not ours.
+    /// Decodes the incarnation and the position, or returns `None` for any other format.
     pub(super) fn read(text: &str) -> Option<(&str, Self)> {
         let mut parts = text.rsplitn(3, ':');
         let (entry, ledger) = (parts.next()?.parse().ok()?, parts.next()?.parse().ok()?);

@@ -1,4 +1,4 @@
-//! Reads the events of a topic, for people: nothing is left behind at the broker.
+//! Reads a topic's events for display, leaving no state at the broker.
 
 use std::ops::ControlFlow;
 
@@ -19,13 +19,13 @@ use super::{
     wire::Wire,
 };
 
-/// There is one on a connection.
+/// The consumer id. A connection has only one consumer.
 const CONSUMER: u64 = 1;
 
-/// Takes what a message is: an event in CloudEvents 1.0 JSON format, or something of others.
+/// A callback for each message: an event in CloudEvents 1.0 JSON format, or `None` for a foreign message.
 pub type Take<'a> = dyn FnMut(Option<Value>) -> ControlFlow<()> + Send + 'a;
 
-/// See the module.
+/// Reads or follows the partitions of a topic.
 pub struct TopicReader {
     url: String,
     topic: TopicName,
@@ -34,24 +34,24 @@ pub struct TopicReader {
 }
 
 impl TopicReader {
-    /// Takes the way to a topic in; connects to nothing yet.
+    /// Creates the reader without connecting.
     ///
     /// # Errors
-    /// An address or the topic's name is none, or something would go over the network in the clear that is meant
-    /// for TLS.
+    ///
+    /// An address or the topic name is invalid, or something meant for TLS would be sent in clear text.
     pub fn new(target: &PulsarTarget) -> Result<Self, SinkError> {
         let topic = TopicName::parse(&target.topic)?;
         if target.leaves_tls_unused() {
             return Err(SinkError::Unfit {
                 place: target.url.clone(),
-                problem: "there are files for TLS, and nothing would go over it".to_owned(),
+                problem: "TLS files are configured, but no connection would use TLS".to_owned(),
                 remedy: "write it as pulsar+ssl://HOST:PORT",
             });
         }
         if target.shows_token_in_the_clear() {
             return Err(SinkError::Unfit {
                 place: target.admin_url.clone().unwrap_or_default(),
-                problem: "the token would go there in the clear".to_owned(),
+                problem: "the token would be sent in the clear".to_owned(),
                 remedy: "write it as https://HOST:PORT",
             });
         }
@@ -61,32 +61,34 @@ impl TopicReader {
         Ok(Self { url: target.url.clone(), topic, admin, access })
     }
 
-    /// The topic's name, as a sink's place is shown.
+    /// Returns the topic's name, in the same form as a sink's destination.
     #[must_use]
     pub fn topic(&self) -> String {
         self.topic.to_string()
     }
 
-    /// The names of its partitions, which are the shards.
+    /// Returns the names of the partitions, one per shard.
     ///
     /// # Errors
-    /// There is no such topic, or nobody tells.
+    ///
+    /// The topic does not exist, or the admin API is unavailable.
     pub async fn partitions(&self) -> Result<Vec<String>, SinkError> {
         let count = self.admin.with(&self.access).await?.partitions(&self.topic).await?;
         if count == 0 {
             return Err(SinkError::Unfit {
                 place: self.topic.to_string(),
                 problem: "there is no such topic with partitions".to_owned(),
-                remedy: "check its name; the sink creates it when it begins",
+                remedy: "check its name; the sink creates it when it starts",
             });
         }
         Ok((0..count).map(|partition| self.topic.partition(ShardId(partition))).collect())
     }
 
-    /// Reads what a partition holds now, the oldest first.
+    /// Reads the current messages of a partition, oldest first.
     ///
     /// # Errors
-    /// What went wrong.
+    ///
+    /// The broker is unavailable or rejects the request.
     pub async fn read(&self, partition: &str, take: &mut Take<'_>) -> Result<(), SinkError> {
         let mut wire = Wire::to_broker_of(partition, &self.url, &self.access).await?;
         let mut consumer = Consumer::open(&mut wire, partition, None, CONSUMER).await?;
@@ -98,11 +100,12 @@ impl TopicReader {
         consumer.close(&mut wire).await
     }
 
-    /// Reads what comes to a partition after a place, until it is told to stop. The place moves with
-    /// what was taken: whoever comes again with it misses nothing that the topic still holds.
+    /// Follows a partition from a position until the callback breaks. The position advances with each message, so a
+    /// retry with it misses nothing that the topic still holds.
     ///
     /// # Errors
-    /// What went wrong.
+    ///
+    /// The broker is unavailable or rejects the request, or the topic was recreated.
     pub async fn follow(
         &self,
         partition: &str,
@@ -115,15 +118,15 @@ impl TopicReader {
         wire.ask(|request| commands::read_from(partition, begin, CONSUMER, request, name)).await?;
         let last = last_message(&mut wire, CONSUMER).await?;
         match place.0 {
-            // What is there now is passed over, also where nothing comes before the next try.
+            // Pin the position now, so that a retry skips only the messages that exist at this point.
             At::Latest => {
                 *place = last.map_or(ReadPlace::OLDEST, |last| ReadPlace(At::After(last)));
             }
-            // Nothing is there any more, or yet: whatever comes is new.
+            // The partition is empty, so every message that arrives is new.
             At::After(_) if last.is_none() => (*place, after) = (ReadPlace::OLDEST, None),
             At::After(at) if last.is_some_and(|last| last < at) => {
                 *place = ReadPlace::OLDEST;
-                let problem = "the topic ends before what was read: it is another, and read from its beginning";
+                let problem = "the topic ends before the last position read: it was recreated and is read from its beginning";
                 return Err(wire.broken(problem));
             }
             At::After(_) | At::Oldest => {}
@@ -148,7 +151,7 @@ impl TopicReader {
     }
 }
 
-/// How far somebody has read a partition.
+/// A reader's position in a partition.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct ReadPlace(At);
 
@@ -160,12 +163,12 @@ enum At {
 }
 
 impl ReadPlace {
-    /// Before the oldest message that is held.
+    /// Before the oldest retained message.
     pub const OLDEST: Self = Self(At::Oldest);
-    /// After the last one, whenever reading begins.
+    /// After the last message at the time reading starts.
     pub const LATEST: Self = Self(At::Latest);
 
-    /// What the broker is asked for, and what of it is passed over.
+    /// Returns the start position for the broker, and the position up to which messages are skipped.
     fn begin(self) -> (Place, Option<Place>) {
         match self.0 {
             At::Oldest => (Place::EARLIEST, None),

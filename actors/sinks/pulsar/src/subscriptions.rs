@@ -1,4 +1,4 @@
-//! The subscriptions of the topic, over the administrative interface.
+//! Manages the topic's subscriptions through the admin API.
 
 use std::collections::BTreeMap;
 
@@ -31,13 +31,13 @@ struct PartitionStats {
 #[serde(rename_all = "camelCase", default)]
 #[derive(Default)]
 struct SubscriptionStats {
-    /// It may be negative for a moment.
+    /// May be negative briefly.
     msg_backlog: i64,
     r#type: Option<String>,
     consumers: Vec<Consumer>,
-    /// 0 where there is none yet.
+    /// 0 if nothing has been acknowledged yet.
     last_acked_timestamp: i64,
-    /// Readers have subscriptions that are gone with them.
+    /// False for the subscriptions of readers, which end with the reader.
     is_durable: Option<bool>,
 }
 
@@ -68,12 +68,12 @@ impl Subscriptions for PulsarSink {
             }
             let asked = self.admin.with(&self.access).await?;
             let escaped: String = byte_serialize(name.as_bytes()).collect();
-            // A form writes a space as no path does.
+            // Form encoding writes a space as `+`, but a path needs `%20`.
             let escaped = escaped.replace('+', "%20");
             let path = format!("persistent/{}/subscription/{escaped}", self.topic.path());
             match change {
                 SubscriptionChange::Create(from) => {
-                    // A broker may make a topic of another kind for a subscription.
+                    // Otherwise the broker might auto-create a topic of the wrong type for the subscription.
                     asked.topic(&self.topic, self.settings.shards).await?;
                     create(&asked, &path, name, from).await?;
                     match from {
@@ -83,11 +83,11 @@ impl Subscriptions for PulsarSink {
                         SubscribeFrom::Oldest | SubscribeFrom::Latest => Ok(()),
                     }
                 }
-                // Each partition does it for itself, whatever the others say: what some would refuse is not asked for.
+                // Each partition applies a change independently, so first check that none would reject it.
                 SubscriptionChange::Reset(from) => {
                     let (_, lacking) = self.one(&asked, name).await?;
                     if lacking > 0 {
-                        let problem = format!("{lacking} of the topic's partitions lack it");
+                        let problem = format!("it is missing from {lacking} of the topic's partitions");
                         let remedy = "create it, which adds it there, and then reset it";
                         return Err(conflict(name, problem, remedy));
                     }
@@ -99,7 +99,7 @@ impl Subscriptions for PulsarSink {
                         return Err(in_use(name));
                     }
                     match ask(&asked, name, Request::new(Method::DELETE, &path)).await {
-                        // Some partitions may have lacked it.
+                        // The subscription may have been missing from some partitions.
                         Err(SubscriptionError::NoSuch(_)) => self.is_gone(&asked, name).await,
                         deleted => deleted,
                     }
@@ -111,7 +111,7 @@ impl Subscriptions for PulsarSink {
 }
 
 impl PulsarSink {
-    /// All subscriptions, by name, and how many partitions lack each.
+    /// Returns all subscriptions, sorted by name, each with the number of partitions that it is missing from.
     async fn all(
         &self,
         asked: &Asked<'_>,
@@ -119,13 +119,13 @@ impl PulsarSink {
         let all = asked.partitions(&self.topic).await? as usize;
         let path = format!("persistent/{}/partitioned-stats?perPartition=true", self.topic.path());
         let mut stats: TopicStats = asked.get_large(&path).await?.unwrap_or_default();
-        // Where none answers the topic itself stands there.
+        // If no partition responds, the map contains the topic itself.
         stats.partitions.retain(|name, _| name.contains("-partition-"));
         let silent = all.saturating_sub(stats.partitions.len());
         if silent > 0 {
             return Err(SubscriptionError::Unavailable {
                 place: self.topic.to_string(),
-                problem: format!("{silent} of its {all} partitions do not answer"),
+                problem: format!("{silent} of its {all} partitions do not respond"),
                 remedy: "check the brokers",
             });
         }
@@ -152,7 +152,7 @@ impl PulsarSink {
     }
 }
 
-/// A partition each has its own part of a subscription.
+/// Merges the per-partition parts of each subscription.
 fn together(stats: TopicStats) -> Vec<(Subscription, usize)> {
     let mut found: BTreeMap<String, (Subscription, Vec<String>, usize)> = BTreeMap::new();
     let all = stats.partitions.len();
@@ -179,7 +179,7 @@ fn together(stats: TopicStats) -> Vec<(Subscription, usize)> {
     found.into_values().map(count).collect()
 }
 
-/// The position counts for all partitions: that before the first message, or after the last.
+/// Creates a subscription on all partitions, before the first message or after the last.
 async fn create(
     asked: &Asked<'_>,
     path: &str,
@@ -210,8 +210,8 @@ async fn reset(
 }
 
 fn half_done(name: &str, why: &SubscriptionError) -> SubscriptionError {
-    let problem = format!("it was created, and begins with the oldest event ({why})");
-    let remedy = "reset it to the time from which it is to have events";
+    let problem = format!("it was created, but starts at the oldest event ({why})");
+    let remedy = "reset it to the time at which it should start";
     SubscriptionError::Conflict { name: name.to_owned(), problem, remedy }
 }
 
@@ -230,8 +230,8 @@ async fn ask(asked: &Asked<'_>, name: &str, request: Request<'_>) -> Result<(), 
     match status {
         StatusCode::NOT_FOUND => Err(SubscriptionError::NoSuch(name.to_owned())),
         StatusCode::CONFLICT => {
-            let remedy = "reset it to continue with other events";
-            Err(conflict(name, "it is there already".to_owned(), remedy))
+            let remedy = "reset it to change its position";
+            Err(conflict(name, "it already exists".to_owned(), remedy))
         }
         StatusCode::PRECONDITION_FAILED if is_deletion => Err(in_use(name)),
         StatusCode::PRECONDITION_FAILED => {

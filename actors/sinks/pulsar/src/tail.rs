@@ -1,8 +1,8 @@
-//! Reads what a partition holds, from the place that a cursor names on (decision 16).
+//! Reads what a partition holds, starting at a cursor's position (decision 16).
 //!
-//! A broker takes the place where a reader without a subscription begins for the first message that
-//! is wanted (Pulsar 4.0, `PersistentTopic.getNonDurableSubscription`), others for the one before it:
-//! what comes before the place is passed over.
+//! Some brokers treat the start position of a non-durable reader as the first message to deliver (Pulsar 4.0,
+//! `PersistentTopic.getNonDurableSubscription`), others as the one before it. Messages before the position are
+//! therefore skipped.
 
 use std::time::Duration;
 
@@ -30,28 +30,28 @@ use super::{
     wire::Wire,
 };
 
-/// How long a broker may send nothing of what it says there is.
+/// Timeout for receiving a message that the broker has reported to exist.
 const SILENCE: Duration = Duration::from_secs(30);
-/// Messages that the broker may send ahead of what is read.
+/// Number of messages that the broker may send ahead of the reader.
 const AHEAD: i64 = 1_000;
 
-/// What is read, and as whose.
+/// The partition to read, and the shard and cluster that it belongs to.
 pub(super) struct Source<'a> {
     pub(super) topic: &'a str,
-    /// Which life of the topic it is.
+    /// The incarnation of the topic.
     pub(super) life: &'a str,
     pub(super) shard: ShardId,
     pub(super) cluster: &'a ClusterIdentity,
     pub(super) admin: &'a Asked<'a>,
 }
 
-/// What a partition holds.
+/// The state of a partition.
 pub(super) struct Found {
     pub(super) flight: Flight<Place>,
-    /// Whether it has lost something that the cursor says it held.
+    /// True if the partition has lost events that the cursor records as acknowledged.
     pub(super) lost: bool,
-    /// The furthest event that was read. One that was sent before a reset counts, too: a shard that has gone back to
-    /// an earlier state is found by it, and no reset makes another event of the same offset good.
+    /// The latest event read, including those sent before a reset. It detects a shard that has reverted to an earlier
+    /// state; a reset does not make a different event at the same offset valid.
     pub(super) tail: Option<Tail>,
 }
 
@@ -122,7 +122,7 @@ pub(super) async fn read(
     Ok(Found { flight, lost: tell.is_some(), tail: furthest.map(|(tail, _)| tail) })
 }
 
-/// The cursor with its place, and whether that is one of this life of the topic.
+/// Decodes the cursor's position. The flag is true if it belongs to this incarnation of the topic.
 fn understood(cursor: &SinkCursor, life: &str) -> (delivery::SinkCursor<Place>, bool) {
     let SinkCursor { epoch, session, offset, position } = cursor;
     let (epoch, session, offset) = (*epoch, *session, *offset);
@@ -132,14 +132,14 @@ fn understood(cursor: &SinkCursor, life: &str) -> (delivery::SinkCursor<Place>, 
     (delivery::SinkCursor { epoch, session, offset, position }, same)
 }
 
-/// Reads a partition from a place on, up to where it ended when this was opened.
+/// Reads a partition from a position up to its end at the time of opening.
 pub(super) struct Consumer {
     id: u64,
-    /// Nothing before it is wanted.
+    /// Messages before this position are skipped.
     from: Option<Place>,
-    /// The last message then; none where there was none.
+    /// The last message at the time of opening, if there was one.
     last: Option<Place>,
-    /// The last one that was read.
+    /// The last message read.
     at: Option<Place>,
     credit: Credit,
 }
@@ -159,7 +159,7 @@ impl Consumer {
         Ok(Self { id, from, last, at: None, credit: Credit::default() })
     }
 
-    /// The next message; none where everything was read that was there.
+    /// Returns the next message, or `None` at the end.
     pub(super) async fn next(
         &mut self,
         wire: &mut Wire<'_>,
@@ -169,11 +169,11 @@ impl Consumer {
                 wire.send(alone(commands::flow(self.id, more))).await?;
             }
             let Ok(next) = timeout(SILENCE, wire.next()).await else {
-                // What is trimmed while it is read never comes.
+                // Messages that are trimmed during the read never arrive.
                 let last = last_message(wire, self.id).await?;
                 if last >= self.last {
                     return Err(wire.failed(
-                        "it does not send what it says there is",
+                        "it does not deliver messages that it reports to have",
                         "check the bookies; if a ledger is lost, set autoSkipNonRecoverableData on the brokers",
                     ));
                 }
@@ -200,13 +200,14 @@ impl Consumer {
     }
 }
 
-/// How many more messages the broker may send. It counts each message of a batch, which is what others may have
-/// sent, and sends a whole batch for a rest of one: what it has sent too much of is to be granted, too.
+/// Flow control permits: the number of messages that the broker may still send. The broker counts each message of a
+/// batch (other producers may batch) and sends a whole batch even for one remaining permit, so the balance can be
+/// negative and must be made up.
 #[derive(Debug, Default)]
 pub(super) struct Credit(i64);
 
 impl Credit {
-    /// What is to be granted now, if anything.
+    /// Returns the permits to grant now, if any.
     pub(super) fn due(&mut self) -> Option<u32> {
         if self.0 > AHEAD / 2 {
             return None;
@@ -216,13 +217,13 @@ impl Credit {
         Some(more)
     }
 
-    /// A message came.
+    /// Deducts the permits for a received message.
     pub(super) fn spend(&mut self, metadata: &MessageMetadata) {
         self.0 -= i64::from(metadata.num_messages_in_batch.unwrap_or(1).max(1));
     }
 }
 
-/// The last message of the topic that a consumer reads; none where there is none.
+/// Returns the position of the last message in a consumer's topic, if there is one.
 pub(super) async fn last_message(
     wire: &mut Wire<'_>,
     consumer: u64,
@@ -232,7 +233,7 @@ pub(super) async fn last_message(
     Ok(last.filter(Place::is_message))
 }
 
-/// Where a message is.
+/// Converts a protocol message id to a position.
 pub(super) fn place(id: &MessageIdData) -> Place {
     Place { ledger: id.ledger_id, entry: id.entry_id }
 }

@@ -1,6 +1,6 @@
-//! One TCP connection to one broker, which is never replaced.
+//! One TCP connection to one broker. It never reconnects.
 //!
-//! A command has room for all kinds of them, so that what holds one is boxed.
+//! A command has fields for every command type and is large, so values that contain one are boxed.
 
 use std::{sync::Arc, time::Duration};
 
@@ -27,41 +27,40 @@ use super::{
     frame::Bounded,
 };
 
-/// How often a lookup may be sent on before it counts as going round.
+/// Maximum number of lookup redirects.
 const HOPS: usize = 8;
-/// A broker that says nothing for so long is asked whether it is there.
+/// Idle time after which the broker is pinged.
 const SILENCE: Duration = Duration::from_secs(30);
-/// How long an answer may take. A broker may be there all the while, and never give it.
+/// Timeout for a response. A broker may stay alive and still never respond.
 const ANSWER: Duration = Duration::from_secs(30);
-/// The most characters of what a broker says that are shown.
+/// Maximum characters of a broker's message in an error.
 const SHOWN: usize = 300;
 
-/// See the module.
+/// A framed connection that handles keepalives and re-authentication.
 pub(super) struct Wire<'a> {
     framed: Framed<Box<dyn Channel>, Bounded>,
-    /// The broker, for people.
+    /// The broker's URL, for error messages.
     place: String,
     access: &'a Access,
     tls: Option<Arc<ClientConfig>>,
     requests: u64,
-    /// When something came last, and whether the broker was asked since whether it is there.
-    heard: Instant,
+    /// The time of the last received frame, and whether a ping has been sent since.
+    last_received: Instant,
     asked: bool,
-    /// What the broker waits for. Whoever waits for messages may give up in the middle of an answer,
-    /// and the next one goes on with it.
+    /// The reply that the broker is waiting for. A caller may be cancelled while sending it; the next call resumes it.
     owed: Owed<'a>,
 }
 
-/// What is still to be done before more is read.
+/// Work to finish before reading more.
 enum Owed<'a> {
     Nothing,
-    /// To show again who we are, once that is known.
+    /// Send the credentials again once they are available.
     Credentials(BoxFuture<'a, Result<Shown, SinkError>>),
-    /// To send what was written.
+    /// Flush buffered frames.
     Flush,
 }
 
-/// Where a topic is served.
+/// The result of a topic lookup.
 struct Served {
     url: String,
     through_proxy: bool,
@@ -70,7 +69,7 @@ struct Served {
 }
 
 impl<'a> Wire<'a> {
-    /// A connection to the broker that serves a topic now.
+    /// Connects to the broker that currently serves a topic.
     pub(super) async fn to_broker_of(
         topic: &str,
         url: &str,
@@ -93,7 +92,7 @@ impl<'a> Wire<'a> {
                 return Ok(wire);
             }
         }
-        Err(wire.failed("its brokers redirect in a circle", "look at the brokers' log"))
+        Err(wire.failed("its brokers redirect in a loop", "check the brokers' logs"))
     }
 
     async fn open(
@@ -106,17 +105,17 @@ impl<'a> Wire<'a> {
         let channel = channel.map_err(|problem| SinkError::Unavailable {
             place: url.to_owned(),
             problem,
-            remedy: "check that the broker runs and can be reached; it is tried again by itself",
+            remedy: "check that the broker is running and reachable; retrying automatically",
         })?;
         let framed = Framed::new(channel, Bounded::default());
-        let (place, heard, owed) = (url.to_owned(), Instant::now(), Owed::Nothing);
-        let mut wire = Self { framed, place, access, tls, requests: 0, heard, asked: false, owed };
+        let (place, last_received, owed) = (url.to_owned(), Instant::now(), Owed::Nothing);
+        let mut wire = Self { framed, place, access, tls, requests: 0, last_received, asked: false, owed };
         wire.greet(through).await?;
         Ok(wire)
     }
 
     async fn greet(&mut self, through: Option<&str>) -> Result<(), SinkError> {
-        // A proxy wants the address without the scheme.
+        // A proxy expects the address without the scheme.
         let through = through.map(Address::parse).transpose()?;
         let through = through.map(|Address { host, port, .. }| format!("{host}:{port}"));
         let shown = self.access.shown().await?;
@@ -134,14 +133,14 @@ impl<'a> Wire<'a> {
                 }
                 Err(self.refused(error.error, &error.message))
             }
-            (None, None) => Err(self.failed("it answered something else", "is this a broker?")),
+            (None, None) => Err(self.failed("it returned an unexpected response", "is this a broker?")),
         }
     }
 
     async fn lookup(&mut self, topic: &str, authoritative: bool) -> Result<Served, SinkError> {
         let answer = self.ask(|id| commands::lookup(topic, authoritative, id)).await?;
         let Some(answer) = answer.command.lookup_topic_response else {
-            return Err(self.failed("it answered something else", "is this a broker?"));
+            return Err(self.failed("it returned an unexpected response", "is this a broker?"));
         };
         let found = match answer.response.and_then(|kind| LookupType::try_from(kind).ok()) {
             Some(LookupType::Connect) => true,
@@ -156,8 +155,8 @@ impl<'a> Wire<'a> {
         let url = match (&self.tls, answer.broker_service_url_tls.filter(is_named)) {
             (Some(_), Some(secure)) => secure,
             (Some(_), None) if plain.is_some() => {
-                let problem = "it names a broker without TLS, and none behind it";
-                return Err(self.failed(problem, "give every broker a listener behind TLS"));
+                let problem = "the lookup returned a broker that has no TLS listener";
+                return Err(self.failed(problem, "give every broker a TLS listener"));
             }
             _ => plain.unwrap_or_else(|| self.place.clone()),
         };
@@ -166,13 +165,13 @@ impl<'a> Wire<'a> {
         Ok(Served { url, through_proxy, authoritative, found })
     }
 
-    /// A name for a subscription that nobody else has.
+    /// Returns a unique subscription name.
     pub(super) fn subscription(&self) -> String {
         format!("{}bellwether-{:016x}", self.access.subscribes_as(), rand::random::<u64>())
     }
 
-    /// Asks, and waits for the answer; the connection has ended where none comes. Nothing else may be
-    /// expected meanwhile.
+    /// Sends a request and waits for its response; a timeout ends the connection. Other messages that arrive meanwhile
+    /// are dropped.
     pub(super) fn ask(
         &mut self,
         question: impl FnOnce(u64) -> BaseCommand,
@@ -200,8 +199,7 @@ impl<'a> Wire<'a> {
         }
     }
 
-    /// What comes next that is not about the connection itself. May be dropped, and then asked
-    /// again.
+    /// Returns the next message that is not connection management. Cancel-safe.
     pub(super) fn next(&mut self) -> BoxFuture<'_, Result<Box<Message>, SinkError>> {
         async move {
             loop {
@@ -213,12 +211,12 @@ impl<'a> Wire<'a> {
                         self.owed = Owed::Flush;
                     }
                     Ok(Type::AuthChallenge) => {
-                        // What it was shown has expired, by its clock.
+                        // By the broker's clock, the credentials have expired.
                         self.access.refused();
                         self.owed = Owed::Credentials(self.access.shown().boxed());
                     }
                     Ok(Type::CloseProducer | Type::CloseConsumer) => {
-                        return Err(self.broken("the broker serves the topic no more"));
+                        return Err(self.broken("the broker no longer serves the topic"));
                     }
                     Ok(Type::Pong | Type::ActiveConsumerChange | Type::ReachedEndOfTopic) => {}
                     _ => return Ok(message),
@@ -228,7 +226,7 @@ impl<'a> Wire<'a> {
         .boxed()
     }
 
-    /// Does what is owed. May be dropped, and then asked again.
+    /// Sends the pending reply, if any. Cancel-safe.
     async fn pay(&mut self) -> Result<(), SinkError> {
         if let Owed::Credentials(shown) = &mut self.owed {
             let shown = shown.await?;
@@ -242,13 +240,13 @@ impl<'a> Wire<'a> {
         Ok(())
     }
 
-    /// What comes next. Who says nothing is asked whether it is there.
+    /// Receives the next frame, pinging the broker when the connection is idle.
     async fn heard(&mut self) -> Result<Message, SinkError> {
         loop {
             let patience = if self.asked { 2 * SILENCE } else { SILENCE };
-            let Ok(next) = timeout_at(self.heard + patience, self.framed.next()).await else {
+            let Ok(next) = timeout_at(self.last_received + patience, self.framed.next()).await else {
                 if self.asked {
-                    return Err(self.broken("the broker says nothing any more"));
+                    return Err(self.broken("the broker stopped responding"));
                 }
                 self.asked = true;
                 self.feed(alone(commands::ping()))?;
@@ -256,11 +254,11 @@ impl<'a> Wire<'a> {
                 self.pay().await?;
                 continue;
             };
-            (self.heard, self.asked) = (Instant::now(), false);
+            (self.last_received, self.asked) = (Instant::now(), false);
             return match next {
                 Some(Ok(message)) => Ok(message),
                 Some(Err(error)) => Err(self.broken(&error.to_string())),
-                None => Err(self.broken("the broker has closed the connection")),
+                None => Err(self.broken("the broker closed the connection")),
             };
         }
     }
@@ -273,25 +271,25 @@ impl<'a> Wire<'a> {
         .boxed()
     }
 
-    /// Puts a message behind those that wait to be sent.
+    /// Buffers a message for sending.
     pub(super) fn feed(&mut self, message: Message) -> Result<(), SinkError> {
         let fed = self.framed.start_send_unpin(message);
         fed.map_err(|error| self.broken(&error.to_string()))
     }
 
-    /// Sends what waits.
+    /// Sends the buffered messages.
     pub(super) async fn flush(&mut self) -> Result<(), SinkError> {
         let flushed = self.framed.flush().await;
         flushed.map_err(|error| self.broken(&error.to_string()))
     }
 
     fn unanswered(&self) -> SinkError {
-        self.broken(&format!("the broker has not answered for {} s", ANSWER.as_secs()))
+        self.broken(&format!("the broker did not respond within {} s", ANSWER.as_secs()))
     }
 
-    /// The connection has ended.
+    /// Builds the error for a connection that has ended.
     pub(super) fn broken(&self, problem: &str) -> SinkError {
-        self.failed(problem, "check the broker; it is tried again by itself")
+        self.failed(problem, "check the broker; retrying automatically")
     }
 
     pub(super) fn failed(&self, problem: &str, remedy: &'static str) -> SinkError {
@@ -302,7 +300,7 @@ impl<'a> Wire<'a> {
         let error = ServerError::try_from(error).unwrap_or_default();
         let remedy = match error {
             ServerError::AuthenticationError => {
-                "give the sink a token or certificate that is valid"
+                "give the sink a valid token or certificate"
             }
             ServerError::AuthorizationError => {
                 "let the sink's role produce to the topic and consume from it"
@@ -318,13 +316,13 @@ impl<'a> Wire<'a> {
                 "give the sink a topic of its own, or delete the topic's schema"
             }
             ServerError::TopicTerminatedError => "give the sink another topic",
-            _ => "check the broker; it is tried again by itself",
+            _ => "check the broker; retrying automatically",
         };
         self.failed(&format!("{error:?}: {}", short(text)), remedy)
     }
 }
 
-/// What a person needs of what a broker says: not the stack below it.
+/// Returns the first line of a broker's message, without the stack trace.
 pub(super) fn short(text: &str) -> String {
     text.lines().next().unwrap_or_default().chars().take(SHOWN).collect()
 }
@@ -339,12 +337,12 @@ mod tests {
     use super::*;
     use crate::{PulsarAuth, PulsarTls};
 
-    /// A connection on which nobody was greeted.
+    /// Builds a connection without the `CONNECT` handshake.
     fn wire(access: &Access, near: DuplexStream) -> Wire<'_> {
         let channel: Box<dyn Channel> = Box::new(near);
-        let (place, heard, owed) = ("pulsar://b.example".to_owned(), Instant::now(), Owed::Nothing);
+        let (place, last_received, owed) = ("pulsar://b.example".to_owned(), Instant::now(), Owed::Nothing);
         let framed = Framed::new(channel, Bounded::default());
-        Wire { framed, place, access, tls: None, requests: 0, heard, asked: false, owed }
+        Wire { framed, place, access, tls: None, requests: 0, last_received, asked: false, owed }
     }
 
     #[tokio::test(start_paused = true)]
@@ -361,7 +359,7 @@ mod tests {
         let access = Access::new(PulsarTls::default(), PulsarAuth::None);
         let mut wire = wire(&access, near);
         let answer = timeout(3 * ANSWER, wire.ask(|id| commands::lookup("t", false, id))).await;
-        let refused = answer.expect("it is given up").unwrap_err().to_string();
+        let refused = answer.expect("the request times out").unwrap_err().to_string();
         assert!(refused.contains("b.example") && refused.contains("30 s"), "{refused}");
         pinging.abort();
     }
