@@ -1,5 +1,5 @@
-//! Addresses as people write them. A link-local one holds for one network card alone, which may stand behind it:
-//! `fe80::1%eth0` (RFC 4007, section 11).
+//! Parses IP addresses. A link-local address is valid only on one interface, which may follow it: `fe80::1%eth0` (RFC
+//! 4007, section 11).
 
 use std::{
     fmt,
@@ -10,7 +10,7 @@ use model::Miss;
 
 use crate::error::ProbeError;
 
-/// An address and, where it was written, the interface that it is behind.
+/// An IP address with an optional interface name.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Address {
     ip: IpAddr,
@@ -18,7 +18,7 @@ pub struct Address {
 }
 
 impl Address {
-    /// Reads an address; one of IPv6 may stand in brackets.
+    /// Parses an address. An IPv6 address may be in brackets.
     pub fn parse(text: &str) -> Option<Self> {
         let bare = text.strip_prefix('[').and_then(|rest| rest.strip_suffix(']')).unwrap_or(text);
         if let Ok(ip) = bare.parse() {
@@ -26,22 +26,22 @@ impl Address {
         }
         let (ip, interface) = bare.split_once('%')?;
         let ip = IpAddr::V6(ip.parse::<Ipv6Addr>().ok()?);
-        // Names of interfaces have neither (dev_valid_name of Linux).
+        // Interface names contain neither character (`dev_valid_name` in Linux).
         let usable = !interface.is_empty() && !interface.contains(['/', ' ']);
         usable.then(|| Self { ip, interface: Some(interface.into()) })
     }
 
-    /// The address without its interface.
+    /// Returns the address without its interface.
     pub fn ip(&self) -> IpAddr {
         self.ip
     }
 
-    /// Where to send to. The system knows an interface by a number, which may change while it runs.
+    /// Returns the socket address. The interface index is looked up each time, because it may change at runtime.
     pub fn at(&self, port: u16) -> Result<SocketAddr, ProbeError> {
         let Some(interface) = &self.interface else {
             return Ok(SocketAddr::new(self.ip, port));
         };
-        // Of an address getaddrinfo(3) asks nobody but the system itself.
+        // For an IP literal, getaddrinfo(3) makes no network query.
         let found = (self.to_string().as_str(), port).to_socket_addrs().ok();
         found.and_then(|mut found| found.next()).ok_or_else(|| {
             ProbeError::missed(Miss::NoRoute, format!("this host has no interface {interface:?}"))

@@ -1,5 +1,5 @@
-//! Which addresses a check may connect to that was declared over the API: whoever may declare one must not get by it at
-//! what only this host can reach, such as its cloud's credentials.
+//! Restricts the addresses that checks declared over the API may connect to, so that an API caller cannot reach what
+//! only this host can, such as its cloud credentials (SSRF).
 
 #[cfg(test)]
 mod tests;
@@ -11,9 +11,9 @@ use model::Miss;
 
 use crate::error::ProbeError;
 
-/// Where clouds give credentials and settings to whoever asks from within a machine or a container.
+/// Cloud metadata services, which give credentials and settings to any caller inside a machine or container.
 const METADATA: [IpAddr; 17] = [
-    v4(169, 254, 169, 254),                         // most of them
+    v4(169, 254, 169, 254),                         // most clouds
     v4(169, 254, 170, 2),                           // Amazon ECS
     v4(169, 254, 170, 23),                          // Amazon EKS
     v4(169, 254, 169, 252),                         // Google Kubernetes Engine
@@ -32,7 +32,8 @@ const METADATA: [IpAddr; 17] = [
     v6([0xfd00, 0x100, 0, 0, 0, 0, 0x100, 0x200]),  // Alibaba
 ];
 
-/// Blocks metadata services, loopback and similar addresses. Private networks are always allowed: they are what people monitor.
+/// Blocks metadata services, loopback and similar addresses. Private networks are always allowed, since they are what
+/// users monitor.
 #[derive(Debug, Clone, Default)]
 pub struct AddressPolicy {
     allow: Vec<IpNet>,
@@ -40,16 +41,16 @@ pub struct AddressPolicy {
 }
 
 impl AddressPolicy {
-    /// The rules of a node that listens on these ports. `allow` opens what is closed otherwise; a metadata service only
-    /// if an entry is its very address.
+    /// Creates the policy of a node that listens on `own_ports`. `allow` lists exceptions; a metadata service is
+    /// allowed only by an entry for its exact address.
     #[must_use]
     pub fn new(allow: Vec<IpNet>, mut own_ports: Vec<u16>) -> Self {
-        // 0 lets the system choose one, and is also that of echo requests, which have none.
+        // Port 0 means a port chosen by the system, and is also used for ICMP.
         own_ports.retain(|port| *port > 0);
         Self { allow, own_ports }
     }
 
-    /// Whether a check may connect there. Nothing is sent.
+    /// Returns an error unless a check may connect to `peer`. Sends nothing.
     pub fn permit(&self, peer: SocketAddr) -> Result<(), ProbeError> {
         let ip = unwrapped(peer.ip());
         let Some(what) = self.closed((ip, peer.port()), is_here) else { return Ok(()) };
@@ -61,7 +62,7 @@ impl AddressPolicy {
         Err(ProbeError::missed(Miss::Permission, detail))
     }
 
-    /// What is there, if that is closed. `is_here` tells whether an address is one of this host.
+    /// Describes the address if it is blocked. `is_here` returns true for addresses of this host.
     fn closed(
         &self,
         (ip, port): (IpAddr, u16),
@@ -79,7 +80,7 @@ impl AddressPolicy {
     }
 }
 
-/// What kind of address only this host, or its own network, understands.
+/// Describes an address that has meaning only on this host or its own network.
 fn special(ip: IpAddr) -> Option<&'static str> {
     let (is_unspecified, is_link_local) = match ip {
         // All of 0.0.0.0/8 is "this network" (RFC 1122, section 3.2.1.3).
@@ -96,7 +97,7 @@ fn special(ip: IpAddr) -> Option<&'static str> {
     kinds.into_iter().find_map(|(is_it, what)| is_it.then_some(what))
 }
 
-/// The IPv4 address that one of IPv6 stands for, or that a gateway makes of it.
+/// Extracts the IPv4 address that an IPv6 address embeds or that a gateway would translate it to.
 fn unwrapped(ip: IpAddr) -> IpAddr {
     let IpAddr::V6(v6) = ip else { return ip };
     let (high, low) = match v6.segments() {
@@ -112,8 +113,8 @@ fn unwrapped(ip: IpAddr) -> IpAddr {
     Ipv4Addr::from_bits((u32::from(high) << 16) | u32::from(low)).into()
 }
 
-/// Whether an address is one of this host: a socket can connect from no other. Where programs may bind any
-/// address (`net.ipv4.ip_nonlocal_bind`), the second step fails. Nothing is sent: UDP has no handshake.
+/// Returns true if the address belongs to this host: a socket can connect from no other. If any address can be bound
+/// (`net.ipv4.ip_nonlocal_bind`), the connect step fails. Sends nothing, since UDP has no handshake.
 fn is_here(ip: IpAddr) -> bool {
     const ANY_PORT: u16 = 9;
     UdpSocket::bind((ip, 0)).and_then(|socket| socket.connect((ip, ANY_PORT))).is_ok()

@@ -1,7 +1,6 @@
-//! The time that a probe has left.
+//! The time budget of a probe.
 //!
-//! Invariant: a budget ends a little before the probe's deadline, so that saying what went
-//! wrong fits in, too.
+//! Invariant: a budget ends slightly before the probe's deadline, which leaves time to report the error.
 
 use std::{future::Future, time::Duration};
 
@@ -9,7 +8,7 @@ use tokio::time::{Instant, timeout_at};
 
 use crate::error::ProbeError;
 
-/// Kept back for the verdict. A tenth of the time, where that is less.
+/// Time reserved for reporting the result, or a tenth of the total if that is less.
 const MARGIN: Duration = Duration::from_millis(20);
 
 /// The time that is left for a probe, or for a part of it.
@@ -20,42 +19,42 @@ pub struct Budget {
 }
 
 impl Budget {
-    /// What is left until a deadline, less what the verdict needs.
+    /// Creates a budget that ends a safety margin before `deadline`.
     pub fn until(deadline: Instant) -> Self {
         let started = Instant::now();
         let margin = (deadline.saturating_duration_since(started) / 10).min(MARGIN);
         Self { started, until: deadline.checked_sub(margin).unwrap_or(deadline) }
     }
 
-    /// When it ends.
+    /// Returns the time at which the budget ends.
     pub fn end(self) -> Instant {
         self.until
     }
 
-    /// How long it still lasts.
+    /// Returns the remaining time.
     pub fn left(self) -> Duration {
         self.until.saturating_duration_since(Instant::now())
     }
 
-    /// How long it has been used.
+    /// Returns the elapsed time.
     pub fn used(self) -> Duration {
         self.started.elapsed()
     }
 
-    /// An even share of what is left, for one of so many attempts.
+    /// Returns an even share of the remaining time, for one of `attempts`.
     pub fn share(self, attempts: usize) -> Self {
         let attempts = u32::try_from(attempts.max(1)).unwrap_or(u32::MAX);
         self.at_most(self.left() / attempts)
     }
 
-    /// What is left, but not more than `limit` from now.
+    /// Returns a budget that ends no later than `limit` from now.
     pub fn at_most(self, limit: Duration) -> Self {
         let now = Instant::now();
         let until = now.checked_add(limit).map_or(self.until, |until| until.min(self.until));
         Self { started: now, until }
     }
 
-    /// Awaits `work`; where the budget ends first, the fault is `late`.
+    /// Awaits `work`, or returns the error from `late` if the budget ends first.
     pub async fn run<T>(
         self,
         work: impl Future<Output = Result<T, ProbeError>>,

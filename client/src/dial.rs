@@ -1,7 +1,7 @@
-//! TCP connections to a host and a port.
+//! Opens TCP connections to a host and port.
 //!
-//! Invariant: every address of a name is tried before the last one fails (RFC 8305, section 5): one that is silent
-//! holds up the next for a moment only, whichever family it is of.
+//! Invariant: every address of a name is tried before connecting fails (RFC 8305, section 5). An unresponsive address
+//! of either family delays the next attempt only briefly.
 
 mod endpoint;
 mod peers;
@@ -30,7 +30,7 @@ use crate::{
     timings::Timings,
 };
 
-/// How long an address may be silent before the next one is tried, too (RFC 8305, section 8).
+/// Delay before the next address is tried in parallel (RFC 8305, section 8).
 const NEXT_ATTEMPT: Duration = Duration::from_millis(250);
 
 impl Dialer<'_> {
@@ -95,8 +95,8 @@ async fn connect_to(
     Ok((stream, peer, started.elapsed()))
 }
 
-/// The fault where the resolver took most of the time, so that the little that it left says
-/// nothing of the target.
+/// Returns a miss if resolution used most of the budget, because the time that remained proves nothing about the
+/// target.
 fn starved(endpoint: &Endpoint, budget: Budget, timings: &Timings) -> Option<ProbeError> {
     let resolving = timings.resolve?;
     (budget.left().is_zero() && resolving > budget.used() / 2).then(|| {
@@ -109,7 +109,7 @@ fn starved(endpoint: &Endpoint, budget: Budget, timings: &Timings) -> Option<Pro
 async fn connect(peer: SocketAddr, budget: Budget) -> Result<TcpStream, ProbeError> {
     let connecting = async {
         let stream = TcpStream::connect(peer).await.map_err(|error| refused(&error, peer))?;
-        // Where nobody listens on a port of this host from which connections also leave, one can reach itself.
+        // A connection to a closed local port in the ephemeral range can connect to itself.
         if reached_itself(&stream, peer) {
             return Err(ProbeError::io(
                 &io::ErrorKind::ConnectionRefused.into(),
@@ -117,7 +117,7 @@ async fn connect(peer: SocketAddr, budget: Budget) -> Result<TcpStream, ProbeErr
                 peer,
             ));
         }
-        // A request is one small write: waiting to fill a segment would only be measured.
+        // A request is one small write, so Nagle's algorithm would only add to the measured time.
         stream
             .set_nodelay(true)
             .map_err(|error| ProbeError::io(&error, Phase::Connecting, peer))?;
@@ -130,7 +130,8 @@ fn reached_itself(stream: &TcpStream, peer: SocketAddr) -> bool {
     stream.local_addr().is_ok_and(|own| own == peer)
 }
 
-/// A router on the way can say the same as this host without a route: that the network cannot be reached.
+/// Classifies a connect error. "Network unreachable" can come from a router (a failure) or from a missing local route
+/// (a miss).
 fn refused(error: &io::Error, peer: SocketAddr) -> ProbeError {
     if error.kind() == io::ErrorKind::NetworkUnreachable && has_route(peer) {
         return ProbeError::failed(format!("network unreachable: {peer}"));
@@ -138,7 +139,7 @@ fn refused(error: &io::Error, peer: SocketAddr) -> ProbeError {
     ProbeError::io(error, Phase::Connecting, peer)
 }
 
-/// Whether packets to an address could leave. Nothing is sent: UDP has no handshake.
+/// Returns true if this host has a route to the address. Sends nothing, since UDP has no handshake.
 fn has_route(peer: SocketAddr) -> bool {
     let own: IpAddr = match peer {
         SocketAddr::V4(_) => Ipv4Addr::UNSPECIFIED.into(),
@@ -161,14 +162,14 @@ mod tests {
             refused(&unreachable, here),
             ProbeError::failed("network unreachable: 127.0.0.1:9")
         );
-        // No socket may send to all hosts unless it has asked for that.
+        // A socket cannot send to the broadcast address without `SO_BROADCAST`.
         let nowhere = SocketAddr::from(([255, 255, 255, 255], 9));
         assert!(!refused(&unreachable, nowhere).is_failure());
     }
 
     #[tokio::test]
     async fn a_port_of_this_host_where_nobody_listens_does_not_answer_itself() {
-        // The one port from which this socket's connections leave.
+        // Bind the source port, then connect to that same port.
         let socket = tokio::net::TcpSocket::new_v4().expect("a socket");
         socket.bind(([127, 0, 0, 1], 0).into()).expect("a free port");
         let own = socket.local_addr().expect("it is bound");

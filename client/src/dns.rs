@@ -1,8 +1,8 @@
-//! Names to addresses, as this system resolves them: `/etc/hosts`, then the name servers
-//! and search list of `/etc/resolv.conf`. Both files are read again when they change.
+//! Resolves names as the system does: `/etc/hosts`, then the name servers and search list of `/etc/resolv.conf`. Both
+//! files are reloaded when they change.
 //!
-//! Invariant: "there is no such name" is said only where a name server said so of every
-//! candidate; a resolver that fails is this host's trouble (SEMANTICS 4).
+//! Invariant: a name is reported as nonexistent only if a name server returned NXDOMAIN for every candidate. A resolver
+//! error is a miss (SEMANTICS 4).
 
 mod addresses;
 mod answer;
@@ -47,12 +47,12 @@ pub use self::{
     servers::{Said, code_name},
 };
 
-/// How often the two files are looked at.
+/// Interval at which the two files are checked for changes.
 const RECHECK: Duration = Duration::from_secs(5);
-/// How long the IPv6 question is waited for where there is no such name for IPv4.
+/// Time to wait for the AAAA answer after the A query returned NXDOMAIN.
 const NO_SUCH_NAME: Duration = Duration::from_millis(200);
 
-/// Resolves names. Answers are kept no longer than their time to live.
+/// Resolves names. Answers are cached for no longer than their TTL.
 pub struct Resolver {
     loaded: Mutex<Loaded>,
     follows_files: bool,
@@ -64,7 +64,7 @@ struct Loaded {
     state: Arc<State>,
 }
 
-/// One reading of the system's configuration.
+/// A snapshot of the system's resolver configuration, with its cache.
 struct State {
     hosts: Result<Hosts, String>,
     servers: Result<Servers, String>,
@@ -75,12 +75,12 @@ struct State {
 }
 
 impl Resolver {
-    /// Resolves as this system is configured to.
+    /// Creates a resolver that follows the system's configuration.
     pub fn system() -> Self {
         Self { loaded: Mutex::new(load()), follows_files: true }
     }
 
-    /// Resolves by these servers, texts of `/etc/hosts` and of the rest of `/etc/resolv.conf`.
+    /// Creates a resolver from fixed servers and the contents of `/etc/hosts` and `/etc/resolv.conf`.
     pub fn fixed(servers: &[std::net::SocketAddr], hosts: &str, resolv_conf: &str) -> Self {
         let hosts = Hosts::read(Ok(hosts.into()));
         let settings = Settings::read(Ok(resolv_conf.into())).expect("it is text");
@@ -91,16 +91,16 @@ impl Resolver {
         Self { loaded: Mutex::new(loaded), follows_files: false }
     }
 
-    /// The addresses of a name; never none.
+    /// Resolves a name to at least one address.
     pub async fn addresses(&self, name: &str, budget: Budget) -> Result<Addresses, ProbeError> {
         let shown = names::shown(name);
         let parsed = names::parse(name);
-        let parsed = parsed.ok_or_else(|| ProbeError::failed(format!("{shown} is not a name")))?;
+        let parsed = parsed.ok_or_else(|| ProbeError::failed(format!("{shown} is not a valid DNS name")))?;
         let late = || ProbeError::missed(Miss::Resolver, format!("timed out resolving {shown}"));
         budget.run(self.state().addresses(&shown, &parsed, budget), late).await
     }
 
-    /// The addresses of one family that a name has without any name server, if it has any.
+    /// Returns the addresses of one family that are known without a query: from the hosts file, or for `localhost`.
     pub fn without_servers(
         &self,
         name: &Name,
@@ -115,7 +115,7 @@ impl Resolver {
         Ok((!known.is_empty()).then_some(known))
     }
 
-    /// What this system's name servers say of exactly this name.
+    /// Queries the system's name servers for exactly this name.
     pub async fn ask(
         &self,
         name: &Name,
@@ -133,7 +133,7 @@ impl Resolver {
         budget: Budget,
     ) -> Result<Vec<(String, u16)>, ProbeError> {
         let mut parsed = names::parse(name)
-            .ok_or_else(|| ProbeError::failed(format!("{name} is not a name")))?;
+            .ok_or_else(|| ProbeError::failed(format!("{name} is not a valid DNS name")))?;
         parsed.set_fqdn(true);
         let question = Question::new(&parsed, RecordType::SRV)?.by_stream_only();
         let response = self.state().servers()?.send(question, RecordType::SRV, budget).await?;
@@ -146,7 +146,7 @@ impl Resolver {
         Ok(services.collect())
     }
 
-    /// The names that a short one may stand for by the search list; else the name itself alone.
+    /// Returns the search list expansions of a short name, or only the name itself if it has enough dots.
     pub fn written_out(&self, name: &Name) -> Vec<Name> {
         let state = self.state();
         let mut candidates = state.candidates(name);
@@ -156,7 +156,7 @@ impl Resolver {
         candidates
     }
 
-    /// Whether there is a search list that a name with dots is not looked up by.
+    /// Returns true if a search list is configured.
     pub fn has_search_list(&self) -> bool {
         !self.state().search.is_empty()
     }
@@ -174,7 +174,7 @@ impl Resolver {
 }
 
 impl Loaded {
-    /// Whether the files have changed, or are to be read again because that failed.
+    /// Returns true if the files have changed or the last attempt to read them failed.
     fn is_outdated(&self, stamps: [Option<Stamp>; 2]) -> bool {
         self.state.hosts.is_err() || self.state.servers.is_err() || self.stamps != stamps
     }
@@ -221,7 +221,7 @@ impl State {
         })
     }
 
-    /// What the hosts file says, and what RFC 6761 says of `localhost`.
+    /// Looks up a name in the hosts file, and resolves `localhost` as RFC 6761 specifies.
     fn without_servers(&self, name: &Name) -> Result<Option<Vec<Address>>, ProbeError> {
         let hosts = self.hosts.as_ref();
         let hosts = hosts.map_err(|detail| ProbeError::missed(Miss::Resolver, detail.clone()))?;
@@ -232,7 +232,7 @@ impl State {
         Ok(name.is_localhost().then(|| loopback.map(Address::from).to_vec()))
     }
 
-    /// The names to ask for, in order (resolv.conf(5), `search` and `ndots`).
+    /// Returns the names to query, in order (resolv.conf(5), `search` and `ndots`).
     fn candidates(&self, name: &Name) -> Vec<Name> {
         let mut absolute = name.clone();
         absolute.set_fqdn(true);
@@ -260,7 +260,7 @@ impl State {
         };
         let other = match first {
             Answer::Addresses(found) => return Ok(Addresses::soon(found, other).await),
-            // Some servers never answer the question for IPv6.
+            // Some servers never respond to AAAA queries.
             Answer::NoSuchName if is_v4 => {
                 timeout(NO_SUCH_NAME, other).await.unwrap_or(Answer::NoSuchName)
             }

@@ -1,24 +1,23 @@
 //! Classifies errors as failures of the target or as misses of this host (SEMANTICS 4).
 //!
-//! Invariant: only what the target or the way to it did is a failure; what this host could
-//! not do is a miss.
+//! Invariant: only errors caused by the target or the network path to it are failures; local errors are misses.
 
 use std::{error::Error, fmt, io};
 
 use model::{Miss, Severity};
 use rustix::io::Errno;
 
-/// Why a probe ended early.
+/// The reason that a probe ended early.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ProbeError {
-    /// The target did not do what was asked.
+    /// The target failed the check.
     Failed {
         /// The status that it counts towards.
         severity: Severity,
         /// The message for the user.
         reason: String,
     },
-    /// This host could not ask.
+    /// This host could not run the check.
     Missed {
         /// The cause, for the coverage ledger.
         reason: Miss,
@@ -27,16 +26,16 @@ pub enum ProbeError {
     },
 }
 
-/// What a connection was used for when something happened to it.
+/// The phase of a connection in which an error occurred.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Phase {
     /// The TCP handshake.
     Connecting,
     /// The TLS handshake.
     Handshake,
-    /// Between the request and the answer.
+    /// Between the request and the response.
     Waiting,
-    /// The body of the answer.
+    /// The body of the response.
     Body,
 }
 
@@ -45,34 +44,34 @@ impl fmt::Display for Phase {
         f.write_str(match self {
             Self::Connecting => "while connecting",
             Self::Handshake => "in the TLS handshake",
-            Self::Waiting => "while waiting for the answer",
+            Self::Waiting => "while waiting for the response",
             Self::Body => "in the body",
         })
     }
 }
 
 impl ProbeError {
-    /// The target's failure, counting towards CRITICAL.
+    /// Creates a failure of the target that counts towards CRITICAL.
     pub fn failed(reason: impl Into<String>) -> Self {
         Self::Failed { severity: Severity::Critical, reason: reason.into() }
     }
 
-    /// This host's own shortcoming.
+    /// Creates a miss: an error of this host.
     pub fn missed(reason: Miss, detail: impl Into<String>) -> Self {
         Self::Missed { reason, detail: detail.into() }
     }
 
-    /// The peer was silent for too long.
+    /// Creates the failure for a timeout.
     pub fn timed_out(phase: Phase, peer: impl fmt::Display) -> Self {
         Self::failed(format!("timed out {phase} ({peer})"))
     }
 
-    /// The peer ended the connection.
+    /// Creates the failure for a connection that the peer closed.
     pub fn closed(phase: Phase, peer: impl fmt::Display) -> Self {
         Self::failed(format!("connection closed by {peer} {phase}"))
     }
 
-    /// What an error of a socket means.
+    /// Classifies a socket error.
     pub fn io(error: &io::Error, phase: Phase, peer: impl fmt::Display) -> Self {
         if let Some(miss) = own_doing(error) {
             return Self::missed(miss, format!("{error} ({peer})"));
@@ -93,7 +92,7 @@ impl ProbeError {
         }
     }
 
-    /// What happened, for people.
+    /// Returns the message for the user.
     pub fn into_detail(self) -> String {
         match self {
             Self::Failed { reason, .. } => reason,
@@ -101,18 +100,18 @@ impl ProbeError {
         }
     }
 
-    /// Whether the target is to blame.
+    /// Returns true if the error is a failure of the target.
     pub fn is_failure(&self) -> bool {
         matches!(self, Self::Failed { .. })
     }
 
-    /// Of two attempts, the fault to report: the later one, but a target's failure is not
-    /// forgotten over a later attempt that this host could not make.
+    /// Selects the error to report of two attempts: the later one, except that a failure takes precedence over a later
+    /// miss.
     pub fn or_later(self, later: Self) -> Self {
         if self.is_failure() && !later.is_failure() { self } else { later }
     }
 
-    /// The same where there may have been no attempt before.
+    /// Like [`Self::or_later`], with an optional earlier error.
     pub fn last_of(former: Option<Self>, later: Self) -> Self {
         match former {
             Some(former) => former.or_later(later),
@@ -121,14 +120,14 @@ impl ProbeError {
     }
 }
 
-/// The first error of a kind in a chain of causes.
+/// Finds the first error of type `E` in a chain of causes.
 pub fn cause<'a, E: Error + 'static>(error: &'a (dyn Error + 'static)) -> Option<&'a E> {
     let mut next = Some(error);
     while let Some(error) = next {
         if let Some(found) = error.downcast_ref() {
             return Some(found);
         }
-        // The source of an `io::Error` is that of the error inside, not the error inside.
+        // `io::Error::source` skips the wrapped error and returns that error's source.
         let inside = error.downcast_ref::<io::Error>().and_then(io::Error::get_ref);
         next = match inside {
             Some(inside) => Some(inside),
@@ -138,8 +137,8 @@ pub fn cause<'a, E: Error + 'static>(error: &'a (dyn Error + 'static)) -> Option
     None
 }
 
-/// The miss, if the error tells of this host rather than of the target. "Host unreachable"
-/// is left to the target: the network's own word for a host that is down is the same.
+/// Returns the miss if the error is local. "Host unreachable" counts as a failure, because the network reports a host
+/// that is down in the same way.
 fn own_doing(error: &io::Error) -> Option<Miss> {
     match error.kind() {
         io::ErrorKind::NetworkUnreachable | io::ErrorKind::NetworkDown => {
@@ -160,7 +159,7 @@ fn own_doing(error: &io::Error) -> Option<Miss> {
     }
 }
 
-/// An error without the number that the standard library appends.
+/// Formats an error without the `(os error N)` suffix.
 fn bare(error: &io::Error) -> String {
     let text = error.to_string();
     match text.rfind(" (os error") {

@@ -1,5 +1,5 @@
-//! Files that may be on another host and hang: they are read on threads of the runtime that others need, too,
-//! so that few of these may wait for them at once, and no more than one for the same file.
+//! Limits concurrent file access. Files on a network mount may hang, and reads use the runtime's shared blocking
+//! threads, so only a few threads may wait at once, and only one per file.
 
 use std::{
     collections::BTreeMap,
@@ -12,40 +12,41 @@ use tokio::{
     task::{JoinError, spawn_blocking},
 };
 
-/// Names that are kept before those that nobody uses any more are forgotten. Who uses one is a probe or a
-/// sink, of which there are not many more at once.
+/// Number of per-name locks at which unused ones are removed. Each user is a probe or a sink, and not many more than
+/// this run at once.
 const NAMES: usize = 1_024;
 
-/// Threads that may read files of one kind at once.
+/// A concurrency limit for reading one class of files.
 pub struct FileThreads {
     places: Semaphore,
-    /// Who may read next, by name.
+    /// One lock per file name.
     turns: Mutex<BTreeMap<String, Weak<Semaphore>>>,
 }
 
-/// For what checks name.
+/// The limit for files that checks read.
 pub static OF_CHECKS: FileThreads = FileThreads::new(8);
-/// For what sinks name, which do not wait for the files of checks.
+/// The limit for files that sinks read, separate so that sinks never wait for checks.
 pub static OF_SINKS: FileThreads = FileThreads::new(4);
 
 impl FileThreads {
-    /// So many threads.
+    /// Creates a limit of `threads` concurrent operations.
     #[must_use]
     pub const fn new(threads: usize) -> Self {
         Self { places: Semaphore::const_new(threads), turns: Mutex::new(BTreeMap::new()) }
     }
 
-    /// Does work with a file once a thread may, and nothing else is done with what has the same name. Whoever
-    /// gives up waiting leaves the work to end by itself, and its thread is free only then.
+    /// Runs `work` on a blocking thread once a permit and the lock for `name` are free. If the caller is cancelled, the
+    /// work runs to completion and holds both until then.
     ///
     /// # Errors
-    /// It panicked.
+    ///
+    /// `work` panicked.
     pub async fn run<T: Send + 'static>(
         &'static self,
         name: &str,
         work: impl FnOnce() -> T + Send + 'static,
     ) -> Result<T, JoinError> {
-        // Neither is ever closed.
+        // Neither semaphore is ever closed.
         let turn = self.turn(name).acquire_owned().await;
         let place = self.places.acquire().await;
         spawn_blocking(move || {

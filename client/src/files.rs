@@ -1,7 +1,7 @@
-//! Files that checks name: tokens and certificates. They are read when a probe runs, so
-//! that a file that appears or is renewed counts at once.
+//! Reads the token and certificate files of checks. They are read when a probe runs, so a new or renewed file takes
+//! effect immediately.
 //!
-//! Invariant: what a secret file holds never reaches a message.
+//! Invariant: the contents of a secret file never appear in a message.
 
 mod reads;
 
@@ -14,7 +14,7 @@ use crate::{budget::Budget, error::ProbeError, file_threads::OF_CHECKS};
 
 const MAX_CERTIFICATES: u64 = 4 * 1024 * 1024;
 
-/// Tells whether a file is still the same one.
+/// Modification time and size, for detecting that a file has changed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Stamp {
     modified: Option<SystemTime>,
@@ -22,12 +22,12 @@ pub(crate) struct Stamp {
 }
 
 impl Stamp {
-    /// The stamp of a file now; `None` where it cannot be seen.
+    /// Returns the file's current stamp, or `None` if its metadata cannot be read.
     pub(crate) fn of(path: &Path) -> Option<Self> {
         std::fs::metadata(path).ok().map(|metadata| Self::from(&metadata))
     }
 
-    /// The same, where the file may be another host's.
+    /// Like [`Self::of`], on a file thread, for files that may be on a network mount.
     pub(crate) async fn of_distant(path: &Path) -> Option<Self> {
         let (name, path) = (path.display().to_string(), path.to_owned());
         OF_CHECKS.run(&name, move || Self::of(&path)).await.ok().flatten()
@@ -40,12 +40,12 @@ impl From<&Metadata> for Stamp {
     }
 }
 
-/// The contents of a file of certificates.
+/// Reads a certificate file.
 pub(crate) async fn certificates(path: &Path) -> Result<Vec<u8>, ProbeError> {
     read(path, MAX_CERTIFICATES).await
 }
 
-/// Awaits work with files, which may hang where they are another host's.
+/// Awaits file access within the budget, since a network mount may hang.
 pub async fn in_time<T>(
     work: impl Future<Output = Result<T, ProbeError>>,
     budget: Budget,

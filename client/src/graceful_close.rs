@@ -1,7 +1,7 @@
-//! Closes connections gracefully. A server that still talks when a connection is closed is answered by a reset, of
-//! which many servers log an error: a few seconds apart, for as long as they are watched.
+//! Closes connections gracefully. A server that is still sending when a connection is closed gets a reset, and many
+//! servers would log an error for it on every check.
 //!
-//! Invariant: no verdict waits for this.
+//! Invariant: no probe result waits for this.
 
 use std::{sync::Arc, time::Duration};
 
@@ -12,14 +12,14 @@ use tokio::{
     time::timeout,
 };
 
-/// Connections that end at the same time; one beyond them is closed at once.
+/// Maximum number of connections closing concurrently. Any further one is closed immediately.
 const MAX_CLOSING: usize = 128;
-/// A server that has not closed its side by then is left. Some look up who comes before they greet.
+/// Time for the server to close its side. Some servers do a reverse lookup of the client before their greeting.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(5);
-/// How much a server may still say.
+/// Maximum bytes to drain from the server.
 const MAX_DRAINED_BYTES: u64 = 64 * 1024;
 
-/// The connections that are about to end.
+/// Closes connections in the background.
 pub(crate) struct Closer(Arc<Semaphore>);
 
 impl Closer {
@@ -27,7 +27,7 @@ impl Closer {
         Self(Arc::new(Semaphore::new(MAX_CLOSING)))
     }
 
-    /// Says that nothing more will be sent, and listens until the server has closed its side, too.
+    /// Shuts down the write side and drains the connection until the server closes it.
     pub(crate) fn close(&self, mut stream: TcpStream) {
         let Ok(place) = Arc::clone(&self.0).try_acquire_owned() else { return };
         tokio::spawn(async move {

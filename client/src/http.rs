@@ -58,7 +58,7 @@ pub struct Builder {
 pub enum Proxy {
     /// No proxy.
     Direct,
-    /// As `HTTP_PROXY`, `HTTPS_PROXY`, `ALL_PROXY` and `NO_PROXY` say.
+    /// The proxy from `HTTP_PROXY`, `HTTPS_PROXY`, `ALL_PROXY` and `NO_PROXY`.
     Environment,
     /// One proxy for all requests.
     Url {

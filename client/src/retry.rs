@@ -1,4 +1,4 @@
-//! The `Retry-After` header. [`model::Backoff`] gives the delay where a server asks for none.
+//! The `Retry-After` header. [`model::Backoff`] gives the delay if a server specifies none.
 
 use std::time::Duration;
 
@@ -20,7 +20,7 @@ pub fn parse_retry_after(header: &str, now: WallTime) -> Option<Duration> {
     Some(delay.min(MAX_RETRY_AFTER))
 }
 
-/// The delay that the `Retry-After` header of a response asks for.
+/// Returns the delay in the `Retry-After` header of a response.
 #[must_use]
 pub fn retry_after(response: &reqwest::Response, now: WallTime) -> Option<Duration> {
     parse_retry_after(response.headers().get(reqwest::header::RETRY_AFTER)?.to_str().ok()?, now)

@@ -125,7 +125,7 @@ impl Secrets {
             let (SecretRef::Named(name) | SecretRef::File(name)) = secret;
             return Err(ProbeError::missed(
                 Miss::Secret,
-                format!("nobody would read the secret `{name}`"),
+                format!("the secret `{name}` has no destination"),
             ));
         }
         to.iter().try_for_each(|place| self.authorize(secret, declared, place))
@@ -145,7 +145,7 @@ pub fn without_line_break(text: &[u8]) -> &[u8] {
     text.strip_suffix(b"\r").unwrap_or(text)
 }
 
-/// Where a secret comes from.
+/// The source of a secret.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum SecretRef {
     /// A file of the node.
@@ -155,7 +155,7 @@ pub enum SecretRef {
 }
 
 impl SecretRef {
-    /// That of two keys, of which at most one is there.
+    /// Builds a reference from two mutually exclusive keys: a file or a secret's name.
     pub fn of(file: Option<String>, name: Option<String>) -> Option<Self> {
         name.map(Self::Named).or(file.map(Self::File))
     }
@@ -166,11 +166,11 @@ impl SecretRef {
     }
 }
 
-/// A name and where its password comes from.
+/// A user name and the source of its password.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
 #[serde(try_from = "BTreeMap<String, String>")]
 pub struct BasicAuth {
-    /// The name; it holds no colon.
+    /// The user name; it contains no colon.
     pub username: String,
     /// The password.
     pub password: SecretRef,
@@ -180,8 +180,8 @@ impl TryFrom<BTreeMap<String, String>> for BasicAuth {
     type Error = &'static str;
 
     fn try_from(mut keys: BTreeMap<String, String>) -> Result<Self, Self::Error> {
-        let username = keys.remove("username").ok_or("a name without a password")?;
+        let username = keys.remove("username").ok_or("a user name and a password are both required")?;
         let password = SecretRef::of(keys.remove("password_file"), keys.remove("password_secret"));
-        Ok(Self { username, password: password.ok_or("a name without a password")? })
+        Ok(Self { username, password: password.ok_or("a user name and a password are both required")? })
     }
 }

@@ -1,43 +1,43 @@
-//! How long the parts of a probe took.
+//! Durations of the phases of a probe.
 
 use std::time::Duration;
 
 use model::{Metrics, kind::Metric};
 
 /// The `duration_ms` metric.
-pub const DURATION: Metric = Metric::new("duration_ms", "ms", "The whole check.");
+pub const DURATION: Metric = Metric::new("duration_ms", "ms", "Duration of the whole check.");
 /// The `resolve_ms` metric.
 pub const RESOLVE: Metric = Metric::new("resolve_ms", "ms", "Name resolution.");
 /// The `connect_ms` metric.
 pub const CONNECT: Metric =
-    Metric::new("connect_ms", "ms", "The TCP handshake with the address that answered.");
+    Metric::new("connect_ms", "ms", "The TCP handshake with the address that accepted the connection.");
 /// The `tls_ms` metric.
 pub const TLS: Metric = Metric::new("tls_ms", "ms", "The TLS handshake.");
 /// The `first_byte_ms` metric.
 pub const FIRST_BYTE: Metric =
-    Metric::new("first_byte_ms", "ms", "Until the first byte of the answer.");
+    Metric::new("first_byte_ms", "ms", "Time to the first byte of the response.");
 /// The `certificate_expiry_days` metric.
 pub const CERTIFICATE: Metric = Metric::new(
     "certificate_expiry_days",
     "days",
-    "Until the first certificate of the chain expires.",
+    "Time until the first certificate of the chain expires.",
 );
 
-/// The parts that were reached; the others are absent, never 0.
+/// The durations of the phases that were reached. The others are absent, never 0.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Timings {
     /// Name resolution; absent for an address.
     pub resolve: Option<Duration>,
-    /// The TCP handshake with the address that answered.
+    /// The TCP handshake with the address that accepted the connection.
     pub connect: Option<Duration>,
     /// The TLS handshake.
     pub tls: Option<Duration>,
-    /// From the request to the first byte of its answer.
+    /// From the request to the first byte of the response.
     pub first_byte: Option<Duration>,
 }
 
 impl Timings {
-    /// Adds them to the metrics, in milliseconds.
+    /// Adds the durations to the metrics, in milliseconds.
     pub fn record(&self, metrics: &mut Metrics) {
         for (name, time) in [
             ("resolve_ms", self.resolve),
@@ -57,7 +57,7 @@ pub fn put(metrics: &mut Metrics, name: &str, value: f64) {
     metrics.set(name, value);
 }
 
-/// Milliseconds to the microsecond.
+/// Converts to milliseconds, rounded to the microsecond.
 pub fn millis(time: Duration) -> f64 {
     (time.as_secs_f64() * 1e6).round() / 1e3
 }

@@ -1,9 +1,8 @@
-//! TLS sessions with targets, and whom to believe.
+//! TLS sessions with targets, and certificate verification.
 //!
-//! Invariant: the handshake itself accepts any certificate, so that an unacceptable one can
-//! be described; nothing is sent over a session before [`Session::verify`] has passed,
-//! unless the check says not to verify. Sessions are never resumed: a resumed one would
-//! show no certificate.
+//! Invariant: the handshake itself accepts any certificate, so that an invalid one can be described. Nothing is sent
+//! over a session until [`Session::verify`] has passed, unless the check disables verification. Sessions are never
+//! resumed, because a resumed session presents no certificate.
 
 mod accept;
 mod certificate;
@@ -45,7 +44,7 @@ pub use roots::{CaFile, Trust};
 
 /// Timeout for sending `close_notify`.
 const CLOSE_TIMEOUT: Duration = Duration::from_millis(10);
-/// How long a server may take to say that it refuses who comes.
+/// Time to wait for the server to reject the client certificate.
 const REFUSAL: Duration = Duration::from_millis(500);
 
 /// The TLS library supports none of the default protocol versions.
@@ -53,26 +52,26 @@ const REFUSAL: Duration = Duration::from_millis(500);
 #[error("cannot set up TLS: {0}")]
 pub struct SetupError(#[from] rustls::Error);
 
-/// The name that a certificate must be for.
+/// The name that a certificate must match.
 #[derive(Debug, Clone)]
 pub struct Identity {
     text: String,
     name: ServerName<'static>,
 }
 
-/// What TLS probes share: one configuration, and the roots to trust.
+/// The base configuration and trusted roots that all TLS probes share.
 pub struct Tls {
     usual: ClientConfig,
     roots: Roots,
 }
 
-/// Whom a check trusts and who it says that it is, read from their files.
+/// A check's trusted CAs and client certificate, loaded from their files.
 pub struct TlsCredentials {
     judge: Option<Arc<Judge>>,
     client: Option<Arc<rustls::sign::CertifiedKey>>,
 }
 
-/// The other side of a connection, for what is said of it.
+/// The remote end of a connection, for classifying and describing errors.
 #[derive(Debug, Clone)]
 pub struct Peer {
     address: SocketAddr,
@@ -80,7 +79,7 @@ pub struct Peer {
     introduction: Option<Arc<Introduction>>,
 }
 
-/// A session whose certificate nobody has judged yet.
+/// A session whose certificate has not been verified yet.
 pub struct Session {
     stream: TlsStream<TcpStream>,
     witness: Arc<Witness>,
@@ -88,10 +87,10 @@ pub struct Session {
 }
 
 impl Identity {
-    /// Reads a DNS name, in any language, or an address; an IPv6 address may stand in brackets.
+    /// Parses a DNS name, internationalized or not, or an IP address. An IPv6 address may be in brackets.
     pub fn new(text: &str) -> Result<Self, String> {
         let bare = text.strip_prefix('[').and_then(|rest| rest.strip_suffix(']')).unwrap_or(text);
-        // The interface of a link-local address is this host's business.
+        // The interface of a link-local address is not part of the server's identity.
         let bare = bare.split_once('%').map_or(bare, |(address, _)| address);
         let bare = bare.strip_suffix('.').unwrap_or(bare);
         let ascii = match url::Host::parse(bare) {
@@ -99,7 +98,7 @@ impl Identity {
             _ => bare.to_owned(),
         };
         let name = ServerName::try_from(ascii)
-            .map_err(|_| format!("{text:?} is not a name that a certificate can be for"))?;
+            .map_err(|_| format!("{text:?} is not a valid name for a certificate"))?;
         Ok(Self { text: bare.to_owned(), name })
     }
 }
@@ -111,7 +110,7 @@ impl Tls {
         Ok(Self { usual, roots: Roots::new(provider) })
     }
 
-    /// Whom a check trusts; a file is read when the check runs.
+    /// Returns the trust setting of a check. A CA file is read when the check runs.
     pub fn trust(&self, verify: bool, ca_file: Option<&str>) -> Trust {
         self.roots.trust(verify, ca_file)
     }
@@ -177,13 +176,13 @@ impl Tls {
     }
 }
 
-/// The fault of a handshake in which the server knows none of the protocols that it was offered.
+/// Returns the error for a handshake in which the server supports none of the offered ALPN protocols.
 pub fn no_protocol() -> ProbeError {
     ProbeError::failed(reasons::NO_PROTOCOL)
 }
 
 impl Peer {
-    /// One that is spoken to in clear text.
+    /// Creates a peer without TLS.
     pub fn plain(address: SocketAddr) -> Self {
         Self { address, introduction: None }
     }
@@ -193,12 +192,12 @@ impl Peer {
         self.address
     }
 
-    /// Whether it is spoken to in TLS.
+    /// Returns true if the connection uses TLS.
     pub fn is_secured(&self) -> bool {
         self.introduction.is_some()
     }
 
-    /// What an error of a stream to it means.
+    /// Classifies an error of the stream to this peer.
     pub fn fault(&self, error: &io::Error, phase: Phase) -> ProbeError {
         let Some(introduction) = &self.introduction else {
             return ProbeError::io(error, phase, self.address);
@@ -209,12 +208,12 @@ impl Peer {
         }
     }
 
-    /// Whether it has asked for a certificate that the check does not have.
+    /// Returns true if the peer requested a client certificate and the check has none.
     pub fn wants_certificate(&self) -> bool {
         self.introduction.as_ref().is_some_and(|shown| shown.lacks_certificate())
     }
 
-    /// A fault of a connection that ended early, with the likely cause.
+    /// Adds the likely cause, a missing client certificate, to the error of a connection that ended early.
     pub fn explained(&self, fault: ProbeError) -> ProbeError {
         match fault {
             ProbeError::Failed { severity, reason } if self.wants_certificate() => {
@@ -227,8 +226,8 @@ impl Peer {
 }
 
 impl Session {
-    /// When the first of the certificates ends that the session stands on, and what is wrong with them: their
-    /// chain, dates and name, or that the server does not prove to hold its key.
+    /// Verifies the certificate chain, its dates and name, and the server's proof that it holds the key. Also returns
+    /// the earliest expiry in the chain.
     pub fn verify(
         &self,
         credentials: &TlsCredentials,
@@ -255,7 +254,7 @@ impl Session {
         }
     }
 
-    /// Which of the offered protocols the server has chosen.
+    /// Returns the negotiated ALPN protocol.
     pub fn protocol(&self) -> Option<&[u8]> {
         self.stream.get_ref().1.alpn_protocol()
     }
@@ -265,18 +264,19 @@ impl Session {
         self.peer.clone()
     }
 
-    /// The stream, for whoever has verified the session.
+    /// Returns the stream. The caller must have verified the session.
     pub fn into_stream(self) -> TlsStream<TcpStream> {
         self.stream
     }
 
-    /// Says goodbye, so that the server has no error to log.
+    /// Sends `close_notify`, so that the server logs no error.
     pub async fn close(mut self, budget: Budget) {
         let end = budget.at_most(CLOSE_TIMEOUT).end();
         timeout_at(end, self.stream.shutdown()).await.ok();
     }
 
-    /// The same, where a certificate was shown: since TLS 1.3 the server refuses it only after the handshake.
+    /// Like [`Self::close`], but fails if the server rejects the client certificate, which in TLS 1.3 happens only
+    /// after the handshake.
     pub async fn close_if_let_in(mut self, budget: Budget) -> Result<(), ProbeError> {
         let shown = self.peer.introduction.as_ref().is_some_and(|shown| shown.was_made());
         if !shown {
@@ -293,7 +293,7 @@ impl Session {
             Ok(Err(error)) if cause::<rustls::Error>(&error).is_some() => {
                 Err(self.peer.fault(&error, Phase::Handshake))
             }
-            // Who closes without a word, or goes on talking, has not refused.
+            // A server that closes without an alert, or keeps sending, has not rejected the certificate.
             _ => Ok(()),
         }
     }

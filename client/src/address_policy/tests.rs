@@ -1,4 +1,4 @@
-//! The rules alone: nothing is sent to any of these addresses.
+//! Tests of the policy alone: nothing is sent to any of these addresses.
 
 use super::*;
 

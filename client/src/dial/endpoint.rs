@@ -1,4 +1,4 @@
-//! Hosts and ports as users write them.
+//! Parses hosts and ports from the configuration.
 
 use std::{
     fmt,
@@ -10,14 +10,14 @@ use url::Url;
 
 use crate::{address::Address, dns::names};
 
-/// A host as people write it.
+/// A host name or an IP address.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Host {
     /// An address, which needs no resolution.
     Address(IpAddr),
-    /// An address that holds for one interface alone.
+    /// A link-local address with its interface.
     OnLink(Address),
-    /// A name, in ASCII where it can be written so.
+    /// A name, converted to ASCII if possible.
     Name(String),
 }
 
@@ -31,7 +31,7 @@ pub struct Endpoint {
 }
 
 impl Host {
-    /// Reads a name or an address; an IPv6 address may stand in brackets.
+    /// Parses a name or an address. An IPv6 address may be in brackets.
     pub fn parse(text: &str) -> Self {
         match Address::parse(text) {
             Some(address) if address == Address::from(address.ip()) => Self::Address(address.ip()),
@@ -52,7 +52,7 @@ impl fmt::Display for Host {
 }
 
 impl Endpoint {
-    /// Reads `host:port`.
+    /// Parses `host:port`.
     pub fn parse(text: &str) -> Option<Self> {
         let (host, port) = text.rsplit_once(':')?;
         let port = port.parse().ok().filter(|port| *port > 0)?;

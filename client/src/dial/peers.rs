@@ -1,6 +1,7 @@
 //! The addresses of a target that the address policy allows.
 //!
-//! Invariant: an address is judged when it is handed out to be connected to. Another lookup could find another one.
+//! Invariant: the policy is applied to the very address that is connected to, because a second lookup could return a
+//! different one.
 
 use std::net::SocketAddr;
 
@@ -23,12 +24,12 @@ pub struct Dialer<'a> {
     policy: Option<&'a AddressPolicy>,
 }
 
-/// Where to connect to, one address after the other.
+/// Yields the allowed addresses of an endpoint, one at a time.
 pub struct Peers<'a> {
     dialer: Dialer<'a>,
     endpoint: &'a Endpoint,
     addresses: Addresses,
-    /// Why the first of those was passed over that were.
+    /// The error for the first address that was skipped.
     passed_over: Option<ProbeError>,
 }
 
@@ -64,7 +65,7 @@ impl<'a> Dialer<'a> {
 }
 
 impl Peers<'_> {
-    /// The next one that the check may connect to. Nothing is lost if this is dropped at its await.
+    /// Returns the next allowed address. Cancel-safe.
     pub async fn next(&mut self) -> Option<SocketAddr> {
         while let Some(address) = self.addresses.next().await {
             match self.permitted(&address) {
@@ -82,12 +83,12 @@ impl Peers<'_> {
         self.dialer.permit(peer).map(|()| peer)
     }
 
-    /// How many may still come, for sharing out the time.
+    /// Returns the number of addresses that may remain, for dividing the budget.
     pub fn left(&self) -> usize {
         self.addresses.left()
     }
 
-    /// What to say once there are no more. `tried` is what became of those that were handed out, if there were any.
+    /// Returns the error to report when no address remains. `tried` is the error from the attempts made, if any.
     pub fn exhausted(self, tried: Option<ProbeError>) -> ProbeError {
         let without = || ProbeError::failed(format!("{} has no address", self.endpoint.host));
         tried.or(self.passed_over).unwrap_or_else(without)
@@ -128,7 +129,7 @@ mod tests {
             }
             assert_eq!(found, expected, "{allow:?}");
             let fault = peers.exhausted(None).into_detail();
-            // Whoever follows the advice begins with the address that is tried first.
+            // The advice names the address that is tried first.
             assert_eq!(fault.contains("list 0.0.0.0 in"), declared == Origin::Api, "{fault}");
         }
     }

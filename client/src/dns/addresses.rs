@@ -8,14 +8,14 @@ use tokio::time::timeout;
 use super::answer::Answer;
 use crate::address::Address;
 
-/// How long the other family's answer is waited for once there are addresses (RFC 8305, section 3): some servers
-/// never answer one of the two questions.
+/// Time to wait for the other family's answer once one family has addresses (RFC 8305, section 3). Some servers never
+/// respond to one of the two queries.
 const OTHER_FAMILY: Duration = Duration::from_millis(50);
-/// More addresses of one name than anybody can try.
+/// Maximum number of addresses used for one name.
 pub(super) const MAX_ADDRESSES: usize = 16;
 
-/// Those that are known, and those of the other family, which may still be on their way: a host that cannot use
-/// the first family needs them.
+/// The resolved addresses, plus the pending lookup of the other family, which a host that cannot use the first family
+/// needs.
 pub struct Addresses {
     known: VecDeque<Address>,
     late: Option<BoxFuture<'static, Answer>>,
@@ -27,7 +27,7 @@ impl Addresses {
         Self { known: in_turn(v4, v6), late: None }
     }
 
-    /// One family's addresses, with the other's where they come soon.
+    /// Combines one family's addresses with the other's if those arrive soon.
     pub(super) async fn soon(found: Vec<Address>, mut late: BoxFuture<'static, Answer>) -> Self {
         match timeout(OTHER_FAMILY, &mut late).await {
             Ok(Answer::Addresses(others)) => Self::of([found, others].concat()),
@@ -36,7 +36,7 @@ impl Addresses {
         }
     }
 
-    /// The next one. Nothing is lost where this is dropped at its await.
+    /// Returns the next address. Cancel-safe.
     pub async fn next(&mut self) -> Option<Address> {
         if let (None, Some(late)) = (self.known.front(), &mut self.late) {
             if let Answer::Addresses(found) = late.await {
@@ -47,7 +47,7 @@ impl Addresses {
         self.known.pop_front()
     }
 
-    /// How many may still come, for sharing out the time.
+    /// Returns the number of addresses that may remain, for dividing the budget.
     pub fn left(&self) -> usize {
         self.known.len() + usize::from(self.late.is_some())
     }
@@ -59,7 +59,7 @@ impl From<Address> for Addresses {
     }
 }
 
-/// The families take turns, so that a broken one costs one attempt; IPv4 comes first.
+/// Alternates between the families, IPv4 first, so that a broken family costs only one attempt.
 fn in_turn(v4: VecDeque<Address>, v6: VecDeque<Address>) -> VecDeque<Address> {
     let (mut v4, mut v6) = (v4.into_iter(), v6.into_iter());
     let pairs = std::iter::from_fn(|| match (v4.next(), v6.next()) {

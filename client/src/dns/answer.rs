@@ -1,4 +1,4 @@
-//! What name servers said of one name.
+//! The result of an address lookup, and its TTL.
 
 use std::{cmp::min, time::Duration};
 
@@ -13,30 +13,29 @@ use super::{
 };
 use crate::address::Address;
 
-/// The longest that a name is believed not to exist, in seconds. Zones may say a day, and the name of a new
-/// target is often asked for a moment too early.
+/// Maximum negative caching TTL, in seconds. Zones may specify a day, and a new target's name is often queried just
+/// before it exists.
 const MISSING: u32 = 300;
-/// The same of any answer.
+/// Maximum TTL of any answer, in seconds.
 const LONGEST: u32 = 86_400;
-/// The same of what a server says in place of another one, in seconds: the other may say something else when it is
-/// back.
+/// Maximum TTL of an answer from a fallback server, in seconds. The primary may return something else when it is back.
 const OF_STAND_IN: u32 = 5;
 
-/// What is known of one name.
+/// The result of looking up the addresses of one name.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Answer {
     /// Its addresses; at least one.
     Addresses(Vec<Address>),
-    /// It exists, without an address.
+    /// The name exists but has no address.
     NoAddress,
-    /// It does not exist (RFC 1035, name error).
+    /// The name does not exist (RFC 1035, name error).
     NoSuchName,
-    /// Nobody said anything usable.
+    /// No server returned a usable response.
     Broken(String),
 }
 
 impl Answer {
-    /// Reads what a server said.
+    /// Extracts the answer from a response.
     pub(super) fn of(said: &Said, name: &Name, family: RecordType) -> Self {
         let message = &said.message;
         let addresses = records(message, name, family).filter_map(|record| record.data.ip_addr());
@@ -48,7 +47,7 @@ impl Answer {
         }
     }
 
-    /// With no more addresses than this.
+    /// Truncates the addresses to at most `most`.
     pub(super) fn at_most(mut self, most: usize) -> Self {
         if let Self::Addresses(found) = &mut self {
             found.truncate(most);
@@ -56,7 +55,7 @@ impl Answer {
         self
     }
 
-    /// Of two candidates' answers, the one that leaves more open.
+    /// Returns the less conclusive of two candidates' answers.
     pub(super) fn or_worse(self, other: Self) -> Self {
         if other.openness() > self.openness() { other } else { self }
     }
@@ -70,8 +69,8 @@ impl Answer {
     }
 }
 
-/// One name's answer out of those for its two families, neither of which has an address. "No such name" holds for
-/// both, whichever question it answers (RFC 8020).
+/// Merges the answers for the two families when neither has an address. NXDOMAIN for either query applies to both (RFC
+/// 8020).
 pub(super) fn merge(one: Answer, other: Answer) -> Answer {
     match (one, other) {
         (Answer::NoSuchName, _) | (_, Answer::NoSuchName) => Answer::NoSuchName,
@@ -79,7 +78,7 @@ pub(super) fn merge(one: Answer, other: Answer) -> Answer {
     }
 }
 
-/// How long an answer holds, if it does (RFC 2308 of names that are not there).
+/// Returns how long an answer may be cached, if at all (RFC 2308 for negative answers).
 pub(super) fn lasts(said: &Said, family: RecordType) -> Option<Duration> {
     let message = &said.message;
     let seconds = if has_any(message, family) {

@@ -1,5 +1,5 @@
-//! What name servers have said lately: the addresses alone. Who answers for a name may say much beside them,
-//! and a check that follows redirects asks for names of the target's own choice.
+//! The DNS cache. It stores only addresses, because a response may contain much more, and a check that follows
+//! redirects resolves names that the target chooses.
 
 use std::{collections::HashMap, time::Instant};
 
@@ -8,10 +8,10 @@ use parking_lot::Mutex;
 
 use super::answer::Answer;
 
-/// Two answers a name: enough for the largest fleet that is planned.
+/// Maximum number of entries. At two per name, this covers the largest planned deployment.
 const MOST: usize = 65_536;
 
-/// See the module.
+/// Cached answers with their expiry, by name and record type.
 #[derive(Default)]
 pub(super) struct Cache(Mutex<HashMap<(Name, RecordType), (Instant, Answer)>>);
 
@@ -22,7 +22,7 @@ impl Cache {
         (Instant::now() < *until).then(|| answer.clone())
     }
 
-    /// Keeps an answer. Where there is no room another has to go, whichever it is.
+    /// Caches an answer. If the cache is full, evicts expired entries and then arbitrary ones.
     pub(super) fn keep(&self, name: Name, family: RecordType, answer: Answer, until: Instant) {
         let mut known = self.0.lock();
         if known.len() >= MOST {
@@ -55,7 +55,7 @@ mod tests {
         assert_eq!(cache.get(&name("a.example."), RecordType::A), Some(Answer::NoAddress));
         assert_eq!(cache.get(&name("A.EXAMPLE."), RecordType::A), Some(Answer::NoAddress));
         assert_eq!(cache.get(&name("a.example."), RecordType::AAAA), None);
-        assert_eq!(cache.get(&name("b.example."), RecordType::A), None, "its time is over");
+        assert_eq!(cache.get(&name("b.example."), RecordType::A), None, "it has expired");
     }
 
     #[test]

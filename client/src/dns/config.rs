@@ -1,4 +1,4 @@
-//! What `/etc/resolv.conf` says (resolv.conf(5)).
+//! Parses `/etc/resolv.conf` (resolv.conf(5)).
 
 use std::{io, net::Ipv4Addr, time::Duration};
 
@@ -9,32 +9,32 @@ use tracing::warn;
 use crate::{address::Address, dns::names};
 
 pub(super) const RESOLV_CONF: &str = "/etc/resolv.conf";
-/// glibc takes no more of each, so that programs on this host know no more of them either.
+/// The limits of glibc, so that checks resolve like other programs on this host.
 const MOST_SERVERS: usize = 3;
 const MOST_NDOTS: u32 = 15;
 const MOST_ATTEMPTS: u32 = 5;
 const MOST_SECONDS: u32 = 30;
 
-/// How names are asked for.
+/// The resolver settings.
 #[derive(Debug, Clone)]
 pub(super) struct Settings {
     pub(super) servers: Vec<Address>,
     pub(super) search: Vec<Name>,
     pub(super) ndots: usize,
-    /// After so much silence the next server is asked.
+    /// Time after which the next server is queried.
     pub(super) timeout: Duration,
     pub(super) attempts: u32,
-    /// Each question begins with the next server.
+    /// Start each query at the next server (round robin).
     pub(super) rotate: bool,
     pub(super) edns: bool,
-    /// Over TCP from the beginning.
+    /// Use only TCP.
     pub(super) stream: bool,
-    /// Nobody is asked for IPv6 addresses.
+    /// Send no AAAA queries.
     pub(super) without_ipv6: bool,
 }
 
 impl Settings {
-    /// Reads the file. Without it, as without a name server in it, this host itself is asked.
+    /// Parses the file. If it is missing or lists no name server, localhost is used.
     pub(super) fn read(text: io::Result<Vec<u8>>) -> Result<Self, String> {
         match text {
             Ok(text) => Ok(Self::parse(&String::from_utf8_lossy(&text))),
@@ -72,7 +72,7 @@ fn address(server: &ScopedIp) -> Option<Address> {
     Address::parse(&server.to_string())
 }
 
-/// The domains of the last `search` or `domain` line, else the one that this host's own name has.
+/// Returns the domains of the last `search` or `domain` line, or else the domain of the host name.
 fn search(config: &Config) -> Vec<Name> {
     let mut domains: Vec<String> = config.get_last_search_or_domain().cloned().collect();
     if config.get_search().is_none() && config.get_domain().is_none() {
@@ -83,7 +83,7 @@ fn search(config: &Config) -> Vec<Name> {
         name.set_fqdn(true);
         Some(name)
     };
-    // The root is the name as it is, which is asked for anyway.
+    // The root domain yields the name itself, which is queried anyway.
     domains.iter().filter_map(absolute).filter(|domain| !domain.is_root()).collect()
 }
 

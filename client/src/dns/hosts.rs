@@ -1,4 +1,4 @@
-//! The names that `/etc/hosts` has (hosts(5)).
+//! Parses `/etc/hosts` (hosts(5)).
 
 use std::{collections::HashMap, io};
 
@@ -8,13 +8,13 @@ use crate::{address::Address, dns::names};
 
 pub(super) const HOSTS: &str = "/etc/hosts";
 
-/// Addresses by name. Names are absolute here, because the file knows no search list.
+/// Addresses by name. Names are absolute, because the search list does not apply to the file.
 #[derive(Debug, Default)]
 pub(super) struct Hosts(HashMap<Name, Vec<Address>>);
 
 impl Hosts {
-    /// Reads the file, if there is one. One that cannot be read is not taken for an empty one: a name in it would be
-    /// asked for elsewhere, and said not to exist.
+    /// Parses the file, if it exists. An unreadable file is an error, not an empty file: its names would be sent to DNS
+    /// and reported as nonexistent.
     pub(super) fn read(text: io::Result<Vec<u8>>) -> Result<Self, String> {
         match text {
             // A comment may be in any encoding.

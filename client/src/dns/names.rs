@@ -1,10 +1,11 @@
-//! Names as people write them, in the form that DNS has them in: umlauts by RFC 5891, as browsers do.
+//! Converts between names as users write them and their DNS form. Internationalized names follow RFC 5891, as in
+//! browsers.
 
 use std::borrow::Cow;
 
 use hickory_proto::rr::Name;
 
-/// The name in ASCII, as it stands in questions and certificates; `None` where there can be no such name.
+/// Returns the ASCII form used in queries and certificates, or `None` if the name is invalid.
 pub fn ascii(text: &str) -> Option<Cow<'_, str>> {
     if text.is_ascii() {
         return Some(Cow::Borrowed(text));
@@ -12,7 +13,7 @@ pub fn ascii(text: &str) -> Option<Cow<'_, str>> {
     idna::domain_to_ascii_cow(text.as_bytes(), idna::AsciiDenyList::EMPTY).ok()
 }
 
-/// The name as people write it, for messages.
+/// Returns the Unicode form of a name, for messages.
 pub fn shown(name: &str) -> Cow<'_, str> {
     if !name.contains("xn--") {
         return Cow::Borrowed(name);
@@ -23,8 +24,8 @@ pub fn shown(name: &str) -> Cow<'_, str> {
     }
 }
 
-/// Reads a name. It may hold anything that is no space, as names of services (`_sip._tcp`) and of parts of
-/// networks (`0/25.2.0.192.in-addr.arpa`) do. A dot at its end makes it absolute.
+/// Parses a name. Any character but whitespace is allowed, as in service names (`_sip._tcp`) and classless reverse
+/// zones (`0/25.2.0.192.in-addr.arpa`). A trailing dot makes it absolute.
 pub fn parse(text: &str) -> Option<Name> {
     let text = ascii(text)?;
     if text == "." {
@@ -54,7 +55,7 @@ mod tests {
             ("shop.example", "shop.example"),
             ("shop.example.", "shop.example."),
             ("Müller.example", "xn--mller-kva.example"),
-            // An umlaut of two characters, as macOS writes it, and the full stop of Chinese and Japanese.
+            // A decomposed umlaut, as macOS writes it, and the ideographic full stop.
             ("mu\u{308}ller\u{3002}example", "xn--mller-kva.example"),
             ("dis_allowed_.müller.example", "dis_allowed_.xn--mller-kva.example"),
             ("_sip._tcp.example", "_sip._tcp.example"),

@@ -1,7 +1,7 @@
-//! One question to one name server: over UDP, repeated while it is silent, and over TCP
-//! where the answer did not fit (RFC 1035, section 4.2; RFC 7766).
+//! Sends one query to one name server: over UDP with retransmission, then over TCP if the answer is truncated (RFC
+//! 1035, section 4.2; RFC 7766).
 //!
-//! Invariant: an answer counts only if it has the question's id and repeats the question.
+//! Invariant: a response is accepted only if it has the query's id and repeats the question.
 
 use std::{
     io,
@@ -24,25 +24,25 @@ use crate::{
     error::{Phase, ProbeError},
 };
 
-/// After so much silence the question is sent again: datagrams get lost.
+/// Time without a response after which a UDP query is retransmitted.
 pub const REPEAT: Duration = Duration::from_secs(1);
-/// The longest datagram that is looked at.
+/// Size of the receive buffer for datagrams.
 const MAX_DATAGRAM: usize = 4_096;
-/// The longest datagram that passes any network in one piece (DNS flag day 2020).
+/// The largest EDNS payload that avoids fragmentation on any network (DNS flag day 2020).
 const WHOLE_DATAGRAM: u16 = 1_232;
 
-/// A question, encoded.
+/// An encoded DNS query.
 pub struct Question {
     id: u16,
     query: Query,
     bytes: Vec<u8>,
-    /// The same with the extensions of RFC 6891, which old servers refuse and old firewalls drop.
+    /// The query with EDNS (RFC 6891), which old servers reject and old firewalls drop.
     extended: Option<Vec<u8>>,
     stream_only: bool,
 }
 
 impl Question {
-    /// Encodes a question with a fresh id.
+    /// Encodes a query with a new id.
     pub fn new(name: &Name, kind: RecordType) -> Result<Self, ProbeError> {
         let query = Query::query(name.clone(), kind);
         let mut message = Message::query();
@@ -53,7 +53,7 @@ impl Question {
         Ok(Self { id, query, bytes, extended: None, stream_only: false })
     }
 
-    /// Asks with extensions first, and without them whoever refuses or ignores that.
+    /// Tries EDNS first, and falls back to a plain query if the server rejects or ignores it.
     pub fn extended(mut self) -> Result<Self, ProbeError> {
         let mut message = Message::new(self.id, MessageType::Query, OpCode::Query);
         message.metadata.recursion_desired = true;
@@ -65,12 +65,12 @@ impl Question {
         Ok(self)
     }
 
-    /// Asks over TCP from the beginning.
+    /// Uses only TCP.
     pub fn by_stream_only(self) -> Self {
         Self { stream_only: true, ..self }
     }
 
-    /// The answer of a server, whatever it says. After `repeat` of silence it is asked again.
+    /// Sends the query and returns the response, whatever its code. Retransmits after `repeat` without a response.
     pub async fn ask(
         &self,
         server: SocketAddr,
@@ -133,7 +133,7 @@ impl Question {
     async fn ask_by_stream(&self, server: SocketAddr) -> Result<Message, ProbeError> {
         let broken = |error: io::Error| match ProbeError::io(&error, Phase::Waiting, server) {
             ProbeError::Failed { reason, .. } if !self.stream_only => {
-                ProbeError::failed(format!("the answer was truncated, and over tcp: {reason}"))
+                ProbeError::failed(format!("the answer was truncated and the retry over TCP failed: {reason}"))
             }
             other => other,
         };
@@ -145,10 +145,10 @@ impl Question {
         let mut answer = vec![0; usize::from(length)];
         stream.read_exact(&mut answer).await.map_err(broken)?;
         let answer = self.read(&answer, server)?;
-        answer.ok_or_else(|| ProbeError::failed(format!("{server} answered another question")))
+        answer.ok_or_else(|| ProbeError::failed(format!("{server} responded to a different query")))
     }
 
-    /// Reads an answer; `None` for one to another question.
+    /// Parses a response. Returns `None` if it belongs to another query.
     pub fn read(&self, bytes: &[u8], server: SocketAddr) -> Result<Option<Message>, ProbeError> {
         let ours = bytes.first_chunk().is_some_and(|id| u16::from_be_bytes(*id) == self.id);
         if !ours {
@@ -158,7 +158,7 @@ impl Question {
             ProbeError::failed(format!("malformed answer from {server}: {error}"))
         })?;
         let is_answer = message.metadata.message_type == MessageType::Response;
-        // A server that could not read the question may leave it out of its answer.
+        // A server that could not parse the question may omit it from its response.
         let silent_on_question =
             message.queries.is_empty() && message.metadata.response_code != ResponseCode::NoError;
         let to_this = message.queries.as_slice() == std::slice::from_ref(&self.query);
@@ -172,10 +172,10 @@ impl Question {
 }
 
 fn encoded(message: &Message, name: &Name) -> Result<Vec<u8>, ProbeError> {
-    message.to_vec().map_err(|error| ProbeError::failed(format!("cannot ask for {name}: {error}")))
+    message.to_vec().map_err(|error| ProbeError::failed(format!("cannot encode a query for {name}: {error}")))
 }
 
-/// What a server says that does not know them (RFC 6891, section 7).
+/// Returns true for the response codes of a server that does not support EDNS (RFC 6891, section 7).
 fn refuses_extensions(answer: &Message) -> bool {
     matches!(
         answer.metadata.response_code,
@@ -183,7 +183,7 @@ fn refuses_extensions(answer: &Message) -> bool {
     )
 }
 
-/// A socket on a port of the system's choice that hears this server only.
+/// Opens a UDP socket on an ephemeral port, connected to this server.
 async fn socket_to(server: SocketAddr) -> io::Result<UdpSocket> {
     let any: SocketAddr = match server {
         SocketAddr::V4(_) => (Ipv4Addr::UNSPECIFIED, 0).into(),

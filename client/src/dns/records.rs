@@ -1,14 +1,14 @@
-//! Which records of a message answer the question.
+//! Selects the records of a message that answer the question.
 
 use hickory_proto::{
     op::{Message, ResponseCode},
     rr::{DNSClass, Name, RData, Record, RecordType},
 };
 
-/// Longer chains of aliases are not followed.
+/// Maximum length of a CNAME chain.
 const MAX_ALIASES: usize = 16;
 
-/// The records of the asked kind that belong to the name or to what it is an alias for.
+/// Returns the records of type `kind` for `name` or its CNAME targets.
 pub fn records<'a>(
     answer: &'a Message,
     name: &Name,
@@ -22,13 +22,13 @@ pub fn records<'a>(
     })
 }
 
-/// Whether a message has anything of the asked kind. An alias alone, at whose end there is nothing, is not that.
+/// Returns true if the message has a record of type `kind`. A dangling CNAME does not count.
 pub(super) fn has_any(answer: &Message, kind: RecordType) -> bool {
     answer.metadata.response_code == ResponseCode::NoError
         && answer.answers.iter().any(|record| record.record_type() == kind)
 }
 
-/// The name and those that it is an alias for, in order.
+/// Returns the name followed by its CNAME chain.
 fn aliases(answer: &Message, name: &Name) -> Vec<Name> {
     let mut chain = vec![name.clone()];
     while chain.len() <= MAX_ALIASES {

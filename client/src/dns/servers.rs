@@ -1,8 +1,8 @@
-//! Which of this system's name servers is asked, and when the next one is (resolv.conf(5)).
+//! Failover between the system's name servers (resolv.conf(5)).
 //!
-//! Invariant: a server further down is believed that there is no such name only where those before it have
-//! said something else than an answer, or nothing for as long as `timeout` says. It may not know the names that
-//! they know, and one that is slow once is not silent.
+//! Invariant: a negative answer from a later server is trusted only if all earlier servers returned an error or were
+//! unresponsive for the full `timeout`. The later server may not know their names, and one slow response does not make
+//! a server unresponsive.
 
 use std::{
     collections::BTreeSet,
@@ -30,7 +30,7 @@ use crate::{address::Address, budget::Budget, error::ProbeError};
 
 const PORT: u16 = 53;
 
-/// The name servers in their order.
+/// The name servers, in configured order.
 pub(super) struct Servers {
     list: Vec<Arc<Server>>,
     settings: Settings,
@@ -40,16 +40,16 @@ pub(super) struct Servers {
 struct Server {
     address: Address,
     port: u16,
-    /// It has said nothing for as long as `timeout` says.
+    /// True if the server has not responded for the full `timeout`.
     silent: AtomicBool,
     watched: AtomicBool,
 }
 
-/// What a server said of a name: that it exists or not.
+/// A conclusive response: the name exists or it does not.
 pub struct Said {
     /// The response.
     pub message: Message,
-    /// It was said in place of another server, which may say something else.
+    /// True if it came from a fallback server; the primary may return something else.
     pub(super) stands_in: bool,
 }
 
@@ -69,7 +69,7 @@ impl Servers {
         Self { list, settings, turn: AtomicUsize::new(0) }
     }
 
-    /// Asks one server after the other until one of them knows.
+    /// Queries the servers in turn until one gives a conclusive response.
     pub(super) async fn ask(
         &self,
         name: &Name,
@@ -79,7 +79,7 @@ impl Servers {
         self.send(self.question(name, kind)?, kind, budget).await
     }
 
-    /// The same for a question that the caller has encoded.
+    /// Like [`Self::ask`], for a query that the caller has encoded.
     pub(super) async fn send(
         &self,
         question: Question,
@@ -90,7 +90,7 @@ impl Servers {
         let order = self.order(&question);
         let count = u32::try_from(order.len()).unwrap_or(1);
         let budget = budget.at_most(self.settings.timeout * self.settings.attempts * count.max(1));
-        // So much that the last one has as long, and the check itself, too.
+        // Leave an equal share of the time for the last server and for the check itself.
         let patience = self.settings.timeout.min(budget.left() / (count + 1));
         let mut race = Race::new(kind);
         for (place, server) in order.iter().enumerate() {
@@ -117,7 +117,8 @@ impl Servers {
         Ok(if self.settings.stream { question.by_stream_only() } else { question })
     }
 
-    /// Those that are not silent, or all. A silent one is asked aside, so that it is heard when it is back.
+    /// Returns the responsive servers, or all if there is none. Unresponsive servers are queried in the background to
+    /// detect their recovery.
     fn order(&self, question: &Arc<Question>) -> Vec<Arc<Server>> {
         let mut order = self.list.clone();
         if self.settings.rotate && !order.is_empty() {
@@ -158,7 +159,8 @@ impl Server {
         }
     }
 
-    /// Finds out whether it is silent, beside the checks, which have less time. One question at a time does.
+    /// Determines in the background, without the checks' shorter deadlines, whether the server is unresponsive. Only
+    /// one such query runs at a time.
     fn watch(self: &Arc<Self>, question: &Arc<Question>, longest: Duration) {
         if self.watched.swap(true, Ordering::Relaxed) {
             return;
@@ -171,7 +173,7 @@ impl Server {
                     server.silent.store(true, Ordering::Relaxed);
                     break;
                 }
-                // A port where nobody listens refuses at once.
+                // A closed port fails immediately, so wait before retrying.
                 sleep_until(Instant::now() + REPEAT).await;
             }
             server.watched.store(false, Ordering::Relaxed);
@@ -179,21 +181,21 @@ impl Server {
     }
 }
 
-/// What came of asking one server.
+/// The result of querying one server.
 enum Heard {
-    /// The name exists or not.
+    /// The response is conclusive.
     Useful(Message),
-    /// It answered, and said nothing of the name.
+    /// The server returned an error or a referral.
     Useless(String),
     Nothing(ProbeError),
 }
 
-/// The servers that have been asked, each by its place in the order.
+/// The queries in flight, each identified by its server's index in the order.
 struct Race {
     kind: RecordType,
     asked: FuturesUnordered<BoxFuture<'static, (usize, Heard)>>,
     unheard: BTreeSet<usize>,
-    /// The first of those that know.
+    /// The best conclusive response so far.
     best: Option<(usize, Message)>,
     fault: Option<ProbeError>,
 }
@@ -209,8 +211,8 @@ impl Race {
         self.asked.push(Box::pin(async move { (place, hearing.await) }));
     }
 
-    /// Waits for an answer that counts, until it is time to ask another server: at once where one of those asked
-    /// cannot help. Without another one it waits for all, whose own time is bounded.
+    /// Waits for an acceptable response until it is time to query the next server, which is immediately if a server
+    /// fails. Without a next server, waits for all queries, each of which has its own timeout.
     async fn run(&mut self, until: Option<Instant>) -> Option<(usize, Message)> {
         loop {
             let next = self.asked.next();
@@ -228,7 +230,7 @@ impl Race {
         }
     }
 
-    /// Whether it helps.
+    /// Records a result. Returns true if it is conclusive.
     fn take(&mut self, place: usize, heard: Heard) -> bool {
         let message = match heard {
             Heard::Useful(message) => message,
@@ -258,11 +260,13 @@ impl Race {
         if counts { self.best.take() } else { None }
     }
 
-    /// Why nobody could say anything: this host's trouble, since the servers are its own.
+    /// Returns the error when no server gave an acceptable response. It is a miss, since these are the system's own
+    /// servers.
     fn fault(self) -> ProbeError {
         if self.best.is_some() {
             let detail =
-                "a name server is silent, and the next one, which may know less, lacks the name";
+                "a name server is not responding, and the fallback server, which may have fewer zones, does not \
+                 know the name";
             return ProbeError::missed(Miss::Resolver, detail);
         }
         match self.fault {
@@ -273,7 +277,7 @@ impl Race {
     }
 }
 
-/// Why an answer says nothing of the name, if it does not.
+/// Returns the reason if a response is inconclusive.
 fn useless(answer: &Message) -> Option<String> {
     let said = &answer.metadata;
     let is_referral = || {
@@ -282,13 +286,13 @@ fn useless(answer: &Message) -> Option<String> {
     };
     match said.response_code {
         ResponseCode::NXDomain => None,
-        ResponseCode::NoError if is_referral() => Some("asks no others".to_owned()),
+        ResponseCode::NoError if is_referral() => Some("does not offer recursion".to_owned()),
         ResponseCode::NoError => None,
-        code => Some(format!("answered {}", code_name(code))),
+        code => Some(format!("returned {}", code_name(code))),
     }
 }
 
-/// The code as RFC 1035 and tools call it.
+/// Returns the name of a response code, as in RFC 1035 and `dig`.
 pub fn code_name(code: ResponseCode) -> String {
     match code {
         ResponseCode::FormErr => "FORMERR".to_owned(),

@@ -1,4 +1,4 @@
-//! Name resolution by name servers that behave and name servers that do not.
+//! Tests of name resolution against well-behaved and faulty name servers.
 
 mod servers;
 
@@ -84,7 +84,7 @@ async fn semantics_4_what_a_server_says_of_a_name_is_the_targets() {
         ("gone.example", "NXDOMAIN: gone.example does not exist"),
         ("müller.example", "NXDOMAIN: müller.example does not exist"),
         ("empty.example", "empty.example has no address"),
-        ("a b", "a b is not a name"),
+        ("a b", "a b is not a valid DNS name"),
     ] {
         assert_eq!(resolve(&resolver, name).await, Err(ProbeError::failed(reason)));
     }
@@ -175,9 +175,9 @@ async fn a_stand_in_that_lacks_a_name_is_believed_once_the_first_server_is_silen
     };
     until(Err(ProbeError::failed("NXDOMAIN: db.example does not exist")))
         .await
-        .expect("it is silent");
+        .expect("the first server is marked unresponsive");
     silent.store(false, std::sync::atomic::Ordering::Relaxed);
-    until(found(&["127.0.0.9"])).await.expect("the first server is heard again");
+    until(found(&["127.0.0.9"])).await.expect("the first server is used again");
 }
 
 #[tokio::test]

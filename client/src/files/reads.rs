@@ -1,7 +1,8 @@
-//! One read of a file for all checks that wait for it: hundreds may name the same token, and a file is read by
-//! one thread at a time.
+//! Coalesces concurrent reads of a file: hundreds of checks may use the same token, and only one thread reads a file at
+//! a time.
 //!
-//! Invariant: a read begins after whoever gets its result has asked, so that a renewed file counts at once.
+//! Invariant: a read starts after every caller that gets its result has requested it, so a renewed file takes effect
+//! immediately.
 
 use std::{
     collections::BTreeMap,
@@ -18,16 +19,16 @@ use parking_lot::Mutex;
 
 use crate::file_threads::{FileThreads, OF_CHECKS};
 
-/// Reads that are kept before those that nobody awaits any more are forgotten.
+/// Number of pending reads at which abandoned ones are removed.
 const KEPT: usize = 1_024;
 
-/// What a file held, or why it could not be read.
+/// The contents of a file, or the error from reading it.
 pub(super) type Content = Result<Arc<[u8]>, Arc<str>>;
 type Reading = BoxFuture<'static, Content>;
-/// A file, and how many bytes of it are taken.
+/// A path and its size limit in bytes.
 type Name = (PathBuf, u64);
 
-/// Reads that have not begun.
+/// Reads that have not started yet.
 pub(super) struct Reads {
     threads: &'static FileThreads,
     waiting: Mutex<BTreeMap<Name, WeakShared<Reading>>>,
@@ -40,7 +41,7 @@ impl Reads {
         Self { threads, waiting: Mutex::new(BTreeMap::new()) }
     }
 
-    /// What a file holds now; an error if that is more than `limit` bytes.
+    /// Reads a file. Fails if it is larger than `limit` bytes.
     pub(super) async fn read(&'static self, path: &Path, limit: u64) -> Content {
         self.join((path.to_owned(), limit)).await
     }
@@ -63,7 +64,7 @@ impl Reads {
     async fn begin(&'static self, name: Name) -> Content {
         let shown = name.0.display().to_string();
         let work = move || {
-            // From here on, whoever asks wants what the next read finds.
+            // Callers that arrive from now on need a new read.
             self.waiting.lock().remove(&name);
             read_up_to(&name.0, name.1)
         };
@@ -75,7 +76,7 @@ impl Reads {
 
 fn read_up_to(path: &Path, limit: u64) -> io::Result<Vec<u8>> {
     if !std::fs::metadata(path)?.is_file() {
-        // Opening a pipe would wait for somebody to write into it.
+        // Opening a pipe would block until it has a writer.
         return Err(io::Error::other("it is not a file"));
     }
     let mut content = Vec::new();
@@ -119,7 +120,7 @@ mod tests {
         assert_eq!(&*first, b"new");
         assert!(found.iter().all(|one| Arc::ptr_eq(one.as_ref().unwrap(), &first)), "one read");
         std::fs::write(&path, "newer").unwrap();
-        assert_eq!(&*SHARED.read(&path, 10).await.unwrap(), b"newer", "nothing is remembered");
+        assert_eq!(&*SHARED.read(&path, 10).await.unwrap(), b"newer", "nothing is cached");
     }
 
     #[tokio::test]

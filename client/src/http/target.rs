@@ -1,7 +1,7 @@
 //! An HTTP client for one target, under the address policy.
 //!
-//! reqwest tells its resolver neither the port nor an IP literal, and the policy depends on both. A client is therefore
-//! bound to one origin, which neither its requests nor their redirects can leave.
+//! reqwest passes neither the port nor an IP literal to its resolver, and the policy depends on both. A client is
+//! therefore bound to one origin, which neither its requests nor their redirects can leave.
 
 use std::{io, net::SocketAddr, sync::Arc, time::Duration};
 
@@ -74,7 +74,8 @@ impl TargetClient {
     /// Starts a request to a path or URL, which is relative to the base URL as a link would be.
     ///
     /// # Errors
-    /// It is no URL, or one of another origin.
+    ///
+    /// The URL is invalid or has another origin.
     pub fn request(&self, method: Method, reference: &str) -> Result<RequestBuilder, ProbeError> {
         let origin = self.base.origin();
         let url = self.base.join(reference).ok().filter(|url| url.origin() == origin);

@@ -111,7 +111,7 @@ async fn the_proxy_is_used_except_for_hosts_in_no_proxy() {
 
 #[tokio::test]
 async fn errors_are_classified_and_described_without_the_url() {
-    // Bound but not listening, so that connections are refused and nobody else can take the port.
+    // Bound but not listening, so that connections are refused and no other test can take the port.
     let closed = tokio::net::TcpSocket::new_v4().unwrap();
     closed.bind(([127, 0, 0, 1], 0).into()).unwrap();
     let url: Url = format!("http://{}/hunter2", closed.local_addr().unwrap()).parse().unwrap();

@@ -1,4 +1,4 @@
-//! A handshake that accepts any certificate, and notes whether the server proved that it holds the key.
+//! A certificate verifier that accepts any certificate and records whether the server proved possession of its key.
 
 use std::sync::{
     Arc,
@@ -15,11 +15,11 @@ use webpki::{EndEntityCert, RawPublicKeyEntity};
 
 use super::certificate;
 
-/// See the module; for one session.
+/// The verifier for one session.
 #[derive(Debug)]
 pub(super) struct Witness {
     provider: Arc<CryptoProvider>,
-    /// Whether anybody will ask.
+    /// True if the certificate will be verified after the handshake.
     asked: bool,
     unproven: AtomicBool,
 }
@@ -29,7 +29,7 @@ impl Witness {
         Self { provider, asked, unproven: AtomicBool::new(false) }
     }
 
-    /// Whether the server holds the key of its certificate, as far as anybody asks.
+    /// Returns false if verification is enabled and the handshake signature was invalid.
     pub(super) fn is_satisfied(&self) -> bool {
         !self.unproven.load(Ordering::Relaxed)
     }
@@ -46,7 +46,7 @@ impl Witness {
         HandshakeSignatureValid::assertion()
     }
 
-    /// `None` where the certificate has no key that can be read.
+    /// Verifies the handshake signature. Returns `None` if the certificate's key cannot be parsed.
     fn proves(
         &self,
         message: &[u8],
@@ -63,7 +63,7 @@ impl Witness {
     }
 }
 
-/// The key, also of a certificate that is too old or too new to be judged.
+/// Extracts the public key, even from a certificate whose version or extensions webpki rejects.
 fn key_of(certificate: &CertificateDer<'_>) -> Option<SubjectPublicKeyInfoDer<'static>> {
     if let Ok(read) = EndEntityCert::try_from(certificate) {
         return Some(read.subject_public_key_info());
@@ -105,7 +105,7 @@ impl ServerCertVerifier for Witness {
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
         let mut schemes = self.provider.signature_verification_algorithms.supported_schemes();
         if !self.asked {
-            // Old devices know nothing else, and nobody looks.
+            // Old devices support nothing else, and the signature is not verified here.
             schemes.extend([SignatureScheme::RSA_PKCS1_SHA1, SignatureScheme::ECDSA_SHA1_Legacy]);
         }
         schemes

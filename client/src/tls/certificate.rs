@@ -1,4 +1,4 @@
-//! What a certificate says: its names, whose it is, and when it ends.
+//! Reads the names, subject and expiry of certificates.
 
 use std::{
     net::{IpAddr, Ipv4Addr, Ipv6Addr},
@@ -14,11 +14,11 @@ use x509_parser::{
 
 const SECONDS_A_DAY: f64 = 86_400.0;
 
-/// When a certificate ends, in seconds since 1970.
+/// The expiry of a certificate, in seconds since 1970.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Expiry {
     at: i64,
-    /// Whose it is, unless it is the server's own.
+    /// The name of the CA, unless this is the server's own certificate.
     issuer: Option<String>,
 }
 
@@ -30,21 +30,21 @@ impl Expiry {
         Some(Self { at: read(certificate)?.validity().not_after.timestamp(), issuer: None })
     }
 
-    /// The same of one that has signed others.
+    /// Reads the expiry of a CA certificate.
     pub(super) fn of_issuer(certificate: &CertificateDer<'_>) -> Option<Self> {
         let read = read(certificate)?;
         let issuer = Some(name_of(read.subject()));
         Some(Self { at: read.validity().not_after.timestamp(), issuer })
     }
 
-    /// The first end among a server's certificate and those of its issuers that the server sends with it.
+    /// Returns the earliest expiry among the server's certificate and the issuer certificates sent with it.
     pub(super) fn of_linked(chain: &[CertificateDer<'_>]) -> Option<Self> {
         let linked = linked(chain);
         let issuers = linked.iter().skip(1).filter_map(|issuer| Self::of_issuer(issuer));
         issuers.chain(Self::of(linked.first()?)).min()
     }
 
-    /// Days from now; negative once it has ended.
+    /// Returns the days until expiry; negative once it has expired.
     pub fn days_left(&self) -> f64 {
         let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
         #[expect(clippy::cast_precision_loss, reason = "seconds of a date are far below 2^53")]
@@ -52,12 +52,12 @@ impl Expiry {
         (end - now.as_secs_f64()) / SECONDS_A_DAY
     }
 
-    /// The first second after it, since 1970.
+    /// Returns the first second after expiry, since 1970.
     pub(super) fn after(&self) -> Duration {
         Duration::from_secs(u64::try_from(self.at.saturating_add(1)).unwrap_or(0))
     }
 
-    /// Whether it lasts for so many more days.
+    /// Returns a warning if the certificate expires in fewer than `min_days`.
     pub fn verdict(&self, min_days: u32) -> Outcome {
         let days = self.days_left();
         if days >= f64::from(min_days) {
@@ -80,12 +80,12 @@ impl Expiry {
     }
 }
 
-/// Reads a certificate of any version.
+/// Parses a certificate of any version.
 pub(super) fn read<'a>(certificate: &'a CertificateDer<'_>) -> Option<X509Certificate<'a>> {
     X509Certificate::from_der(certificate).ok().map(|(_, read)| read)
 }
 
-/// A server's certificate, then that of its issuer, and so on, as far as the server sends them.
+/// Returns the server's certificate followed by its issuers, as far as the server sent them.
 pub(super) fn linked<'a, 'b>(chain: &'a [CertificateDer<'b>]) -> Vec<&'a CertificateDer<'b>> {
     let mut linked: Vec<&CertificateDer<'_>> = chain.first().into_iter().collect();
     while let Some(last) = linked.last().and_then(|last| read(last)) {
@@ -101,15 +101,14 @@ pub(super) fn linked<'a, 'b>(chain: &'a [CertificateDer<'b>]) -> Vec<&'a Certifi
     linked
 }
 
-/// What a certificate is called, for people.
+/// Returns the display name of a subject or issuer.
 pub(super) fn name_of(name: &X509Name<'_>) -> String {
     let mut parts = name.iter_common_name().chain(name.iter_organization());
     let part = parts.find_map(|part| part.as_str().ok()).map(str::to_owned);
     part.unwrap_or_else(|| name.to_string())
 }
 
-/// The names that a certificate is for. Where it has none in their place, its common name counts, as in
-/// certificates of old.
+/// Returns the subject alternative names or, without that extension, the common name as in legacy certificates.
 pub(super) fn names(certificate: &X509Certificate<'_>) -> Vec<String> {
     let extension = certificate.subject_alternative_name().ok().flatten();
     let Some(extension) = extension else {
@@ -124,7 +123,7 @@ pub(super) fn names(certificate: &X509Certificate<'_>) -> Vec<String> {
     names.collect()
 }
 
-/// Whether one of a certificate's names is that of a server (RFC 9525, section 6.3).
+/// Returns true if a certificate name matches the server name (RFC 9525, section 6.3).
 pub(super) fn covers(pattern: &str, name: &ServerName<'_>) -> bool {
     match name {
         ServerName::IpAddress(address) => {
@@ -146,12 +145,12 @@ fn address(bytes: &[u8]) -> Option<IpAddr> {
     v4.or_else(|_| <[u8; 16]>::try_from(bytes).map(|bytes| Ipv6Addr::from(bytes).into())).ok()
 }
 
-/// The UTC date of a moment.
+/// Formats a time as a UTC date.
 pub(super) fn unix_day(time: UnixTime) -> String {
     day(i64::try_from(time.as_secs()).unwrap_or(i64::MAX))
 }
 
-/// The UTC date of a moment in seconds since 1970.
+/// Formats seconds since 1970 as a UTC date.
 fn day(seconds: i64) -> String {
     let text = WallTime(seconds.saturating_mul(1_000)).to_string();
     text.split('T').next().unwrap_or_default().to_owned()

@@ -1,4 +1,4 @@
-//! Who a check says that it is, where a server asks.
+//! Client certificates, for servers that request one.
 
 use std::{
     path::PathBuf,
@@ -21,7 +21,7 @@ use crate::{
     files::{Stamp, certificates, in_time},
 };
 
-/// Files of the node that prove who it is.
+/// The files of a client certificate and its key.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ClientCertificate {
     /// The certificate and those of its issuers, as PEM.
@@ -40,7 +40,7 @@ impl ClientCertificate {
 
 type Stamps = [Option<Stamp>; 2];
 
-/// Files of a certificate and its key, read again when one of them changes.
+/// A client certificate and key, reloaded when either file changes.
 #[derive(Debug)]
 pub struct ClientFiles {
     certificate: PathBuf,
@@ -76,18 +76,18 @@ impl ClientFiles {
             ProbeError::missed(Miss::Secret, format!("{} {why}", path.display()))
         };
         let chain = pem::certificates(&certificates(&self.certificate).await?)
-            .ok_or_else(|| unusable(&self.certificate, "holds no certificate in PEM".to_owned()))?;
+            .ok_or_else(|| unusable(&self.certificate, "contains no PEM certificate".to_owned()))?;
         let key =
             pem::key(&certificates(&self.key).await?).map_err(|why| unusable(&self.key, why))?;
         let key = provider.key_provider.load_private_key(key);
         let key = key.map_err(|_| {
-            unusable(&self.key, "holds a key of an unknown kind, or one that is too weak".into())
+            unusable(&self.key, "contains a key of an unknown type, or one that is too weak".into())
         })?;
         let both = CertifiedKey::new(chain, key);
         if let Err(rustls::Error::InconsistentKeys(rustls::InconsistentKeys::KeyMismatch)) =
             both.keys_match()
         {
-            let of = format!("holds a key that is not that of {}", self.certificate.display());
+            let of = format!("contains a key that does not match {}", self.certificate.display());
             return Err(unusable(&self.key, of));
         }
         let both = Arc::new(both);
@@ -96,7 +96,7 @@ impl ClientFiles {
     }
 }
 
-/// What one session says of who comes, and whether it was asked.
+/// Supplies the client certificate for one session, and records whether the server requested it.
 #[derive(Debug)]
 pub(super) struct Introduction {
     certificate: Option<Arc<CertifiedKey>>,
@@ -112,12 +112,12 @@ impl Introduction {
         self.asked.load(Ordering::Relaxed)
     }
 
-    /// Whether the server has seen a certificate.
+    /// Returns true if a certificate was sent to the server.
     pub(super) fn was_made(&self) -> bool {
         self.was_asked() && self.certificate.is_some()
     }
 
-    /// Whether the server has asked for one and the check has none.
+    /// Returns true if the server requested a certificate and the check has none.
     pub(super) fn lacks_certificate(&self) -> bool {
         self.was_asked() && self.certificate.is_none()
     }

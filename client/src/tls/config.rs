@@ -50,11 +50,11 @@ impl TlsFiles {
     /// A file is unreadable, or the key does not match the certificate.
     pub async fn load(&self) -> Result<Arc<ClientConfig>, TlsFilesError> {
         let files = self.clone();
-        // The system's are many files. What is read together has one name.
+        // The system's CAs are many files, so the whole set of files shares one lock name.
         let name = format!("{self:?}");
         let loaded = OF_SINKS.run(&name, move || files.read()).await;
         loaded.unwrap_or_else(|panic| {
-            Err(unusable("TLS", panic.to_string(), "look at the node's log"))
+            Err(unusable("TLS", panic.to_string(), "check the node's log"))
         })
     }
 
@@ -62,12 +62,12 @@ impl TlsFiles {
         let builder = ClientConfig::builder_with_provider(Arc::new(aws_lc_rs::default_provider()));
         let builder = builder
             .with_safe_default_protocol_versions()
-            .map_err(|error| unusable("TLS", error.to_string(), "look at the node's log"))?
+            .map_err(|error| unusable("TLS", error.to_string(), "check the node's log"))?
             .with_root_certificates(self.roots()?);
         let (Some(cert), Some(key)) = (&self.cert_file, &self.key_file) else {
             return Ok(Arc::new(builder.with_no_client_auth()));
         };
-        let remedy = "name a certificate and its own private key, both as PEM";
+        let remedy = "set a certificate and its own private key, both as PEM";
         let failed =
             |error: rustls::Error| unusable(&cert.display().to_string(), error.to_string(), remedy);
         let config = builder.with_client_auth_cert(certificates(cert)?, private_key(key)?);
@@ -79,7 +79,7 @@ impl TlsFiles {
         let Some(path) = &self.ca_file else {
             roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
             if roots.is_empty() {
-                let problem = "it trusts no authority".to_owned();
+                let problem = "it has no trusted CA certificates".to_owned();
                 return Err(unusable(
                     "this system",
                     problem,
@@ -99,7 +99,7 @@ impl TlsFiles {
 fn certificates(path: &Path) -> Result<Vec<CertificateDer<'static>>, TlsFilesError> {
     let read = std::fs::read(path).map_err(pem::Error::Io);
     read.and_then(|file| strict_certificates(&file)).map_err(|error| match error {
-        pem::Error::NoItemsFound => unreadable(path, "it holds no PEM certificate"),
+        pem::Error::NoItemsFound => unreadable(path, "it contains no PEM certificate"),
         error => unreadable(path, &error.to_string()),
     })
 }
@@ -109,7 +109,7 @@ fn private_key(path: &Path) -> Result<PrivateKeyDer<'static>, TlsFilesError> {
 }
 
 fn unreadable(path: &Path, problem: &str) -> TlsFilesError {
-    let remedy = "let the node's user read it, and have PEM in it";
+    let remedy = "make it a PEM file that the node's user can read";
     unusable(&path.display().to_string(), format!("it cannot be read: {problem}"), remedy)
 }
 

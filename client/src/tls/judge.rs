@@ -1,4 +1,4 @@
-//! Judges certificates by their chain, or by being trusted themselves, and says how long that holds.
+//! Verifies certificates by their chain, or by being trusted directly, and computes when that verification expires.
 
 use std::time::Duration;
 
@@ -14,26 +14,26 @@ use webpki::{
 
 use super::certificate::{self, Expiry};
 
-/// So many ways from a certificate to an authority are looked at; hardly any has two.
+/// Maximum number of alternative paths to a CA that are tried. Few certificates have even two.
 const WAYS: usize = 4;
 
-/// Which of the ways that are valid count.
+/// An optional filter on valid paths.
 type Allowed<'a> = Option<&'a dyn Fn(&VerifiedPath<'_>) -> Result<(), Error>>;
 
-/// Whom to believe.
+/// Verifies server certificates against a set of trusted CAs.
 #[derive(Debug)]
 pub(crate) struct Judge {
     algorithms: &'static [&'static dyn SignatureVerificationAlgorithm],
-    /// The last to end comes first, so that of a renewed authority the newer certificate is found.
+    /// Sorted by descending expiry, so that the newer certificate of a renewed CA is found first.
     anchors: Vec<TrustAnchor<'static>>,
-    /// When each of them ends.
+    /// The expiry of each anchor.
     ends: Vec<Expiry>,
-    /// Those that a user has named, each of which may be a server's own.
+    /// The certificates from `ca_file`, each of which may be a server's own.
     named: Vec<CertificateDer<'static>>,
 }
 
 impl Judge {
-    /// Trusts these authorities; `None` where there is none.
+    /// Creates a verifier that trusts these CAs, or `None` if none is usable.
     pub(super) fn of(
         authorities: &[CertificateDer<'static>],
         provider: &CryptoProvider,
@@ -45,7 +45,7 @@ impl Judge {
         (!anchors.is_empty()).then(|| Self { algorithms, anchors, ends, named: Vec::new() })
     }
 
-    /// The same, of what a user has named.
+    /// Like [`Self::of`], for the certificates from `ca_file`.
     pub(super) fn of_named(
         named: Vec<CertificateDer<'static>>,
         provider: &CryptoProvider,
@@ -59,7 +59,7 @@ impl Judge {
         usable.then_some(Self { named, ..judge })
     }
 
-    /// Judges a chain, its dates and the name that it is for. Says when it will no longer hold.
+    /// Verifies a chain, its dates and its name. Returns the time at which it stops being valid.
     pub(super) fn judge(
         &self,
         chain: &[CertificateDer<'_>],
@@ -79,7 +79,7 @@ impl Judge {
         };
         let mut end = way(UnixTime::now(), None)?;
         certificate.verify_is_valid_for_subject_name(name)?;
-        // Where an authority was signed by two others, the chain holds on when the first of them ends.
+        // With a cross-signed CA, the chain stays valid after the first path expires.
         for _ in 0..WAYS.min(others.len() + 1) {
             let later = UnixTime::since_unix_epoch(end.after());
             let lasts = |path: &VerifiedPath<'_>| {
@@ -93,7 +93,7 @@ impl Judge {
         Ok(end)
     }
 
-    /// The first end on the way to an authority.
+    /// Returns the earliest expiry on a path to a CA.
     fn end(&self, leaf: &CertificateDer<'_>, path: &VerifiedPath<'_>) -> Expiry {
         let between = path.intermediate_certificates().map(|one| Expiry::of_issuer(&one.der()));
         let authority = self.anchor_end(path).cloned();
@@ -101,7 +101,7 @@ impl Judge {
         all.min().unwrap_or(Expiry::NEVER)
     }
 
-    /// webpki does not look at the dates of authorities, as others do.
+    /// Returns the expiry of the path's anchor, which webpki, unlike other libraries, ignores.
     fn anchor_end(&self, path: &VerifiedPath<'_>) -> Option<&Expiry> {
         let place = self.anchors.iter().position(|anchor| anchor == path.anchor())?;
         self.ends.get(place)
@@ -113,9 +113,8 @@ fn authority(certificate: &CertificateDer<'static>) -> Option<(Expiry, TrustAnch
     Some((Expiry::of_issuer(certificate).unwrap_or(Expiry::NEVER), anchor))
 }
 
-/// A certificate that a user has named itself stands on nobody else. Its form is not judged: one that has signed
-/// itself often says that it is an authority, as `openssl req -x509` has it, or is of version 1, and webpki takes
-/// neither for a server.
+/// Verifies a certificate that is itself in `ca_file`, by dates and name only. A self-signed certificate is often
+/// marked as a CA, as with `openssl req -x509`, or is of version 1, and webpki accepts neither for a server.
 fn judge_named(leaf: &CertificateDer<'_>, name: &ServerName<'_>) -> Result<Expiry, Error> {
     let read = certificate::read(leaf).ok_or(Error::BadDer)?;
     let (time, dates) = (UnixTime::now(), read.validity());

@@ -1,12 +1,12 @@
-//! Certificates and keys in the forms in which people have them in files: with text around, other line ends,
-//! indented, behind a byte order mark, in UTF-16 as PowerShell writes it, and certificates also in DER.
+//! Parses certificate and key files leniently: with surrounding text, any line ending, indentation, a byte order mark,
+//! or in UTF-16 as PowerShell writes it. Certificates may also be DER.
 
 use rustls::pki_types::{
     CertificateDer, PrivateKeyDer,
     pem::{Error, PemObject},
 };
 
-/// All certificates of a file; `None` where there is none, or one that cannot be read.
+/// Parses all certificates in a file. Returns `None` if there is none or one is malformed.
 pub(super) fn certificates(file: &[u8]) -> Option<Vec<CertificateDer<'static>>> {
     let pem = tidy(file);
     if !pem.contains("-----BEGIN ") && file.first() == Some(&0x30) {
@@ -25,20 +25,20 @@ pub fn strict_certificates(pem: &[u8]) -> Result<Vec<CertificateDer<'static>>, E
     if found.is_empty() { Err(Error::NoItemsFound) } else { Ok(found) }
 }
 
-/// Whether a file looks as if it had certificates in it, usable or not.
+/// Returns true if a file appears to contain certificates, usable or not.
 #[must_use]
 pub fn has_certificates(file: &[u8]) -> bool {
     tidy(file).contains("-----BEGIN CERTIFICATE-----") || certificates(file).is_some()
 }
 
-/// The first key of a file: of PKCS #1, PKCS #8 or SEC 1.
+/// Parses the first private key in a file: PKCS #1, PKCS #8 or SEC 1.
 pub(super) fn key(file: &[u8]) -> Result<PrivateKeyDer<'static>, String> {
     let pem = tidy(file);
     if pem.contains("BEGIN ENCRYPTED PRIVATE KEY") || pem.contains("Proc-Type: 4,ENCRYPTED") {
-        return Err("holds a key behind a passphrase; store it without (openssl pkey)".to_owned());
+        return Err("contains a key protected by a passphrase; store it without one (openssl pkey)".to_owned());
     }
     PrivateKeyDer::from_pem_slice(pem.as_bytes())
-        .map_err(|_| "holds no private key in PEM".to_owned())
+        .map_err(|_| "contains no PEM private key".to_owned())
 }
 
 fn tidy(file: &[u8]) -> String {

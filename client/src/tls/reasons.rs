@@ -1,4 +1,4 @@
-//! What is wrong with a certificate or a session, in words that say what to do.
+//! Failure reasons for certificate and session errors, with the remedy where possible.
 
 use rustls::{AlertDescription, Error, PeerIncompatible, pki_types::CertificateDer};
 use x509_parser::{prelude::X509Certificate, public_key::PublicKey};
@@ -8,17 +8,17 @@ use super::{
     client::Introduction,
 };
 
-/// How many of a certificate's names are shown.
+/// Maximum number of a certificate's names in a reason.
 const NAMES_SHOWN: usize = 3;
 pub(super) const WANTS_CERTIFICATE: &str =
-    "the server wants a client certificate; set client_cert_file";
+    "the server requires a client certificate; set client_cert_file";
 /// The failure reason for a server that responds in another protocol.
-pub const NOT_TLS: &str = "TLS: the answer is not TLS";
-const TOO_OLD: &str = "TLS: the server speaks only versions older than TLS 1.2, which is too old";
+pub const NOT_TLS: &str = "TLS: the response is not TLS";
+const TOO_OLD: &str = "TLS: the server supports only versions older than TLS 1.2, which is too old";
 const NOTHING_IN_COMMON: &str =
     "TLS: no version or cipher in common; the server needs TLS 1.2 with ECDHE, or TLS 1.3";
-pub(super) const NO_PROTOCOL: &str = "TLS: the server speaks neither HTTP/1.1 nor HTTP/2";
-/// Signatures that can be forged, by the last numbers of their names (RFC 3279).
+pub(super) const NO_PROTOCOL: &str = "TLS: the server supports neither HTTP/1.1 nor HTTP/2";
+/// OIDs of signature algorithms that can be forged (RFC 3279).
 const BROKEN: [(&str, &str); 4] = [
     ("1.2.840.113549.1.1.4", "MD5"),
     ("1.2.840.113549.1.1.5", "SHA-1"),
@@ -26,7 +26,7 @@ const BROKEN: [(&str, &str); 4] = [
     ("1.2.840.10040.4.3", "SHA-1"),
 ];
 
-/// Why a server's certificates are not acceptable.
+/// Describes a certificate verification error.
 pub(super) fn refused(
     error: &webpki::Error,
     chain: &[CertificateDer<'_>],
@@ -53,7 +53,7 @@ pub(super) fn refused(
         }
         E::RequiredEkuNotFoundContext(_) => "certificate is not meant for servers".to_owned(),
         E::UnsupportedCertVersion => {
-            "certificate is of an old version, which clients refuse; have one of version 3 made"
+            "certificate is of an old version, which clients reject; reissue it as X.509 version 3"
                 .to_owned()
         }
         E::UnsupportedCriticalExtension => {
@@ -66,7 +66,7 @@ pub(super) fn refused(
     format!("TLS: {text}")
 }
 
-/// Why the server's proof that it holds its key does not count.
+/// Describes why the server's proof of key possession is invalid.
 pub(super) fn unproven(chain: &[CertificateDer<'_>]) -> String {
     let certificate = chain.first().and_then(|leaf| read(leaf));
     let bits = certificate.as_ref().and_then(|read| match read.public_key().parsed() {
@@ -75,11 +75,11 @@ pub(super) fn unproven(chain: &[CertificateDer<'_>]) -> String {
     });
     match bits.filter(|bits| *bits < 2_048) {
         Some(bits) => format!("TLS: certificate has a weak key of {bits} bits; 2048 are needed"),
-        None => "TLS: the server does not prove that it holds its certificate's key".to_owned(),
+        None => "TLS: the server did not prove that it holds its certificate's key".to_owned(),
     }
 }
 
-/// Why a session could not be set up or went wrong.
+/// Describes an error in the handshake or the session.
 pub(super) fn session(error: &Error, introduction: &Introduction) -> String {
     match error {
         Error::InvalidMessage(_) => NOT_TLS.to_owned(),
@@ -100,35 +100,35 @@ pub(super) fn session(error: &Error, introduction: &Introduction) -> String {
     }
 }
 
-/// What an alert of the server means (RFC 8446, section 6.2).
+/// Describes a TLS alert from the server (RFC 8446, section 6.2).
 fn alerted(alert: AlertDescription, introduced: bool) -> String {
     use AlertDescription as A;
     let refusal = match alert {
         A::ProtocolVersion => return TOO_OLD.to_owned(),
         A::NoApplicationProtocol => return NO_PROTOCOL.to_owned(),
         A::UnrecognisedName => {
-            return "TLS: the server does not know the name that it was asked for; set server_name"
+            return "TLS: the server does not recognize the requested name; set server_name"
                 .to_owned();
         }
         A::CertificateExpired => "it has expired",
         A::CertificateRevoked => "it was revoked",
-        A::UnknownCA => "its issuer is unknown there",
+        A::UnknownCA => "the server does not know its issuer",
         A::BadCertificate
         | A::UnsupportedCertificate
         | A::CertificateUnknown
         | A::AccessDenied
         | A::DecryptError
-        | A::HandshakeFailure => "it is not accepted there",
+        | A::HandshakeFailure => "it is not accepted",
         other => return format!("TLS: the server sent the alert {other:?}"),
     };
     match alert {
-        _ if introduced => format!("TLS: the server refuses the client certificate: {refusal}"),
+        _ if introduced => format!("TLS: the server rejected the client certificate: {refusal}"),
         A::HandshakeFailure => NOTHING_IN_COMMON.to_owned(),
         other => format!("TLS: the server sent the alert {other:?}"),
     }
 }
 
-/// Which certificate of a chain has a date.
+/// Names the certificate in the chain that has this date.
 fn whose(
     chain: &[CertificateDer<'_>],
     date: rustls::pki_types::UnixTime,
@@ -144,7 +144,7 @@ fn whose(
     }
 }
 
-/// What is missing between a server's certificate and anybody who is trusted.
+/// Describes what is missing between the server's certificate and a trusted CA.
 fn unknown_issuer(chain: &[CertificateDer<'_>]) -> String {
     let linked = linked(chain);
     let Some(last) = linked.last().and_then(|last| read(last)) else {
@@ -153,12 +153,12 @@ fn unknown_issuer(chain: &[CertificateDer<'_>]) -> String {
     let issuer = name_of(last.issuer());
     match last.subject().as_raw() == last.issuer().as_raw() {
         true if linked.len() == 1 => {
-            "certificate is self-signed and not in ca_file; put it there to trust it".to_owned()
+            "certificate is self-signed and not in ca_file; add it there to trust it".to_owned()
         }
-        true => format!("issuer is unknown: {issuer:?} is not trusted here; name it in ca_file"),
+        true => format!("issuer is unknown: {issuer:?} is not trusted here; add it to ca_file"),
         false => format!(
             "issuer is unknown: the server does not send the certificate of {issuer:?}. If that is an \
-             intermediate, the server's chain is incomplete; if it is an authority, name it in ca_file"
+             intermediate, the server's chain is incomplete; if it is a root CA, add it to ca_file"
         ),
     }
 }
@@ -171,7 +171,7 @@ fn weakly_signed(chain: &[CertificateDer<'_>]) -> String {
     });
     match broken {
         Some(name) => format!("certificate is signed with {name}, which can be forged"),
-        None => "certificate is signed in a way that is too weak or too new".to_owned(),
+        None => "certificate is signed with an algorithm that is too weak or not supported".to_owned(),
     }
 }
 
@@ -180,14 +180,14 @@ fn wrong_name(chain: &[CertificateDer<'_>], expected: &str) -> String {
     let names = certificate.as_ref().map(names).unwrap_or_default();
     if names.iter().any(|name| name.eq_ignore_ascii_case(expected)) {
         return format!(
-            "certificate has {expected} only as its common name, which clients ignore; have one with a \
-             subjectAltName made"
+            "certificate has {expected} only as its common name, which clients ignore; reissue it with a \
+             subjectAltName"
         );
     }
     format!("certificate is for {}, not for {expected}", shown(names))
 }
 
-/// The names that a server's certificate is for, those beyond the first few only counted.
+/// Lists the first few names of a certificate and counts the rest.
 fn shown(mut names: Vec<String>) -> String {
     if names.is_empty() {
         return "no host".to_owned();

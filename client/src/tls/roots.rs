@@ -18,25 +18,25 @@ use crate::{
     files::{Stamp, certificates, in_time},
 };
 
-/// Whom a check trusts.
+/// The CAs that a check trusts.
 #[derive(Debug, Clone)]
 pub enum Trust {
-    /// Certificates are not judged.
+    /// Certificates are not verified.
     Anybody,
-    /// The authorities that this system trusts.
+    /// The system's CAs.
     System,
-    /// Those in a file, instead of the system's.
+    /// The CAs in a file, instead of the system's.
     File(Arc<CaFile>),
 }
 
-/// A file of certificates, read when needed.
+/// A CA file, loaded on demand.
 #[derive(Debug)]
 pub struct CaFile {
     path: PathBuf,
     read: Mutex<Option<(Stamp, Arc<Judge>)>>,
 }
 
-/// All roots that are in use.
+/// A cache of the root certificates in use.
 pub(super) struct Roots {
     provider: Arc<CryptoProvider>,
     system: Mutex<Option<Arc<Judge>>>,
@@ -107,7 +107,7 @@ impl Roots {
         let judge = found.and_then(|found| Judge::of_named(found, &self.provider));
         let judge = judge.map(Arc::new).ok_or_else(|| {
             let path = file.path.display();
-            ProbeError::missed(Miss::Secret, format!("{path} holds no usable certificate in PEM"))
+            ProbeError::missed(Miss::Secret, format!("{path} contains no usable PEM certificate"))
         })?;
         *file.read.lock() = stamp.map(|stamp| (stamp, Arc::clone(&judge)));
         Ok(judge)

@@ -150,7 +150,7 @@ async fn answers_to_other_questions_are_ignored_and_counted() {
     assert_eq!(
         reason(find_within(&probes(), check(lying, "A", &[]), BRIEF).await),
         format!(
-            "timed out while waiting for the answer ({lying}); 4 datagrams that did not answer \
+            "timed out while waiting for the response ({lying}); 4 datagrams that did not answer \
              the question were ignored"
         )
     );
@@ -173,7 +173,7 @@ async fn a_truncated_answer_is_asked_for_again_over_tcp() {
     let alone = server(truncated).await;
     assert_eq!(
         reason(find(check(alone, "A", &[])).await),
-        format!("the answer was truncated, and over tcp: connection refused by {alone}")
+        format!("the answer was truncated and the retry over TCP failed: connection refused by {alone}")
     );
     let full = Arc::new(|question: &[u8]| {
         let records = vec![record("shop.example.", RData::A(A::new(192, 0, 2, 1)))];
@@ -215,7 +215,7 @@ async fn a_given_server_that_is_silent_or_absent_has_failed() {
     let silent = server(|_| Vec::new()).await;
     assert_eq!(
         reason(find_within(&probes(), check(silent, "A", &[]), BRIEF).await),
-        format!("timed out while waiting for the answer ({silent})")
+        format!("timed out while waiting for the response ({silent})")
     );
     let absent = UdpSocket::bind("127.0.0.1:0").await.and_then(|s| s.local_addr());
     let absent = absent.expect("a free port");

@@ -1,4 +1,4 @@
-//! Name servers on loopback that say what a test wants.
+//! Mock name servers on loopback.
 
 use std::{net::SocketAddr, sync::Arc, time::Duration};
 
@@ -14,7 +14,7 @@ use tokio::{
     net::{TcpListener, UdpSocket},
 };
 
-/// What a name server says of one name.
+/// The response of a mock server to one query.
 #[derive(Debug, Clone)]
 pub(super) enum Says {
     Code(ResponseCode),
@@ -22,11 +22,11 @@ pub(super) enum Says {
     V4(u8),
     /// ::n
     V6(u16),
-    /// 127.0.0.n, for this once.
+    /// 127.0.0.n with a TTL of 0.
     Brief(u8),
-    /// No such name, for so many seconds.
+    /// NXDOMAIN with this negative TTL, in seconds.
     GoneFor(u32),
-    /// This port of `a.example`.
+    /// An SRV record for this port of `a.example`.
     Service(u16),
     Nothing,
     Later(Duration, Box<Says>),
@@ -36,7 +36,7 @@ pub(super) const EMPTY: Says = Says::Code(ResponseCode::NoError);
 pub(super) const BROKEN: Says = Says::Code(ResponseCode::ServFail);
 pub(super) const NO_NAME: Says = Says::Code(ResponseCode::NXDomain);
 
-/// A name server that says this of a name and a kind of record.
+/// Starts a UDP name server that responds by name and record type.
 pub(super) async fn server(
     says: impl Fn(&str, RecordType) -> Says + Send + Sync + 'static,
 ) -> SocketAddr {
@@ -47,7 +47,7 @@ pub(super) async fn server(
     .await
 }
 
-/// A name server that says this to a question.
+/// Starts a UDP name server that responds based on the whole query.
 pub(super) async fn ask_server(
     says: impl Fn(&Message) -> Says + Send + Sync + 'static,
 ) -> SocketAddr {
@@ -56,7 +56,7 @@ pub(super) async fn ask_server(
     tokio::spawn(async move {
         let mut buffer = [0; 1_024];
         while let Ok((length, from)) = socket.recv_from(&mut buffer).await {
-            let asked = Message::from_vec(&buffer[..length]).expect("the resolver asks well");
+            let asked = Message::from_vec(&buffer[..length]).expect("the query is valid");
             let (says, socket) = (says(&asked), Arc::clone(&socket));
             tokio::spawn(async move {
                 let says = match says {
@@ -75,7 +75,7 @@ pub(super) async fn ask_server(
     address
 }
 
-/// A name server that says this over TCP alone.
+/// Starts a name server that listens only on TCP.
 pub(super) async fn stream_server(
     says: impl Fn(&str, RecordType) -> Says + Send + Sync + 'static,
 ) -> SocketAddr {
@@ -85,8 +85,8 @@ pub(super) async fn stream_server(
         while let Ok((mut stream, _)) = listener.accept().await {
             let Ok(length) = stream.read_u16().await else { continue };
             let mut asked = vec![0; usize::from(length)];
-            stream.read_exact(&mut asked).await.expect("the resolver asks well");
-            let asked = Message::from_vec(&asked).expect("the resolver asks well");
+            stream.read_exact(&mut asked).await.expect("the query is valid");
+            let asked = Message::from_vec(&asked).expect("the query is valid");
             let query = &asked.queries[0];
             let says = says(&query.name().to_string(), query.query_type());
             let answer = answer(&asked, &says).unwrap_or_default();
