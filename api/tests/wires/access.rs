@@ -1,4 +1,4 @@
-//! Who may do what, over both wires; and what is there for whom.
+//! Tests of authentication, authorization and scopes, over REST and gRPC.
 
 mod audit;
 mod table;
@@ -23,7 +23,7 @@ use crate::{
     support::{Answer, request},
 };
 
-/// A node that asks everybody for credentials.
+/// A node with authentication enabled.
 pub(super) struct Guarded {
     pub(super) both: Both,
     directory: TempDir,
@@ -40,7 +40,7 @@ impl Guarded {
         Self { both, directory, _stop: stop.drop_guard() }
     }
 
-    /// Asks by the node's own socket.
+    /// Sends a request over the node's Unix socket.
     async fn locally(&self, request: Request<Body>) -> Response<Incoming> {
         let stream = UnixStream::connect(self.directory.path().join("s")).await.unwrap();
         let (mut sender, connection) = http1::handshake(TokioIo::new(stream)).await.unwrap();
@@ -48,7 +48,7 @@ impl Guarded {
         sender.send_request(request).await.unwrap()
     }
 
-    /// A new token, and its public part.
+    /// Creates a token. Returns the token and its public id.
     pub(super) async fn token(&self, wanted: Value) -> (String, String) {
         let mut body = json!({"name": "t"});
         body.as_object_mut().unwrap().extend(wanted.as_object().unwrap().clone());
@@ -61,7 +61,7 @@ impl Guarded {
         (text("token"), text("id"))
     }
 
-    /// Asks with a token, or with none.
+    /// Sends a request with a token, or without one if `token` is empty.
     pub(super) async fn ask(&self, token: &str, method: &str, path: &str, body: Value) -> Answer {
         let bearer = format!("Bearer {token}");
         let mut headers = vec![("content-type", "application/json")];

@@ -1,10 +1,10 @@
-//! What was read of a resource is written back.
+//! Tests of writing back a resource as the API returned it.
 
 use serde_json::{Value, json};
 
 use crate::support::{App, RESOURCES};
 
-/// A resource for each kind of check, with all that a declaration may say.
+/// Returns a declaration for each check kind, with every key set.
 fn declarations() -> Vec<Value> {
     let checks = [
         json!({"http": {"url": "http://127.0.0.1:9/", "method": "POST", "body": "a", "status": [200, "300-301"],
@@ -140,7 +140,7 @@ async fn a_secret_in_plain_text_is_not_shown_and_survives_the_way_back() {
     assert_eq!(many.json()["changed"], 1, "{}", many.text());
     assert_eq!(stored().await, real);
 
-    // Nobody gets a secret by sending it elsewhere.
+    // A caller cannot obtain a secret by pointing the check at another host.
     read["check"] = check("http://127.0.0.2:9/", "***");
     let refused = app.json("PUT", &path, &[], &read).await.problem(400);
     assert!(refused.contains("/check/http/headers/X-Api-Key"), "{refused}");

@@ -1,4 +1,4 @@
-//! What backups are made of.
+//! Tests of the backup endpoint.
 
 use model::hexadecimal;
 use raft::{Contents, Packed};

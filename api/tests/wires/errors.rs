@@ -1,4 +1,4 @@
-//! Bad input, each with its own clear answer.
+//! Tests that each kind of invalid input gets a clear error.
 
 use std::time::Duration;
 
@@ -153,13 +153,13 @@ async fn a_page_of_another_site_reads_what_it_can_and_changes_nothing() {
     ] {
         for (method, path) in [("POST", "/-/reload"), ("DELETE", A), ("PUT", A)] {
             let refused = app.send(request(method, path, &foreign)).await;
-            assert!(refused.problem(403).contains("a page of another site"), "{foreign:?}");
+            assert!(refused.problem(403).contains("a page on another site"), "{foreign:?}");
             assert_eq!(refused.json()["type"], "urn:bellwether:problem:foreign-site");
         }
         assert_eq!(app.get_with("/docs", &foreign).await.status, 200);
     }
     let own = [("host", "n1:7420"), ("origin", "http://n1:7420")];
-    assert_eq!(app.send(request("DELETE", A, &own)).await.status, 404, "there is none");
+    assert_eq!(app.send(request("DELETE", A, &own)).await.status, 404, "the resource does not exist");
     assert_eq!(app.get_with("/openapi.json", &own).await.status, 200);
 }
 
@@ -206,8 +206,8 @@ async fn too_much_at_once_is_refused_and_health_still_answers() {
 #[tokio::test]
 async fn a_panic_ends_one_request_and_nothing_more() {
     let app = App::start().await;
-    app.shards.lend_sinks(Box::new(|| panic!("what is lent is broken")));
+    app.shards.lend_sinks(Box::new(|| panic!("the registered hook is broken")));
     let detail = app.get("/api/v1/sinks").await.problem(500);
-    assert!(!detail.contains("lent"), "the panic's text stays inside");
+    assert!(!detail.contains("hook"), "the panic message is not exposed");
     assert_eq!(app.get(RESOURCES).await.status, 200);
 }

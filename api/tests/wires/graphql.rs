@@ -1,4 +1,4 @@
-//! GraphQL: the same answers as REST for the same callers, within bounds.
+//! Tests that GraphQL returns the same data as REST, with the same permissions and within its limits.
 
 mod socket;
 
@@ -16,7 +16,7 @@ async fn ask(app: &App, query: &str) -> Value {
 #[tokio::test]
 async fn the_schema_in_the_repository_is_the_one_that_is_served() {
     let served = App::start().await.get("/graphql").await.text();
-    let remedy = "write it anew: curl -s http://127.0.0.1:7420/graphql > api/schema.graphql";
+    let remedy = "api/schema.graphql is out of date; regenerate it: curl -s http://127.0.0.1:7420/graphql > api/schema.graphql";
     assert!(served == include_str!("../../schema.graphql"), "{remedy}");
 }
 
@@ -104,14 +104,14 @@ async fn what_asks_too_much_is_refused_at_once() {
             "too complex",
         ),
         (format!("{{ resources {{ nodes {{ {}: id }} }} }}", "a".repeat(200)), "an alias"),
-        (format!("{{ ...f0 }} {doubling} fragment f40 on Query {{ __typename }}"), "written out"),
-        ("{ ...a } fragment a on Query { ...a }".to_owned(), "written out"),
+        (format!("{{ ...f0 }} {doubling} fragment f40 on Query {{ __typename }}"), "expanding its fragments"),
+        ("{ ...a } fragment a on Query { ...a }".to_owned(), "expanding its fragments"),
         (format!("{{ resource(id: {}) {{ id }} }}", "[".repeat(20_000)), "brackets"),
         (
             format!("{{ resource(id: {}1{}) {{ id }} }}", "[".repeat(250), "]".repeat(250)),
             "nvalid value",
         ),
-        (format!("{{ {} }}", "a: __typename ".repeat(5)), "written out"),
+        (format!("{{ {} }}", "a: __typename ".repeat(5)), "expanding its fragments"),
         (
             "subscription { ...a } fragment a on Subscription { watch { kind } }".to_owned(),
             "one field",

@@ -1,4 +1,4 @@
-//! The API over gRPC, beside REST: one core, two wires.
+//! Tests of the gRPC API, compared with REST.
 
 mod bounds;
 mod same;
@@ -23,7 +23,7 @@ use tonic::transport::Channel;
 
 use crate::support::App;
 
-/// A node that is asked over both.
+/// A node that serves both REST and gRPC.
 pub(crate) struct Both {
     pub(crate) rest: App,
     pub(crate) address: SocketAddr,
@@ -70,7 +70,7 @@ impl Both {
     }
 }
 
-/// A document as gRPC takes it.
+/// Converts JSON to a protobuf struct.
 fn document(value: &Value) -> prost_types::Struct {
     let Value::Object(fields) = value else { panic!("an object") };
     let fields = fields.iter().map(|(key, value)| (key.clone(), field(value)));
@@ -92,7 +92,7 @@ fn field(value: &Value) -> prost_types::Value {
     prost_types::Value { kind: Some(kind) }
 }
 
-/// Back again; whole numbers are whole.
+/// Converts a protobuf value to JSON, with integers for whole numbers.
 fn value(field: &prost_types::Value) -> Value {
     use prost_types::value::Kind;
     match field.kind.as_ref() {
@@ -121,7 +121,7 @@ pub(crate) fn health(status: v1::HealthStatus) -> &'static str {
     status.as_str_name().trim_start_matches("HEALTH_STATUS_")
 }
 
-/// A resource of gRPC as REST shows it.
+/// Converts a gRPC resource to its REST representation.
 pub(crate) fn as_rest(resource: &v1::Resource) -> Value {
     let mut shown = json!({
         "resource_id": resource.resource_id, "resource_type": resource.resource_type,
@@ -146,7 +146,7 @@ pub(crate) fn as_rest(resource: &v1::Resource) -> Value {
             json!({"pointer": problem.pointer, "detail": problem.detail})
         }).collect::<Value>(),
     });
-    // These are absent if there is nothing to say.
+    // REST omits these fields when they are empty.
     if let Some(cause) = &resource.suppressed_by {
         shown["suppressed_by"] =
             json!({"resource_id": cause.resource_id, "revision": cause.revision});

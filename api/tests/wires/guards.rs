@@ -1,4 +1,4 @@
-//! A node that is short of something: what it still answers, and what it says.
+//! Tests of a node that is low on disk space or memory.
 
 use std::{
     sync::{
@@ -33,7 +33,7 @@ async fn a_full_disk_refuses_writes_by_507_and_names_the_remedy() {
     assert!(detail.contains("20 MiB left") && detail.contains("free space"), "{detail}");
     app.report("a", "ok", json!({})).await.problem(507);
     app.call("DELETE", &format!("{RESOURCES}/a")).await.problem(507);
-    assert_eq!(app.get(&format!("{RESOURCES}/a")).await.status, 200, "reads go on");
+    assert_eq!(app.get(&format!("{RESOURCES}/a")).await.status, 200, "reads still work");
     assert_eq!(app.get(RESOURCES).await.status, 200);
     free.store(500, SeqCst);
     while app.shards.disk_room().unwrap().full {
@@ -59,7 +59,7 @@ async fn lists_that_come_at_once_count_together_until_they_are_answered() {
     assert!(answers.iter().all(|answer| answer.status == 200));
     assert_eq!(most.swap(0, SeqCst), 8 * one);
     assert_eq!(app.get(RESOURCES).await.status, 200);
-    assert_eq!(most.load(SeqCst), one, "those that were answered count no more");
+    assert_eq!(most.load(SeqCst), one, "finished reads release their reservation");
 }
 
 #[tokio::test]
@@ -89,7 +89,7 @@ async fn short_of_memory_large_reads_are_shed_and_nothing_else() {
     for path in [&one, "/livez", "/readyz", "/metrics", "/api/v1/cluster", "/api/v1/sinks"] {
         assert_eq!(app.get(path).await.status, 200, "{path}");
     }
-    assert_eq!(app.declare("b", json!({})).await.status, 201, "writes go on");
+    assert_eq!(app.declare("b", json!({})).await.status, 201, "writes still work");
     assert_eq!(app.report("a", "ok", json!({})).await.status, 202);
     short.store(false, SeqCst);
     assert_eq!(app.get(RESOURCES).await.status, 200);

@@ -1,4 +1,4 @@
-//! By which names a node is asked: a page on the web can have one of its own lead here.
+//! Tests of host name validation, which protects against DNS rebinding.
 
 use axum::{
     body::Body,
@@ -83,7 +83,7 @@ async fn a_host_is_named_once_and_only_http_1_0_may_leave_it_out() {
     get(&["n1", "evil.example"], Version::HTTP_10, "/livez").await.problem(400);
     get(&["me@n1"], Version::HTTP_11, "/livez").await.problem(400);
     get(&["n1:http"], Version::HTTP_11, "/livez").await.problem(400);
-    // A target that names a host counts, and the header does not.
+    // A host in the request target takes precedence over the header.
     get(&["n1"], Version::HTTP_11, "http://evil.example/livez").await.problem(421);
     get(&["n1"], Version::HTTP_2, "http://evil.example/livez").await.problem(421);
     assert_eq!(get(&[], Version::HTTP_2, "http://n1:7420/livez").await.status, 200);

@@ -41,7 +41,7 @@ async fn pages_give_every_row_once_in_order_and_one_cursor() {
         assert!(ids(&page).len() <= 5);
         found.extend(ids(&page));
         cursors.insert(page.header("bellwether-cursor").to_owned());
-        // A row that comes while pages are read must not move their cursor.
+        // A resource that is added during pagination must not move the cursor.
         app.declare(&format!("zzz:{}", found.len()), json!({"type": "HOST"})).await;
         match next(&page) {
             Some(next) => path = next,
@@ -87,7 +87,7 @@ async fn semantics_13_the_cursor_of_a_partial_list_covers_what_was_read() {
     };
     let whole = app.get(&format!("{RESOURCES}?limit=3&partial=allow")).await;
     assert_eq!(covered(&whole), 4);
-    // From now on no shard answers.
+    // From here on, no shard responds.
     app.shards.close().await;
     for path in [format!("{RESOURCES}?partial=allow"), next(&whole).unwrap()] {
         let partial = app.get(&path).await;
@@ -96,7 +96,7 @@ async fn semantics_13_the_cursor_of_a_partial_list_covers_what_was_read() {
     }
 }
 
-/// The first page came from a node that had more.
+/// Simulates a first page that came from a node that was further ahead.
 #[tokio::test]
 async fn semantics_13_a_watch_after_a_page_of_a_node_that_lags_lacks_nothing() {
     let app = App::start().await;

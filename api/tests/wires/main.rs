@@ -1,4 +1,4 @@
-//! The API over real shards in memory, call by call.
+//! Contract tests of the API, over real in-memory shards.
 
 mod access;
 mod as_read;

@@ -21,7 +21,7 @@ async fn semantics_18_once_the_put_has_answered_the_resource_is_in_maintenance()
     app.report("svc:a", "critical", json!({})).await;
     let status = |row: Value| row["health_status"].as_str().unwrap().to_owned();
     assert_eq!(status(app.get(&format!("{RESOURCES}/svc:a")).await.json()), "MAINTENANCE");
-    // Resources that are declared later fall under it, too.
+    // The window also covers resources that are declared later.
     app.declare("svc:b", json!({"labels": {"team": "shop"}})).await;
     assert_eq!(status(app.get(&format!("{RESOURCES}/svc:b")).await.json()), "MAINTENANCE");
     assert_eq!(app.call("DELETE", &path).await.status, 204);

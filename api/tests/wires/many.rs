@@ -1,4 +1,4 @@
-//! Many resources and many observations in one request.
+//! Tests of bulk declarations and batches of observations.
 
 use serde_json::{Value, json};
 
@@ -17,7 +17,7 @@ async fn put(app: &App, query: &str, body: &Value) -> Value {
     answer.json()
 }
 
-/// `created`, `changed`, `unchanged` and `removed`.
+/// Returns the `created`, `changed`, `unchanged` and `removed` counts.
 fn counts(answer: &Value) -> [u64; 4] {
     ["created", "changed", "unchanged", "removed"].map(|key| answer[key].as_u64().unwrap())
 }
@@ -50,7 +50,7 @@ async fn a_set_is_made_as_it_is_declared_and_nothing_else_is_touched() {
     assert_eq!(ids(&app).await, ["host:n1", "svc:a", "svc:alone", "svc:b", "svc:d", "svc:z"]);
     assert_eq!(counts(&put(&app, query, &next).await), [0, 0, 3, 0]);
 
-    // What a list shows can be sent back.
+    // The output of a list is a valid bulk declaration.
     let rows = app.get(&format!("{RESOURCES}?managed_by=api")).await.json();
     assert_eq!(counts(&put(&app, "", &rows).await), [0, 0, 5, 0]);
     assert_eq!(counts(&put(&app, query, &json!([])).await), [0, 0, 0, 3]);
@@ -127,7 +127,7 @@ async fn many_observations_are_taken_in_at_once() {
         let app = &app;
         async move { app.get(&path).await.json() }
     };
-    assert_eq!(row("svc:a").await["health_status"], "CRITICAL", "the last one counts");
+    assert_eq!(row("svc:a").await["health_status"], "CRITICAL", "the last observation wins");
     assert_eq!(row("svc:b").await["metrics"], metrics);
 }
 

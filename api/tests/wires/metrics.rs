@@ -1,4 +1,4 @@
-//! What Prometheus reads.
+//! Tests of the Prometheus metrics endpoints.
 
 use std::collections::BTreeSet;
 
@@ -6,8 +6,7 @@ use serde_json::json;
 
 use crate::support::App;
 
-/// Checks what OpenMetrics asks of every exposition: one block per family, each with its type,
-/// and the end mark last.
+/// Checks the OpenMetrics structure: one block per family, each with its type, and `# EOF` last.
 #[track_caller]
 fn check(text: &str) {
     assert!(text.ends_with("# EOF\n"), "{text}");
@@ -16,9 +15,9 @@ fn check(text: &str) {
     for line in text.lines().filter(|line| !line.is_empty()) {
         if let Some(rest) = line.strip_prefix("# TYPE ") {
             current = rest.split(' ').next().unwrap().to_owned();
-            assert!(seen.insert(current.clone()), "{current} comes twice");
+            assert!(seen.insert(current.clone()), "{current} appears twice");
         } else if !line.starts_with('#') {
-            assert!(line.starts_with(&current), "{line} stands in the block of {current}");
+            assert!(line.starts_with(&current), "{line} is in the block of {current}");
         }
     }
 }

@@ -1,4 +1,4 @@
-//! Several values in a filter, and some fields instead of all.
+//! Tests of multi-value filters and of the `fields` parameter.
 
 use serde_json::{Value, json};
 

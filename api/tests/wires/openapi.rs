@@ -1,4 +1,4 @@
-//! The description of the API and the page that shows it.
+//! Tests of the OpenAPI document and its HTML page.
 
 use std::collections::BTreeSet;
 
@@ -147,7 +147,7 @@ async fn every_reference_leads_somewhere() {
     assert!(found.len() > 20);
     for reference in found {
         let pointer = reference.strip_prefix('#').unwrap();
-        assert!(description.pointer(pointer).is_some(), "{reference} leads nowhere");
+        assert!(description.pointer(pointer).is_some(), "{reference} does not resolve");
     }
 }
 
@@ -159,7 +159,7 @@ async fn every_call_is_named_and_says_how_it_fails() {
     for (path, item) in description["paths"].as_object().unwrap() {
         for (method, operation) in item.as_object().unwrap() {
             let name = operation["operationId"].as_str().unwrap();
-            assert!(names.insert(name), "{name} comes twice");
+            assert!(names.insert(name), "{name} appears twice");
             assert!(!operation["summary"].as_str().unwrap().is_empty(), "{method} {path}");
             let tag = &operation["tags"][0];
             assert!(tags.iter().any(|known| known["name"] == *tag), "{tag} has no description");
@@ -189,7 +189,7 @@ async fn a_rows_description_names_the_fields_that_a_row_has() {
     let schema = &description["components"]["schemas"]["InfrastructureResource"];
     let mut fields: BTreeSet<&String> = schema["properties"].as_object().unwrap().keys().collect();
     for sometimes in ["suppressed_by", "pending", "stale_since", "change", "probe_region"] {
-        assert!(fields.remove(&sometimes.to_owned()), "{sometimes} is shown only where it holds");
+        assert!(fields.remove(&sometimes.to_owned()), "{sometimes} is an optional field of the schema");
     }
     let required = schema["required"].as_array().unwrap();
     assert_eq!(required.len(), fields.len(), "every other field is always there");
@@ -211,13 +211,13 @@ async fn an_events_description_names_the_fields_that_an_event_has() {
     };
     let (event, status) = (&events[0], &events[0]["data"]["infrastructure_status"]);
     let mut described = fields("Event");
-    assert!(described.remove("suppressedby"), "it is shown only where it holds");
+    assert!(described.remove("suppressedby"), "it is an optional field of the schema");
     assert_eq!(described, shown(event));
     assert_eq!(fields("EventStatus"), shown(status));
     assert_eq!(fields("EventMetrics"), shown(&status["metrics"]));
 }
 
-/// A client that is made from the description refuses what an `enum` does not list.
+/// Generated clients reject values that an `enum` does not list.
 #[tokio::test]
 async fn what_is_shown_may_be_more_than_is_known_today() {
     let description = description().await;
@@ -249,6 +249,6 @@ async fn the_page_asks_nobody_else() {
     assert!(page.header("content-security-policy").starts_with("default-src 'none'"));
     let text = page.text();
     for foreign in ["http://", "https://", "src=", "@import", "url("] {
-        assert!(!text.contains(foreign), "the page holds {foreign}");
+        assert!(!text.contains(foreign), "the page contains {foreign}");
     }
 }

@@ -29,7 +29,7 @@ async fn semantics_16_the_node_is_ready_once_all_it_needs_is() {
     let on = Arc::new(AtomicBool::new(false));
     let app = App::with(switch(&on)).await;
     for path in ["/livez", "/-/healthy", "/startupz"] {
-        assert_eq!(app.get(path).await.text(), "ok\n", "it depends on no others");
+        assert_eq!(app.get(path).await.text(), "ok\n", "liveness does not depend on readiness");
     }
     for path in ["/readyz", "/-/ready"] {
         assert!(app.get(path).await.problem(503).contains("[-] probes: are started"));
@@ -151,7 +151,7 @@ async fn a_sink_is_reset_where_it_can_be() {
     assert!(reset("pulsar", "?to=2:9000").await.problem(409).contains("or `latest`"));
     assert!(reset("file", "?to=oldest").await.problem(409).contains("cannot be reset"));
     assert!(reset("pulser", "?to=oldest").await.problem(404).contains("did you mean `pulsar`"));
-    assert!(reset("pulsar", "?to=9:1").await.problem(404).contains("they are 0 to 3"));
+    assert!(reset("pulsar", "?to=9:1").await.problem(404).contains("the shards are 0 to 3"));
     for (bad, why) in [
         ("", "SHARD:OFFSET"),
         ("?to=never", "SHARD:OFFSET"),

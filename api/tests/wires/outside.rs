@@ -1,4 +1,4 @@
-//! The API behind a proxy that shows it below a path, and in the forms that clients ask for.
+//! Tests of the API behind a reverse proxy with a path prefix, and of content negotiation.
 
 use serde_json::json;
 

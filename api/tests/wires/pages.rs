@@ -1,4 +1,4 @@
-//! The pages, signing in to them, and the dashboards that people save.
+//! Tests of the web UI, its sign-in, and saved dashboards.
 
 use std::io::Write;
 
@@ -58,7 +58,7 @@ async fn a_browser_keeps_a_token_where_no_script_reads_it() {
     };
     assert_eq!(ask("GET", "/api/v1/me").await.json()["role"], "viewer");
     assert!(ask("POST", "/auth/sign-out").await.header("set-cookie").contains("Max-Age=0"));
-    assert_eq!(node.get(&token, "/api/v1/me").await.status, 200, "others may use the token, too");
+    assert_eq!(node.get(&token, "/api/v1/me").await.status, 200, "signing out does not revoke a shared token");
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -1,4 +1,4 @@
-//! Questions about all resources at once: what happened, and who was not checked.
+//! Tests of queries across all resources: events and missed checks.
 
 use serde_json::{Value, json};
 

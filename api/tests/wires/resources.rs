@@ -93,7 +93,7 @@ async fn semantics_14_a_copy_that_is_up_to_date_is_not_sent_again() {
     let changed = app.get_with(&path, &[("if-none-match", &tag)]).await;
     assert_eq!(changed.status, 200);
     assert_ne!(changed.header("etag"), tag);
-    // The generation is the same: a write under the older tag still counts.
+    // The generation is unchanged, so a write with the older tag succeeds.
     let again = crate::support::push_fed("svc:a", json!({"interval": "20s"}));
     let put = app.json("PUT", &path, &[("if-match", &tag)], &again).await;
     assert_eq!(put.status, 200, "{}", put.text());
@@ -163,7 +163,7 @@ async fn semantics_3_what_a_transition_was_decided_from_decides_it_again() {
     let link = format!("<{path}?after=2&limit=2&decided_from=true>; rel=\"next\"");
     assert_eq!(page.header("link"), link);
     let mut events = app.get(&format!("{path}?decided_from=true")).await.json();
-    assert_eq!(events[0]["data"]["decided_from"], Value::Null, "a declaration decides nothing");
+    assert_eq!(events[0]["data"]["decided_from"], Value::Null, "a declaration has no decision inputs");
     for event in &events.as_array().unwrap()[1..] {
         let inputs = event["data"]["decided_from"].clone();
         assert_eq!(inputs["generation"], policy["generation"]);
@@ -176,7 +176,7 @@ async fn semantics_3_what_a_transition_was_decided_from_decides_it_again() {
     for event in events.as_array_mut().unwrap() {
         event["data"].as_object_mut().unwrap().remove("decided_from");
     }
-    assert_eq!(events, plain, "nothing else is another");
+    assert_eq!(events, plain, "the events are otherwise identical");
     app.get(&format!("{path}?decided_from=yes")).await.problem(400);
     app.get(&format!("{RESOURCES}/svc:b/policy")).await.problem(404);
     app.get(&format!("{RESOURCES}/svc:a/policy?x=1")).await.problem(400);

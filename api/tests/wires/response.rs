@@ -1,4 +1,4 @@
-//! The response types decode from this version, and from older and newer ones.
+//! Tests that the response types decode responses from this version and from older and newer ones.
 
 use bellwether_api::{Founded, response::*};
 use model::{Millis, NodeId, WallTime};

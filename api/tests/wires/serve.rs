@@ -1,4 +1,4 @@
-//! The API on a real socket: keep-alive, graceful end.
+//! Tests of the API on a real socket: keep-alive, timeouts and graceful shutdown.
 
 use std::{
     net::SocketAddr,
@@ -103,7 +103,7 @@ async fn a_head_beyond_its_bound_is_refused() {
         let lines = (0..size / 1024).map(|n| format!("X-{n:02}: {}\r\n", "a".repeat(1024 - 8)));
         let head =
             format!("GET /livez HTTP/1.1\r\nHost: test\r\n{}\r\n", lines.collect::<String>());
-        // A server that has seen enough may close before it has read all.
+        // The server may close the connection before it has read everything.
         let _ = stream.write_all(head.as_bytes()).await;
         let answer = read_until(&mut stream, "\r\n").await;
         assert!(answer.starts_with(&format!("HTTP/1.1 {status}")), "{size}: {answer}");
@@ -112,7 +112,7 @@ async fn a_head_beyond_its_bound_is_refused() {
     server.task.await.unwrap().unwrap();
 }
 
-/// Asks over HTTP/2, with room for so many bytes of the answer.
+/// Sends a request over HTTP/2 with the given stream window.
 async fn ask_with_window(address: SocketAddr, window: u32, path: &str) -> Response<Incoming> {
     let stream = TcpStream::connect(address).await.unwrap();
     let mut narrow = http2::Builder::new(TokioExecutor::new());
@@ -127,7 +127,7 @@ async fn ask_with_window(address: SocketAddr, window: u32, path: &str) -> Respon
 async fn a_watch_over_http_2_that_nobody_reads_gives_its_place_up() {
     let [stall, heartbeat] = [200, 50].map(Duration::from_millis);
     let server = server(Limits { stall, heartbeat, ..Limits::default() }).await;
-    // Less than a heartbeat takes.
+    // The window is smaller than a heartbeat.
     let unread = ask_with_window(server.address, 16, WATCH).await;
     assert_eq!(unread.status(), 200);
     let free = async {
@@ -135,8 +135,8 @@ async fn a_watch_over_http_2_that_nobody_reads_gives_its_place_up() {
             tokio::time::sleep(Duration::from_millis(10)).await;
         }
     };
-    tokio::time::timeout(Duration::from_secs(20), free).await.expect("its place is free");
-    assert!(unread.into_body().collect().await.is_err(), "it is not taken for a whole answer");
+    tokio::time::timeout(Duration::from_secs(20), free).await.expect("the permit is released");
+    assert!(unread.into_body().collect().await.is_err(), "the stream is reset, not completed");
     server.shutdown.cancel();
     server.task.await.unwrap().unwrap();
 }

@@ -1,4 +1,4 @@
-//! What is wrong, by cause.
+//! Tests of the situation: current problems, grouped by root cause.
 
 use std::time::Duration;
 
@@ -10,7 +10,7 @@ use crate::{access::Guarded, support::App, watch::Watch};
 const SITUATION: &str = "/api/v1/dashboard/situation";
 const STREAM: &str = "/api/v1/dashboard/situation/watch";
 
-/// The first situation of a stream that is so.
+/// Watches the situation until it satisfies a condition.
 async fn until(app: &App, is_so: impl Fn(&Value) -> bool) -> Value {
     let mut watch = Watch::open(app, STREAM, &[]).await;
     let wait = async {
@@ -23,11 +23,11 @@ async fn until(app: &App, is_so: impl Fn(&Value) -> bool) -> Value {
     };
     match timeout(Duration::from_secs(30), wait).await {
         Ok(found) => found,
-        Err(_) => panic!("it stays {}", app.get(SITUATION).await.text()),
+        Err(_) => panic!("the situation is still {}", app.get(SITUATION).await.text()),
     }
 }
 
-/// Does what the leaders' actors do of a resource that is CRITICAL.
+/// Notifies all shards that a resource is CRITICAL, as the leaders' actors would.
 async fn tell_down(app: &App, id: &str) {
     let parent = id.parse().unwrap();
     let down = app.shards.here(&parent).map(|found| found.revision());
@@ -71,7 +71,7 @@ async fn followers_fold_into_their_cause_and_the_rest_by_reason() {
     let counts = json!({"HEALTHY": 5, "WARNING": 5, "CRITICAL": 6, "UNKNOWN": 0, "MAINTENANCE": 0});
     assert_eq!(found["counts"], counts);
 
-    // What follows from announced work is no problem.
+    // Problems caused by maintenance are not reported.
     let window =
         json!({"resource_ids": ["db"], "ends_at": app.shards.now().plus(model::Millis(600_000))});
     let path = "/api/v1/infrastructure/maintenance/work";
@@ -95,7 +95,7 @@ async fn twelve_causes_are_shown_and_all_are_counted() {
     let found = until(&app, |now| now["problems"] == 20).await;
     assert_eq!(found["worst"], "CRITICAL");
     assert_eq!(found["causes"].as_array().unwrap().len(), 12);
-    assert_eq!(found["causes"][0]["subject"], "t", "the worst comes first, though it is the last");
+    assert_eq!(found["causes"][0]["subject"], "t", "the worst cause comes first, although it is the newest");
 }
 
 #[tokio::test(flavor = "multi_thread")]

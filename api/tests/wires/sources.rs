@@ -1,4 +1,4 @@
-//! Sources, and what they have found.
+//! Tests of sources and of the resources that they discover.
 
 use std::sync::Arc;
 
@@ -19,7 +19,7 @@ use crate::{
 
 const SOURCES: &str = "/api/v1/infrastructure/sources";
 
-/// A kind that finds resources of its own.
+/// A mock source kind.
 #[derive(Deserialize)]
 pub(crate) struct Flock {}
 
@@ -43,7 +43,7 @@ async fn find(app: &App, source: &str, id: &str) {
     app.shards.declare(Registration { spec, owner, precondition }, None).await.unwrap();
 }
 
-/// Has the shards take in what the source `prod` sees, as whoever feeds them does.
+/// Feeds observations from the source `prod` to the shards, as the source runner would.
 async fn feed(app: &App, seen: &[(ResourceSpec, Sighting)]) {
     let source = ResourceId::of_source("prod");
     let epoch = app.shards.start_source(source.clone()).await.unwrap();
@@ -76,7 +76,7 @@ async fn sources_are_listed_with_what_they_manage_over_both() {
     for n in 0..3 {
         find(app, "source:prod", &format!("deployment:prod:web:{n}")).await;
     }
-    // What only looks like a source, and what follows upon them.
+    // These are not sources: one only has a similar id, and one sorts after the sources.
     app.declare("source:other", json!({})).await;
     app.declare("sources", json!({})).await;
 

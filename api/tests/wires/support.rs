@@ -1,4 +1,4 @@
-//! An API over shards in memory, and what asks it.
+//! An API over in-memory shards, and a test client for it.
 
 use std::time::Duration;
 
@@ -24,7 +24,7 @@ use crate::sources::Flock;
 pub(crate) const RESOURCES: &str = "/api/v1/infrastructure/resources";
 pub(crate) const WATCH: &str = "/api/v1/infrastructure/watch";
 
-/// What a node of these tests can watch.
+/// The check kinds available in these tests.
 pub(crate) const KINDS: Kinds = Kinds::new(&[
     Kind::of::<checks::host::HostCheck>(),
     Kind::of::<checks::http::HttpCheck>(),
@@ -67,7 +67,7 @@ impl App {
         Self { router: router(state.clone()), shards, hooks, state }
     }
 
-    /// For another listener of the same node.
+    /// Returns the state, to serve the same node on another listener.
     pub(crate) fn state(&self) -> ApiState {
         self.state.clone()
     }
@@ -115,12 +115,12 @@ impl App {
         self.send(request).await
     }
 
-    /// Declares a push-fed resource over the API.
+    /// Declares a resource with a `push` check through the API.
     pub(crate) async fn declare(&self, id: &str, more: Value) -> Answer {
         self.json("PUT", &format!("{RESOURCES}/{id}"), &[], &push_fed(id, more)).await
     }
 
-    /// Reports for a push-fed resource, so that its health changes at once.
+    /// Pushes an observation, which changes the resource's health immediately.
     pub(crate) async fn report(&self, id: &str, outcome: &str, metrics: Value) -> Answer {
         let body = json!({"outcome": outcome, "message": "as reported", "metrics": metrics});
         self.json("POST", &format!("{RESOURCES}/{id}/observations"), &[], &body).await
@@ -161,7 +161,7 @@ impl Answer {
         value.to_str().unwrap()
     }
 
-    /// Checks that this is a problem with a status, and returns its detail.
+    /// Asserts that the response is problem details with this status, and returns its detail.
     #[track_caller]
     pub(crate) fn problem(&self, status: u16) -> String {
         assert_eq!(self.status.as_u16(), status, "{}", self.text());
@@ -179,7 +179,7 @@ impl Answer {
     }
 }
 
-/// A push-fed resource whose health follows the first report.
+/// Returns the declaration of a push resource whose health changes with the first report.
 pub(crate) fn push_fed(name: &str, more: Value) -> Value {
     let mut body = json!({"type": "SERVICE", "name": name, "failures": 1, "successes": 1,
         "check": {"push": {"ttl": "1h"}}});

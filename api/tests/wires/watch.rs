@@ -1,4 +1,4 @@
-//! Watches: snapshot, changes, resuming, filters, ends.
+//! Tests of watches: snapshots, changes, resuming, filters and termination.
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -34,7 +34,7 @@ impl Watch {
         Self { body: response.into_body().into_data_stream(), text: String::new() }
     }
 
-    /// The next event; `None` at the end. Comments and `retry` are passed over.
+    /// Returns the next event, or `None` at the end. Skips comments and `retry`.
     async fn next(&mut self) -> Option<Event> {
         loop {
             if let Some((block, rest)) = self.text.split_once("\n\n") {
@@ -50,10 +50,10 @@ impl Watch {
         }
     }
 
-    /// The next event that is no bookmark.
+    /// Returns the next event that is not a bookmark.
     pub(crate) async fn told(&mut self) -> Event {
         loop {
-            let event = self.next().await.expect("the watch goes on");
+            let event = self.next().await.expect("the watch is still open");
             if event.name != "bookmark" {
                 return event;
             }
@@ -63,7 +63,7 @@ impl Watch {
     async fn until(&mut self, name: &str) -> Vec<Event> {
         let mut events = Vec::new();
         loop {
-            let event = self.next().await.expect("the watch goes on");
+            let event = self.next().await.expect("the watch is still open");
             let last = event.name == name;
             events.push(event);
             if last {
@@ -110,7 +110,7 @@ async fn a_watch_shows_what_there_is_and_then_what_changes() {
     assert_eq!(transition.data["health_status"], "CRITICAL");
     assert_eq!(transition.data["previous_status"], "UNKNOWN");
     let mut last = watch.told().await;
-    // `updated` is coalesced: it may be gone by the time that the removal is told.
+    // `updated` events are coalesced, so this one may be skipped once the resource is removed.
     if last.name == "updated" {
         assert!(last.data.get("previous_status").is_none());
         last = watch.told().await;
@@ -253,7 +253,7 @@ async fn a_client_that_takes_nothing_is_cut_off_and_can_come_back() {
     let app = App::with(Hooks { limits, ..Hooks::default() }).await;
     let mut watch = Watch::open(&app, WATCH, &[]).await;
     let synced = watch.until("synced").await.pop().unwrap();
-    // More than 256 KiB long before these are told.
+    // Produce a backlog of well over 256 KiB.
     app.declare("svc:a", large()).await;
     for n in 0..60 {
         let outcome = if n % 2 == 0 { "ok" } else { "critical" };
@@ -265,13 +265,13 @@ async fn a_client_that_takes_nothing_is_cut_off_and_can_come_back() {
         names.push(event.name);
     }
     assert_eq!(names.last().map(String::as_str), Some("overflow"), "{names:?}");
-    assert!(names.len() < 60, "what was not taken is not kept");
+    assert!(names.len() < 60, "the unread backlog is dropped");
     let mut again = Watch::open(&app, WATCH, &[("last-event-id", &synced.id.unwrap())]).await;
     let rest = again.until("bookmark").await;
     assert_eq!(rest.iter().filter(|event| event.name == "transition").count(), 60);
 }
 
-/// What makes a row of some 20 kB.
+/// Returns labels that make a row about 20 kB.
 fn large() -> Value {
     let labels: BTreeMap<String, String> =
         (0..60).map(|n| (format!("l{n}-{}", "k".repeat(240)), "v".repeat(60))).collect();
@@ -303,7 +303,7 @@ async fn a_client_that_is_slow_to_take_the_rows_is_not_cut_off() {
 #[tokio::test]
 async fn a_client_that_was_late_and_is_level_again_is_not_cut_off_by_what_comes_then() {
     let limits = Limits { watch_patience: Duration::from_secs(1), ..Limits::default() };
-    // Of one shard, so that they come with one entry, or two.
+    // Use one shard, so that the declarations arrive in one or two log entries.
     let hooks = Hooks { limits, ..Hooks::default() };
     let app = App::over(raft::Options::in_memory("home", 1), hooks).await;
     let mut watch = Watch::open(&app, WATCH, &[]).await;
@@ -315,7 +315,7 @@ async fn a_client_that_was_late_and_is_level_again_is_not_cut_off_by_what_comes_
             assert_eq!(watch.told().await.name, "declared");
         }
     };
-    // The watch waits before the first is declared.
+    // The watch is already waiting when the first resource is declared.
     tokio::join!(told, declare_many_at_once(&app));
 }
 

@@ -1,4 +1,4 @@
-//! What writes expect, repeat and are refused.
+//! Tests of preconditions, idempotent retries and rejected writes.
 
 use serde_json::json;
 
@@ -35,7 +35,7 @@ async fn semantics_17_a_repeat_under_the_same_key_gets_the_first_answer() {
         let removed = app.send(crate::support::request("DELETE", A, &key)).await;
         assert_eq!(removed.status, 204, "{}", removed.text());
     }
-    // A key that is used again elsewhere is another one there.
+    // The same key on another resource is independent.
     let other =
         app.json("PUT", &format!("{RESOURCES}/svc:b"), &key, &push_fed("b", json!({}))).await;
     assert_eq!(other.json()["resource_id"], "svc:b");
@@ -61,13 +61,13 @@ async fn semantics_17_another_request_under_a_used_key_is_refused_and_never_take
         let refused = app.json(method, path, &key, &other).await;
         assert!(refused.problem(422).contains("Idempotency-Key was used"), "{}", refused.text());
         assert_eq!(refused.json()["type"], "urn:bellwether:problem:idempotency-key-reused");
-        // The first one's answer is kept all the same.
+        // The original response is still stored.
         let again = app.json(method, path, &key, &first).await;
         assert_eq!((again.status, again.json()), (done.status, done.json()));
     }
     let row = app.get(A).await.json();
     assert_eq!((&row["name"], &row["health_status"]), (&json!("a"), &json!("HEALTHY")));
-    // What is expected is part of the request.
+    // The precondition is part of the request's identity.
     let etag = app.get(A).await.header("etag").to_owned();
     let remove = |tag: &str| {
         let headers = [("idempotency-key", "k-1"), ("if-match", tag)];
@@ -138,7 +138,7 @@ async fn semantics_20_a_push_moves_forward_and_not_too_far() {
     push("svc:a", now.plus(minutes(6)).to_string()).await.problem(422);
     let ahead = push("svc:a", now.plus(minutes(4)).to_string()).await;
     assert_eq!(ahead.status, 202);
-    // Who gives no time has not said that it is older than one whose clock was ahead.
+    // An observation without a timestamp is accepted even if the previous one was in the future.
     let untimed = app.report("svc:a", "critical", json!({})).await;
     assert_eq!(untimed.status, 202, "{}", untimed.text());
     let just_after = now.plus(minutes(4)).plus(model::Millis(1));

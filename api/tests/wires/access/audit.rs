@@ -1,4 +1,4 @@
-//! Who has changed what is remembered, and can be proven.
+//! Tests of the audit log and its hash chain.
 
 use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
@@ -35,7 +35,7 @@ async fn a_change_is_remembered_with_its_author_and_what_was_before() {
     assert_eq!(
         calls,
         ["DeleteResource", "PutResource", "PutResource"],
-        "what changed nothing is none"
+        "a write that changes nothing is not audited"
     );
     let changed = &of_shop[1]["deed"];
     let url = |of: &str| changed.pointer(of).unwrap().clone();

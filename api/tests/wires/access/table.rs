@@ -1,4 +1,5 @@
-//! Every role makes every call, over REST and over gRPC: the table that the description shows is the one that holds.
+//! Makes every call with every role, over REST and gRPC, and compares the result with the permissions in the OpenAPI
+//! document.
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -15,11 +16,12 @@ use tokio::{net::TcpStream, time::timeout};
 use super::Guarded;
 
 const ROLES: [&str; 4] = ["viewer", "reporter", "operator", "admin"];
-/// What gRPC says of who is not known, and of who may not.
+/// gRPC status codes for unauthenticated and unauthorized calls.
 const UNAUTHENTICATED: &str = "16";
 const PERMISSION_DENIED: &str = "7";
 
-/// Who may make a call, as the description has it: none if anybody may.
+/// Method, path and permissions by operation id, from the OpenAPI document. The permissions are `None` for public
+/// calls.
 type Table = BTreeMap<String, (String, String, Option<(Vec<String>, bool)>)>;
 
 async fn table(node: &Guarded, admin: &str) -> Table {
@@ -39,7 +41,7 @@ async fn table(node: &Guarded, admin: &str) -> Table {
     table
 }
 
-/// A token of each role, and one of each that may be limited by a selector.
+/// Creates a token for each role, and one with a selector for each role that allows it.
 async fn tokens(node: &Guarded) -> Vec<(&'static str, bool, String)> {
     let mut tokens = Vec::new();
     for role in ROLES {
@@ -67,13 +69,13 @@ async fn over_rest_each_role_makes_its_calls_and_no_others() {
     assert!(table.len() > 50);
     for (name, (method, path, access)) in &table {
         let path = path.replace(['{', '}'], "");
-        // What comes of a call that is let in is not asked here; a watch does not end by itself.
+        // Only authorization is tested here. A timeout counts as success, because a watch never ends.
         let ask = async |token: &str| {
             let asked = node.ask(token, method, &path, json!({}));
             timeout(Duration::from_millis(500), asked).await.map_or(200, |a| a.status.as_u16())
         };
         let stranger = ask("").await;
-        assert_eq!(stranger == 401, access.is_some(), "{name}: a stranger gets {stranger}");
+        assert_eq!(stranger == 401, access.is_some(), "{name}: an anonymous caller gets {stranger}");
         for (role, is_limited, token) in &tokens {
             let status = ask(token).await;
             let is_refused = status == 401 || status == 403;
@@ -112,7 +114,7 @@ async fn over_grpc_each_role_makes_the_same_calls() {
     assert!(count > 15);
 }
 
-/// What a call with an empty message is answered at once, if that is an error.
+/// Calls a method with an empty message. Returns the status of an immediate error, or `0`.
 async fn call(node: &Guarded, path: &str, token: &str) -> String {
     let stream = TcpStream::connect(node.both.address).await.unwrap();
     let handshake = http2::handshake(TokioExecutor::new(), TokioIo::new(stream)).await;

@@ -1,4 +1,4 @@
-//! Credentials that are wrong, gone or too many.
+//! Tests of invalid, revoked and expired tokens.
 
 use bellwether_api::v1::{self, push_observations_request::Outcome};
 use futures_util::{StreamExt, stream};
@@ -18,13 +18,13 @@ async fn a_token_that_opens_nothing_is_told_why() {
     for (bad, why) in [
         (forged.as_str(), "copy it again"),
         (cut, "copy it again"),
-        ("ghp_0123", "begin with bw_"),
-        ("e30.e30.e30", "begin with bw_"),
+        ("ghp_0123", "start with bw_"),
+        ("e30.e30.e30", "start with bw_"),
     ] {
         let refused = node.get(bad, RESOURCES).await;
         assert!(refused.problem(401).contains(why), "{bad}: {}", refused.text());
         assert!(refused.header("www-authenticate").starts_with("Bearer"));
-        assert!(!refused.text().contains(bad), "credentials are repeated to nobody");
+        assert!(!refused.text().contains(bad), "credentials are not echoed");
     }
     let headers = [("authorization", "Basic YTpi")];
     assert!(node.both.rest.get_with(RESOURCES, &headers).await.problem(401).contains("Bearer"));
@@ -77,7 +77,7 @@ async fn observations_end_with_their_token_and_none_is_taken_in_after_it() {
     }
     let revoked = node.ask(&admin, "DELETE", &format!("/api/v1/tokens/{id}"), json!(null)).await;
     assert_eq!(revoked.status, 204);
-    // The stream may have ended already, and takes nothing then.
+    // Sending fails if the stream has already ended.
     _ = say.send(observed(Outcome::Critical)).await;
     let refused = pushing.await.unwrap().unwrap_err();
     assert_eq!(refused.code(), tonic::Code::Unauthenticated);

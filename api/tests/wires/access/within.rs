@@ -1,4 +1,4 @@
-//! What is there for somebody who is limited by a selector: the rest is as if there were none.
+//! Tests of callers with a selector, to whom other resources appear not to exist.
 
 use futures_util::StreamExt;
 use serde_json::{Value, json};
@@ -7,7 +7,7 @@ use tower::ServiceExt;
 use super::Guarded;
 use crate::support::{RESOURCES, WATCH, push_fed, request};
 
-/// One resource of the team shop, and one of the team web, on which the first depends.
+/// Declares a resource of team `shop` that depends on one of team `web`. Returns admin, viewer and operator tokens.
 async fn two() -> (Guarded, [String; 3]) {
     let node = Guarded::start().await;
     let admin = node.token(json!({"role": "admin"})).await.0;
@@ -38,7 +38,7 @@ async fn lists_rows_counts_and_parents_tell_of_no_others() {
     );
     let unknown = node.get(&viewer, &format!("{RESOURCES}/nothing")).await.problem(404);
     let hidden = node.get(&viewer, &format!("{RESOURCES}/web")).await.problem(404);
-    assert_eq!(hidden, unknown.replace("nothing", "web"), "both are told alike");
+    assert_eq!(hidden, unknown.replace("nothing", "web"), "hidden and missing resources get the same error");
     for path in ["events", "policy"] {
         node.get(&viewer, &format!("{RESOURCES}/web/{path}")).await.problem(404);
     }
@@ -83,7 +83,7 @@ async fn an_operator_changes_and_silences_only_what_they_reach() {
     assert_eq!(put("more", "shop").await.status, 201);
     assert!(
         put("more", "web").await.problem(403).contains("team=shop"),
-        "it would leave the reach"
+        "the resource would leave the scope"
     );
     put("web", "shop").await.problem(403);
     node.ask(&operator, "DELETE", &format!("{RESOURCES}/web"), Value::Null).await.problem(404);
@@ -154,7 +154,7 @@ async fn what_goes_to_others_takes_its_windows_and_its_news_with_it() {
         told.push_str(std::str::from_utf8(&stream.next().await.unwrap().unwrap()).unwrap());
     }
     let moved = node.ask(&admin, "PUT", &path, push_fed("shop", more)).await.json();
-    assert_ne!(moved["health_status"], "MAINTENANCE", "its former owners silence it no more");
+    assert_ne!(moved["health_status"], "MAINTENANCE", "the previous team's window no longer applies");
     while !told.contains("event: removed") {
         told.push_str(std::str::from_utf8(&stream.next().await.unwrap().unwrap()).unwrap());
     }

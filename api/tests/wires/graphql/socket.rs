@@ -1,4 +1,4 @@
-//! Subscriptions, over a real socket.
+//! Tests of subscriptions over a real WebSocket.
 
 use std::{net::SocketAddr, time::Duration};
 
@@ -55,7 +55,7 @@ impl Socket {
         self.say(json!({"type": "subscribe", "id": id, "payload": {"query": query}})).await;
     }
 
-    /// The next message that is neither ping nor bookmark; of the end its code.
+    /// Returns the next message other than a ping or bookmark, or the close code.
     async fn hear(&mut self) -> Value {
         loop {
             let message = timeout(Duration::from_secs(20), self.0.next()).await.unwrap();

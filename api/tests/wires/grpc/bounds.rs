@@ -60,7 +60,7 @@ async fn observations_are_taken_in_one_after_the_other_and_refusals_are_told() {
     assert_eq!((second.index, second.resource_id.as_str()), (50, "svc:none"));
     assert_eq!(second.code, i32::from(Code::NotFound));
     let row = both.resources().get_resource(get()).await.unwrap().into_inner().resource.unwrap();
-    assert_eq!(row.metrics.unwrap().pod_count, Some(999), "the last one counts");
+    assert_eq!(row.metrics.unwrap().pod_count, Some(999), "the last observation wins");
 }
 
 #[tokio::test]
@@ -74,7 +74,7 @@ async fn a_message_that_is_too_large_is_refused() {
     };
     let refused = both.resources().put_resource(asked).await.unwrap_err();
     assert_eq!(refused.code(), Code::ResourceExhausted, "{refused}");
-    assert!(refused.message().contains("send less at once"), "{refused}");
+    assert!(refused.message().contains("exceeds this node's size limit"), "{refused}");
 }
 
 #[tokio::test]
@@ -101,7 +101,7 @@ async fn beyond_its_limits_a_node_says_so() {
     assert_eq!(refused.code(), Code::ResourceExhausted, "{refused}");
     let asked = HealthCheckRequest { service: String::new() };
     let health = HealthClient::new(both.channel.clone()).check(asked).await;
-    assert!(health.is_ok(), "it is well, and busy: {health:?}");
+    assert!(health.is_ok(), "a busy node still responds to health checks: {health:?}");
     let watch = || v1::WatchResourcesRequest::default();
     let _one = both.resources().watch_resources(watch()).await.unwrap();
     let refused = both.resources().watch_resources(watch()).await.err().unwrap();
@@ -121,7 +121,7 @@ async fn streams_that_say_nothing_are_counted_and_leave_room_for_calls() {
     let asked = HealthCheckRequest { service: String::new() };
     let mut health = HealthClient::new(both.channel.clone());
     let refused = loop {
-        // The pushing stream may still be on its way.
+        // The observation stream may not have been opened yet.
         let told = match health.watch(asked.clone()).await {
             Ok(told) => told,
             Err(refused) => break refused,
@@ -139,7 +139,7 @@ async fn streams_that_say_nothing_are_counted_and_leave_room_for_calls() {
     freed(async || watch().await.err()).await;
 }
 
-/// Waits until a place that was given up is free.
+/// Waits until a released permit is available again.
 async fn freed(refused: impl AsyncFn() -> Option<tonic::Status>) {
     let free = async {
         while let Some(status) = refused().await {
@@ -147,7 +147,7 @@ async fn freed(refused: impl AsyncFn() -> Option<tonic::Status>) {
             tokio::time::sleep(Duration::from_millis(5)).await;
         }
     };
-    timeout(Duration::from_secs(10), free).await.expect("the place is free");
+    timeout(Duration::from_secs(10), free).await.expect("the permit is released");
 }
 
 #[tokio::test]
@@ -162,7 +162,7 @@ async fn a_call_that_is_given_up_leaves_its_place() {
     let call = tokio::spawn(raw(both.address, "PutResource", &[GRPC], half));
     timeout(Duration::from_secs(10), async { while busy().await.is_none() {} })
         .await
-        .expect("it waits");
+        .expect("the call holds the permit");
     call.abort();
     freed(&busy).await;
     let watch =
@@ -181,7 +181,7 @@ async fn a_watch_that_nobody_reads_gives_its_place_up() {
     let narrow = narrow.initial_stream_window_size(65_535).connect().await.unwrap();
     let watch = v1::WatchResourcesRequest::default();
     let unread = ResourceServiceClient::new(narrow).watch_resources(watch.clone()).await.unwrap();
-    // More than the window and what is buffered before it.
+    // Produce more than fits into the flow-control window and the send buffer.
     let labels: Map<String, Value> =
         (0..60).map(|n| (format!("l{n}-{}", "k".repeat(240)), "v".repeat(60).into())).collect();
     for n in 0..20 {
@@ -200,7 +200,7 @@ async fn a_field_that_is_not_known_is_passed_over_as_protobuf_has_it() {
     message.extend([0xba, 0x3e, 2, b'h', b'i']);
     let answer = raw(both.address, "GetResource", &[GRPC], stream::iter([frame(&message)])).await;
     assert_eq!(status(answer).await.0, Code::Ok);
-    // Of a declaration every word counts.
+    // Unknown keys in a declaration are still errors.
     let asked = v1::PutResourceRequest {
         resource_id: "svc:b".to_owned(),
         declaration: Some(document(&push_fed("svc:b", json!({"intervall": "1s"})))),
@@ -232,13 +232,13 @@ async fn a_peer_that_speaks_something_else_harms_nobody() {
         stream.write_all(garbage).await.unwrap();
         let mut answer = Vec::new();
         let read = timeout(Duration::from_secs(20), stream.read_to_end(&mut answer)).await;
-        assert!(read.is_ok(), "it is hung up on");
+        assert!(read.is_ok(), "the connection is closed");
         assert!(!answer.starts_with(b"HTTP/1.1 200"), "{answer:?}");
     }
     assert_eq!(both.resources().get_resource(get()).await.unwrap_err().code(), Code::NotFound);
 }
 
-/// A call by hand: what a client of the library would not send.
+/// Makes a raw HTTP/2 call, to send what a generated client would not.
 async fn raw(
     address: SocketAddr,
     method: &str,
@@ -260,7 +260,7 @@ async fn raw(
 
 const GRPC: (&str, &str) = ("content-type", "application/grpc");
 
-/// The status, be it in the head or in the trailers.
+/// Returns the gRPC status from the headers or the trailers.
 async fn status(response: Response<Incoming>) -> (Code, HeaderMap) {
     let of =
         |headers: &HeaderMap| headers.get("grpc-status").map(|s| Code::from_bytes(s.as_bytes()));

@@ -1,4 +1,4 @@
-//! The same question over both gets the same answer.
+//! Tests that REST and gRPC give the same results.
 
 use bellwether_api::v1;
 use serde_json::{Value, json};
@@ -20,7 +20,7 @@ fn put(id: &str, declaration: &Value) -> v1::PutResourceRequest {
     }
 }
 
-/// The reason that both give, and what both say of it.
+/// Asserts that both protocols return the same error kind and messages.
 #[track_caller]
 fn same_fault(rest: &Answer, grpc: &Status) {
     let problem = rest.json();
@@ -30,7 +30,7 @@ fn same_fault(rest: &Answer, grpc: &Status) {
     assert_eq!(reason, kind.to_ascii_uppercase().replace('-', "_"), "{problem} {grpc}");
     let fields = details.bad_request().map(|bad| bad.field_violations.clone()).unwrap_or_default();
     let errors = problem["errors"].as_array().cloned().unwrap_or_default();
-    // One thing that is wrong is said with its place, which each names in its own way.
+    // A single field error is prefixed with its location, which each protocol writes differently.
     let without = |place: Option<&str>, text: &str| {
         let placed = place.and_then(|place| text.strip_prefix(&format!("{place}: ")));
         placed.unwrap_or(text).to_owned()
@@ -46,7 +46,7 @@ fn same_fault(rest: &Answer, grpc: &Status) {
     let errors: Vec<_> =
         errors.iter().map(|error| error["detail"].as_str().unwrap().to_owned()).collect();
     assert_eq!(fields, errors);
-    assert_eq!(grpc.metadata().get("retry-after"), None, "that is a detail here");
+    assert_eq!(grpc.metadata().get("retry-after"), None, "gRPC reports the retry delay in the error details");
 }
 
 #[tokio::test]
@@ -117,7 +117,7 @@ async fn semantics_14_and_17_conditions_and_keys_hold_over_both() {
     let rest = both.rest.json("PUT", &path, &[("if-match", "\"g9.r1\"")], &declaration).await;
     same_fault(&rest, &refused);
 
-    // A key that was used over the one gets the first answer over the other.
+    // A key first used over REST returns the original response over gRPC.
     let changed = push_fed("renamed", json!({}));
     let key = [("idempotency-key", "k-1")];
     let first = both.rest.json("PUT", &path, &key, &changed).await.json();

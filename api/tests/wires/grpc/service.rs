@@ -1,4 +1,4 @@
-//! What tools ask a server of gRPC: whether it serves, and what it has.
+//! Tests of the standard gRPC services (health and reflection), compression and metrics.
 
 use std::{sync::Arc, time::Duration};
 
@@ -22,7 +22,7 @@ async fn serving(both: &Both, service: &str) -> Result<ServingStatus, Code> {
     answer.map(|answer| answer.into_inner().status()).map_err(|status| status.code())
 }
 
-/// Waits until it is so.
+/// Waits until a service has the wanted status.
 async fn until(both: &Both, service: &str, wanted: ServingStatus) {
     for _ in 0..100 {
         if serving(both, service).await == Ok(wanted) {
@@ -40,7 +40,7 @@ async fn each_service_says_whether_it_may_be_asked() {
         until(&both, service, ServingStatus::Serving).await;
     }
     assert_eq!(serving(&both, "bellwether.v1.Nothing").await, Err(Code::NotFound));
-    // Who watches is told the same, and waits: a client that is told no would ask again and again.
+    // A watch of an unknown service stays open, because a client would retry an error in a loop.
     let asked = HealthCheckRequest { service: "bellwether.v1.Nothing".to_owned() };
     let watch = HealthClient::new(both.channel.clone()).watch(asked).await;
     let mut watch = watch.unwrap().into_inner();
@@ -49,7 +49,7 @@ async fn each_service_says_whether_it_may_be_asked() {
     let more = tokio::time::timeout(Duration::from_millis(300), watch.message()).await;
     assert!(more.is_err(), "{more:?}");
     both.rest.hooks.shutdown.cancel();
-    assert_eq!(watch.message().await.unwrap(), None, "a node that stops lets everybody go");
+    assert_eq!(watch.message().await.unwrap(), None, "shutdown ends the watch");
     let unready = ReadinessCheck {
         name: "probes".to_owned(),
         ok: false,

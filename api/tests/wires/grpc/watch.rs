@@ -1,4 +1,4 @@
-//! Watches over gRPC, and their cursors over both.
+//! Tests of gRPC watches, and of cursors across protocols.
 
 use std::time::Duration;
 
@@ -11,7 +11,7 @@ use tonic::{Code, Status, Streaming};
 use super::{Both, as_rest};
 use crate::support::{RESOURCES, WATCH};
 
-/// A message as it is on the wire, with the resource read.
+/// A watch message with its resource decoded.
 #[derive(Debug, Clone)]
 struct Told {
     kind: WatchKind,
@@ -32,7 +32,7 @@ impl Watch {
     async fn next(&mut self) -> Result<Told, Status> {
         let message =
             timeout(Duration::from_secs(20), self.0.message()).await.expect("a message")?;
-        let message = message.expect("the watch goes on");
+        let message = message.expect("the watch is still open");
         let resource = message.resource.as_ref();
         Ok(Told {
             kind: message.kind(),
@@ -42,7 +42,7 @@ impl Watch {
         })
     }
 
-    /// The next message that is no bookmark.
+    /// Returns the next message that is not a bookmark.
     async fn told(&mut self) -> Told {
         loop {
             let told = self.next().await.unwrap();
@@ -98,7 +98,7 @@ async fn semantics_13_a_cursor_of_the_one_goes_on_over_the_other() {
     let answer = both.rest.get_with(&format!("{RESOURCES}?limit=1"), &[]).await;
     let listed = answer.header("bellwether-cursor").to_owned();
     both.rest.report("svc:a", "warning", json!({})).await;
-    // From where gRPC was, over gRPC: both changes. From where the list was: the second alone.
+    // The gRPC cursor yields both changes; the list's cursor yields only the second.
     let mut first = Watch::open(&both, &cursor, "").await.unwrap();
     let statuses =
         [first.told().await, first.told().await].map(|told| told.resource.unwrap().health_status());
@@ -106,7 +106,7 @@ async fn semantics_13_a_cursor_of_the_one_goes_on_over_the_other() {
     let mut second = Watch::open(&both, &listed, "").await.unwrap();
     let told = second.told().await;
     assert_eq!(told.resource.unwrap().health_status(), v1::HealthStatus::Warning);
-    // And its cursor over REST: nothing is left to be told.
+    // Resuming over REST from the gRPC cursor repeats nothing.
     let place = percent(&told.cursor);
     let mut sse =
         crate::watch::Watch::open(&both.rest, &format!("{WATCH}?cursor={place}"), &[]).await;
