@@ -1,12 +1,11 @@
-//! The soak: for an hour three nodes watch thousands of targets, and every minute something is done
-//! to one of them. Then the ledger must say what the targets saw, memory and files must be what they
-//! were, and every promise must have been kept that the scenarios are judged by.
+//! The soak test. For an hour, three nodes monitor thousands of targets while a fault is injected every minute.
+//! Afterwards the ledger must match the probes that the targets received, memory and file counts must be flat, and the
+//! scenarios' invariants must hold.
 //!
-//! The faults are those of scenarios (`draw.rs`), one at a time: the next begins when the cluster is
-//! whole again. What ends a process leaves one node alone, so that there is a process whose memory
-//! tells of the whole time.
+//! The faults come from scenarios (`draw.rs`) and run one at a time: the next starts once the cluster has recovered.
+//! Faults that stop a process never affect one protected node, so that one process's memory covers the whole run.
 //!
-//! Invariant: uptime is judged by the history alone, and no node is asked for the outside count.
+//! Invariant: uptime is computed from the history alone, and the external count uses no data from the nodes.
 
 mod draw;
 mod grid;
@@ -40,38 +39,38 @@ use crate::{
 
 pub use outcome::Outcome;
 
-/// What the soak is judged by beside its own count: that there is no damage (**D**) and that no
-/// shard suffers for others (**S**) is for scenarios that cause it.
+/// The invariants checked in addition to the uptime count. Corruption (**D**) and shard isolation (**S**) are left to
+/// the scenarios that inject those faults.
 const INVARIANTS: &str = "AEPLGCMU";
-/// The node whose process lives through the soak.
+/// The node whose process is never stopped.
 const SPARED: usize = 2;
-/// The most that a fault may take until all is whole again.
+/// Time limit for a fault, including recovery.
 const HEALS: Duration = Duration::from_secs(150);
-/// How long it may take until each target has been checked once.
+/// Time limit for the first check of every target.
 const CHECKED: Duration = Duration::from_secs(60);
 const LOOK: Duration = Duration::from_secs(1);
-/// For so many intervals nothing is done at the begin and at the end: rhythms are found then, and
-/// every slot of the last fault ends.
+/// Number of fault-free intervals at the start and the end. They establish each target's check phase, and let the slots
+/// of the last fault end.
 const QUIET: u32 = 3;
-/// A target is switched on average every so many milliseconds: thousands of events in an hour.
+/// Mean interval between target flips in milliseconds, which gives thousands of events per hour.
 const FLIP_EVERY: u64 = 500;
-/// One of so many targets is always down; half of all are always up, and the others flip.
+/// One in this many targets is always down. Half of all are always up, and the rest flip.
 const DOWN: usize = 50;
-/// How long a client pauses between two writes or reads, in milliseconds: a soak's load is checks.
+/// A client's pause between writes or reads, in milliseconds. It is long because the soak's main load is checks.
 const PAUSE: u64 = 1_000;
 
-/// What to do.
+/// Parameters of a soak test.
 #[derive(Debug, Clone)]
 pub struct Soak {
-    /// The seed, the build of the node, how much is told; and as rounds, how many faults.
+    /// Seed, node binary and verbosity. `rounds` is the number of faults.
     pub options: Options,
-    /// How many targets are watched.
+    /// Number of targets.
     pub resources: usize,
-    /// How often each of them is checked, in milliseconds: at most ten seconds.
+    /// Check interval in milliseconds, at most ten seconds.
     pub interval: u64,
-    /// How long after another a fault begins, where that one has healed.
+    /// Interval between the starts of two faults, provided that the first has healed.
     pub every: Duration,
-    /// Where results are written.
+    /// Directory for the results.
     pub results: PathBuf,
 }
 
@@ -91,7 +90,7 @@ impl Soak {
         };
         Scenario {
             name: "soak",
-            fault: "a random fault again and again",
+            fault: "repeated random faults",
             invariants: INVARIANTS,
             nodes: 3,
             network: faults.iter().any(|fault| fault.network),
@@ -119,10 +118,11 @@ impl Soak {
     }
 }
 
-/// Soaks, judges, and writes everything down.
+/// Runs the soak test, checks the invariants and writes the results.
 ///
 /// # Errors
-/// Where results cannot be written.
+///
+/// Fails if the results cannot be written.
 pub async fn run(soak: &Soak) -> Result<Outcome> {
     report::prepare(&soak.results)?;
     limits::raise_own();
@@ -144,8 +144,8 @@ pub async fn run(soak: &Soak) -> Result<Outcome> {
     Ok(outcome)
 }
 
-/// What was seen from the first start to the last look, and in the verdict why it did not come so
-/// far.
+/// Runs the cluster from first start to final inspection and returns the history. Records an early failure in
+/// `verdict`.
 async fn lived(
     soak: &Soak,
     scenario: &Scenario,
@@ -157,7 +157,7 @@ async fn lived(
     let (mut arena, mut draw) = match place.await {
         Ok(place) => place,
         Err(why) => {
-            verdict.failed = Some(format!("cannot begin: {why:#}"));
+            verdict.failed = Some(format!("cannot set up the soak test: {why:#}"));
             return History::default();
         }
     };
@@ -172,7 +172,7 @@ async fn lived(
     history
 }
 
-/// From the first check to the last look.
+/// Injects all faults, from the first check to the final inspection.
 async fn through(
     soak: &Soak,
     arena: &mut Arena,
@@ -194,7 +194,7 @@ async fn through(
     }
     arena.crowd.calm().await;
     arena.run(soak.interval() * QUIET).await?;
-    say("  the faults are over; looking at everything");
+    say("  all faults are done; collecting the final state");
     arena.look().await
 }
 
@@ -212,14 +212,14 @@ async fn until_all_are_checked(arena: &mut Arena) -> Result<()> {
     }
 }
 
-/// Does what was drawn, and comes back when the cluster is whole.
+/// Injects one fault and returns when the cluster has recovered.
 async fn hurt(arena: &mut Arena, drawn: &mut Drawn) -> Result<Period> {
     let (from, round) = (arena.now(), arena.round);
     let (notes, starts) = (arena.history.faults.len(), arena.history.starts.len());
     arena.spared = drawn.ends_a_process().then_some(SPARED);
     let Drawn { scenario, fault } = drawn;
     let done = tokio::time::timeout(HEALS, fault.round(arena)).await;
-    let done = done.unwrap_or_else(|_| bail!("it is not whole after {HEALS:?}"));
+    let done = done.unwrap_or_else(|_| bail!("the cluster has not recovered after {HEALS:?}"));
     done.with_context(|| scenario.name)?;
     let until = arena.now();
     let history = &mut arena.history;

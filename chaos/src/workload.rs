@@ -1,7 +1,6 @@
-//! What goes on while the node is hurt: targets that flip, clients that write and read.
+//! The workload during faults: targets that flip, and clients that write and read.
 //!
-//! Invariant: what was acknowledged and what was answered is written down outside of the node,
-//! before anything is concluded from it.
+//! Invariant: acknowledgements and responses are recorded outside the node before anything is concluded from them.
 
 mod clients;
 mod crowd;
@@ -17,7 +16,7 @@ pub(crate) use hungry::Hungry;
 pub(crate) use stopwatch::{Stopwatch, write};
 pub use watched::Watched;
 
-/// How much of it there is.
+/// The size of a workload.
 #[derive(Debug, Clone, Copy)]
 pub struct Workload {
     /// HTTP targets that flip.
@@ -28,20 +27,20 @@ pub struct Workload {
     pub always_up: usize,
     /// HTTP targets that are always down.
     pub always_down: usize,
-    /// Clients that write, each its own resources.
+    /// Number of writers, each with its own resources.
     pub writers: u64,
-    /// How long a client pauses between two writes or two reads, in milliseconds.
+    /// A client's pause between writes or reads, in milliseconds.
     pub pause: u64,
-    /// Whether there are clients that share registers, too.
+    /// True if there are also clients that share registers.
     pub sharing: bool,
-    /// How often each target is checked, in milliseconds.
+    /// Check interval of each target, in milliseconds.
     pub interval: u64,
-    /// A target is switched on average every so many milliseconds.
+    /// Mean interval between target flips, in milliseconds.
     pub flip_every: u64,
 }
 
 impl Workload {
-    /// What most scenarios run under.
+    /// The default workload.
     pub const USUAL: Self = Self {
         http: 30,
         tcp: 10,
@@ -54,7 +53,7 @@ impl Workload {
         flip_every: 40,
     };
 
-    /// What runs beside a fault that needs the processors or the links for itself.
+    /// A light workload, for faults that need the CPUs or the bandwidth themselves.
     pub const LITTLE: Self =
         Self { http: 8, tcp: 4, always_up: 2, always_down: 2, writers: 1, ..Self::USUAL };
 }

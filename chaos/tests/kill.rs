@@ -1,5 +1,5 @@
-//! A short run of the harness itself: what it records suffices to judge it again, and a verdict
-//! turns where the record does.
+//! A short run of the harness itself: the recorded history reproduces the verdict, and tampering with the history
+//! changes it.
 
 use bellwether_chaos::{
     history::History,

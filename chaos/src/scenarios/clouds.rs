@@ -1,5 +1,5 @@
-//! Row 19: a cloud throttles, fails, lies or is silent, and meanwhile the node that watches it is killed. Nothing in any
-//! of the three clouds is ever wrong or gone.
+//! Row 19: a cloud API throttles, fails, returns bad responses or hangs, while the node that polls it is killed. All
+//! resources in the three clouds stay healthy and present throughout.
 
 use std::{
     collections::BTreeMap,
@@ -29,10 +29,10 @@ use crate::{
 pub(super) const CLOUDS: Scenario = Scenario {
     row: 19,
     name: "clouds",
-    fault: "a cloud throttles, fails, cuts its answers or is silent, and the node that watches it is killed",
+    fault: "a cloud API throttles, fails, truncates responses or hangs, and the node that polls it is killed",
     invariants: "AEPLCMUF",
     nodes: 3,
-    // The clouds need processors, too.
+    // The cloud mocks also need CPU.
     workload: Workload::LITTLE,
     needs: &[Mechanism { name: "clouds", probe }],
     begin: |site| {
@@ -47,7 +47,8 @@ pub(super) const CLOUDS: Scenario = Scenario {
 
 const PATIENCE: Duration = Duration::from_secs(90);
 const LOOK: Duration = Duration::from_millis(300);
-/// Each in turn, and whether no listing gets through it. Their number has no factor 3, so each meets each cloud.
+/// The faults, used in turn, each with true if it makes every list call fail. Their count is not a multiple of 3, so
+/// each is injected into each cloud.
 const FAULTS: [(Wrong, bool); 11] = [
     (Wrong::Dark, true),
     (Wrong::Throttled, true),
@@ -76,7 +77,7 @@ async fn start() -> Result<Clouds> {
 
 struct Watched {
     clouds: Clouds,
-    /// The ids of all that the clouds have, each with its cloud and region.
+    /// The ids of all cloud resources, each with its cloud and region.
     found: BTreeMap<String, (Cloud, String)>,
 }
 
@@ -114,7 +115,7 @@ impl Watched {
         let region = if cloud == Cloud::Aws && *blinds { "us-east-1" } else { "" };
         let what = format!("{fault:?} at {cloud:?} {region}");
         let rule = Rule::new(cloud, fault.clone()).only(region);
-        // Two whole lists without a resource are its removal.
+        // Truncate only once: a resource that is missing from two complete lists is removed.
         let instances =
             ["Action=DescribeInstances", "europe-west1-b/instances", "compute/virtualmachines'"]
                 [cloud as usize];
@@ -134,12 +135,12 @@ impl Watched {
         } else {
             arena.run(Duration::from_secs(6)).await?;
         }
-        ensure!(self.clouds.proxy.take_count().struck > 0, "{what} has struck no call");
+        ensure!(self.clouds.proxy.take_count().struck > 0, "{what} affected no API call");
         Ok(())
     }
 }
 
-/// Declares the sources, and waits until they have found everything.
+/// Declares the sources and waits until they have discovered everything.
 async fn declare(client: &Client) -> Result<BTreeMap<String, (Cloud, String)>> {
     let mut found = BTreeMap::new();
     for (cloud, size) in Cloud::ALL.into_iter().zip(World::SIZES) {
@@ -155,9 +156,9 @@ async fn declare(client: &Client) -> Result<BTreeMap<String, (Cloud, String)>> {
                 PATIENCE,
             )
             .await?;
-        let rows = eventually("the source has found everything", PATIENCE, async || {
+        let rows = eventually("the source has discovered everything", PATIENCE, async || {
             let rows = client.list(&format!("managed_by={id}")).await?;
-            ensure!(rows.len() == size, "{id} has found {} of {size}", rows.len());
+            ensure!(rows.len() == size, "{id} has discovered {} of {size} resources", rows.len());
             Ok::<_, anyhow::Error>(rows)
         });
         let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
@@ -170,7 +171,7 @@ async fn declare(client: &Client) -> Result<BTreeMap<String, (Cloud, String)>> {
     Ok(found)
 }
 
-/// Waits until all resources are as expected, or the time is up, and notes how they are shown then.
+/// Waits until all resources have the expected health or the wait times out, and records their health.
 async fn until(arena: &mut Arena, under: &str, expected: &BTreeMap<String, &str>) -> Result<()> {
     let (client, began) = (arena.node().client(), Instant::now());
     let is_expected = |row: &Value| {

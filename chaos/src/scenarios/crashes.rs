@@ -1,4 +1,4 @@
-//! Row 27: the monitor's own parts crash, hang and flood each other.
+//! Row 27: the monitor's own components crash, hang and flood each other.
 
 use std::time::Duration;
 
@@ -18,7 +18,7 @@ pub(super) const CRASHES: Scenario = Scenario {
     name: "crashes",
     fault: "probes and actors panic, probes hang, mailboxes are flooded",
     invariants: "AEPLGCMU",
-    // An actor that crashes again and again pauses for 1 s, 2 s and 4 s.
+    // An actor that crashes repeatedly backs off for 1 s, 2 s and 4 s.
     gap: 9_000,
     fail_points: true,
     begin,
@@ -27,7 +27,7 @@ pub(super) const CRASHES: Scenario = Scenario {
 
 pub(super) const CRASHES_OF_THREE: Scenario = Scenario {
     name: "crashes-of-three",
-    fault: "the same on one of three nodes",
+    fault: "probes and actors panic, hang or are flooded on one of three nodes",
     nodes: 3,
     ..CRASHES
 };
@@ -71,7 +71,7 @@ impl Crashes {
         arena.kill_at(n)?;
         arm(arena.node_at(n).launcher(), &joined(&self.always, points));
         arena.start_at(n).await?;
-        // What leads is what polls: with its leads back it is hurt as one node is.
+        // Only leaders poll, so the fail points take full effect once the node leads again.
         arena.whole().await
     }
 }

@@ -1,7 +1,8 @@
-//! Row 10: the file system of the data directory runs full. The node takes no writes and goes on
-//! to be read, until there is room again.
+//! Row 10: the data directory's file system fills up. The node rejects writes and keeps serving reads until space is
+//! available again.
 //!
-//! To the last byte at once, its guard cannot be quick enough: then it may end, and says why.
+//! If the disk fills to the last byte at once, the disk space guard cannot react in time. The node may then exit, with
+//! an error that gives the reason.
 
 use std::time::{Duration, Instant};
 
@@ -20,7 +21,7 @@ use crate::{
 pub(super) const FULL: Scenario = Scenario {
     row: 10,
     name: "disk-full",
-    fault: "the data directory's file system runs full: below the reserve, or to the last byte",
+    fault: "the data directory's file system fills up: below the reserve, or to the last byte",
     invariants: "AEPLCMU",
     needs: &[SMALL_FS],
     begin,
@@ -29,12 +30,12 @@ pub(super) const FULL: Scenario = Scenario {
 
 const DISK: u64 = 256 << 20;
 const RESERVE: u64 = 48 << 20;
-/// How long the guard may take to notice, and to let go.
+/// Time limit for the guard to detect a full disk, and to detect that space is available again.
 const NOTICES: Duration = Duration::from_secs(5);
-/// Between two writes; the guard looks twice meanwhile.
+/// Pause between writes, in which the guard polls twice.
 const PAUSE: Duration = Duration::from_millis(200);
 const FULL_STATUS: u16 = 507;
-/// The only reason for which it may end.
+/// Phrases of the only error with which the node may exit.
 const WORDS: [&str; 3] = ["no space", "os error 28", "free space"];
 
 fn begin(site: &mut Site<'_>) -> Result<Box<dyn Fault>> {
@@ -63,7 +64,7 @@ impl Fault for Full {
 }
 
 impl Full {
-    /// Writes are refused with the reason, reads answered, and nothing ends.
+    /// Expects writes to be rejected with status 507, reads to succeed, and the node to stay up.
     async fn below_the_reserve(&self, arena: &mut Arena) -> Result<()> {
         let left = arena.random().random_range(RESERVE / 4..RESERVE * 3 / 4);
         arena.fault(format!("{} MiB are left", left >> 20));
@@ -76,32 +77,32 @@ impl Full {
             arena.run(PAUSE).await?;
             let most = before.max(free(self.disk.at())?);
             let rows = arena.node().client().list("limit=5000").await;
-            rows.context("a full disk keeps it from being read")?;
+            rows.context("reads fail while the disk is full")?;
             let status = write(arena).await?;
             if status != FULL_STATUS {
-                // By what it has written out and deleted since.
-                ensure!(most >= RESERVE, "a write is answered {status}, {most} bytes were left");
-                arena.fault(format!("it has made room: {} MiB", most >> 20));
+                // The node may have freed space by flushing and deleting files.
+                ensure!(most >= RESERVE, "a write returned status {status} with only {most} bytes free");
+                arena.fault(format!("the node freed space: {} MiB are available", most >> 20));
                 refuses_writes(arena, &filler, left).await?;
             }
         }
-        arena.fault("there is room again");
+        arena.fault("disk space is available again");
         Ok(())
     }
 
-    /// It may go on, or end and say why; then it starts once there is room.
+    /// The node may keep running, or exit with a disk-full error. In that case it must start once space is available.
     async fn to_the_last_byte(&self, arena: &mut Arena) -> Result<()> {
-        arena.fault("nothing is left");
+        arena.fault("the disk is completely full");
         let filler = Filler::fill(self.disk.at(), 0)?;
         let span = Duration::from_millis(arena.random().random_range(500..3_000));
         let ended = arena.until_it_ends(span).await.is_ok();
         drop(filler);
         if !ended {
-            arena.fault("there is room again");
+            arena.fault("disk space is available again");
             return Ok(());
         }
         says_why(&arena.last_words())?;
-        arena.fault("it has ended; there is room again");
+        arena.fault("the node exited; disk space is available again");
         arena.start().await
     }
 
@@ -111,7 +112,7 @@ impl Full {
         arena.kill()?;
         let filler = Filler::fill(self.disk.at(), left)?;
         if let Started::Refused(words) = arena.try_start().await? {
-            arena.fault(format!("it does not start: {words}"));
+            arena.fault(format!("the node failed to start: {words}"));
             drop(filler);
             says_why(&words)?;
             return arena.start().await;
@@ -126,29 +127,29 @@ impl Full {
     }
 }
 
-/// What the node gives back meanwhile is taken, too.
+/// Waits until writes are rejected, using up any space that the node frees meanwhile.
 async fn refuses_writes(arena: &Arena, filler: &Filler, left: u64) -> Result<()> {
-    eventually("writes are refused", NOTICES, async || {
+    eventually("writes are rejected", NOTICES, async || {
         filler.fill_again(left)?;
         let status = write(arena).await?;
-        ensure!(status == FULL_STATUS, "a write is answered {status}");
+        ensure!(status == FULL_STATUS, "a write returned status {status}");
         Ok::<_, anyhow::Error>(())
     })
     .await
 }
 
-/// Writes come back by themselves.
+/// Waits until writes succeed again without intervention.
 async fn takes_writes(arena: &mut Arena) -> Result<()> {
     let arena = &*arena;
-    eventually("writes are taken again", NOTICES, async || {
+    eventually("writes are accepted again", NOTICES, async || {
         let status = write(arena).await?;
-        ensure!(status < 300, "a write is answered {status}");
+        ensure!(status < 300, "a write returned status {status}");
         Ok::<_, anyhow::Error>(())
     })
     .await
 }
 
-/// The status of a write that changes something each time.
+/// Sends a write that differs each time, and returns its status.
 async fn write(arena: &Arena) -> Result<u16> {
     let now = arena.now().to_string();
     let body = json!({
@@ -166,6 +167,6 @@ async fn write(arena: &Arena) -> Result<u16> {
 fn says_why(words: &str) -> Result<()> {
     let lower = words.to_lowercase();
     let said = WORDS.iter().any(|reason| lower.contains(reason));
-    ensure!(said, "it ended on a full disk and does not say so: {words}");
+    ensure!(said, "the node exited on a full disk without reporting the cause: {words}");
     Ok(())
 }

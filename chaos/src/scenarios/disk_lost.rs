@@ -37,7 +37,7 @@ impl Fault for DiskLost {
     }
 }
 
-/// Throws away the disk of a node that does not run, and lets it join as a new one.
+/// Wipes the disk of a stopped node, and rejoins it as a new node.
 pub(super) async fn replace(arena: &mut Arena, n: usize) -> Result<()> {
     let before = arena.id_of(n).await?;
     arena.lose_disk(n)?;
@@ -48,6 +48,6 @@ pub(super) async fn replace(arena: &mut Arena, n: usize) -> Result<()> {
     arena.whole().await?;
     let after = arena.id_of(n).await?;
     arena.fault(format!("{} was node {before} and is node {after}", name(n)));
-    ensure!(after > before, "{} has an id that was used: {after}", name(n));
+    ensure!(after > before, "{} reused a node id: {after}", name(n));
     Ok(())
 }

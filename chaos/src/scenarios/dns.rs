@@ -1,5 +1,5 @@
-//! Row 20: names cannot be resolved, or only late, or wrongly. That is the monitor's trouble;
-//! that a name does not exist is the target's (SEMANTICS 4).
+//! Row 20: DNS resolution fails, is slow or is spoofed. That is a fault of the monitor, whereas a name that does not
+//! exist is a failure of the target (SEMANTICS 4).
 
 use std::{
     collections::BTreeMap,
@@ -24,7 +24,7 @@ use crate::{
 pub(super) const DNS: Scenario = Scenario {
     row: 20,
     name: "dns",
-    fault: "name servers fail, refuse, are silent, slow, deny every name, or somebody lies",
+    fault: "DNS servers fail, refuse queries, hang, are slow, return NXDOMAIN, or are spoofed",
     invariants: "AEPGCMU",
     gap: 1_500,
     needs: &[RESOLVER],
@@ -32,9 +32,9 @@ pub(super) const DNS: Scenario = Scenario {
     ..Scenario::USUAL
 };
 
-/// Targets by name, and as many names that are looked up.
+/// Number of targets addressed by name, and of DNS checks.
 const NAMES: usize = 5;
-/// Three intervals make a resource stale; one more until it must be told.
+/// A resource is stale after three intervals, and must be reported within one more.
 const OUTAGE: Duration = Duration::from_millis(5_500);
 const MODES: [Mode; 6] = [
     Mode::Failing,
@@ -65,7 +65,7 @@ impl Fault for Dns {
                 self.declare(arena).await?;
             }
             arena.run(Duration::from_millis(1_200)).await?;
-            // Each once, in an order that differs; then any.
+            // Cycle through the modes, starting at one that depends on the seed.
             let round = arena.round() as usize + usize::from(arena.history.seed.to_le_bytes()[0]);
             let mode = MODES[round % MODES.len()];
             let jitter = arena.random().random_range(0..1_000);
@@ -111,7 +111,7 @@ fn host(n: usize) -> String {
     format!("t{n}.chaos.test")
 }
 
-/// A target that is asked for by its name.
+/// An HTTP target that is addressed by name.
 struct Named {
     n: usize,
     targets: Arc<Targets>,
@@ -133,7 +133,7 @@ impl Watched for Named {
         let denied = self.resolver.said(&host(self.n)).into_iter().filter(|said| !said.exists);
         let denied = denied.map(|said| (since(began, said.at), false));
         let probes = probes.iter().map(|probe| (since(began, probe.at), probe.up));
-        // In order of time.
+        // Sort by time.
         let mut all: Vec<_> = probes.chain(denied).collect();
         all.sort_unstable();
         all
@@ -144,7 +144,7 @@ impl Watched for Named {
     }
 }
 
-/// A name that is looked up, at this system's servers or at one that the check names.
+/// A DNS check, against the system resolver or a server that the check specifies.
 struct Asked {
     n: usize,
     resolver: Arc<Resolver>,

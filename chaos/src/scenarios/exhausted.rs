@@ -1,5 +1,4 @@
-//! Row 28: no more file descriptors, or no more threads, until the limit is raised again: for the
-//! only node, or for one of three.
+//! Row 28: a single node, or one of three, runs out of file descriptors or threads until the limit is raised again.
 
 use std::time::Duration;
 
@@ -21,7 +20,7 @@ use crate::{
 pub(super) const DESCRIPTORS: Scenario = Scenario {
     row: 28,
     name: "descriptors",
-    fault: "no more open files than there are now, for some seconds",
+    fault: "open files are limited to the current number for a few seconds",
     invariants: "AEPLCMU",
     needs: &[LIMITS],
     begin: |_| Ok(Box::new(Descriptors)),
@@ -31,7 +30,7 @@ pub(super) const DESCRIPTORS: Scenario = Scenario {
 pub(super) const THREADS: Scenario = Scenario {
     row: 28,
     name: "threads",
-    fault: "no more threads than there are now, or too few to start with",
+    fault: "threads are limited to the current number, or to too few to start",
     invariants: "AEPLCMU",
     needs: &[PIDS],
     begin: begin_threads,
@@ -40,23 +39,23 @@ pub(super) const THREADS: Scenario = Scenario {
 
 pub(super) const DESCRIPTORS_OF_THREE: Scenario = Scenario {
     name: "descriptors-of-three",
-    fault: "one of three nodes gets no more open files than it has now, for some seconds",
+    fault: "one of three nodes has its open files limited to the current number for a few seconds",
     nodes: 3,
     ..DESCRIPTORS
 };
 
 pub(super) const THREADS_OF_THREE: Scenario = Scenario {
     name: "threads-of-three",
-    fault: "one of three nodes gets no more threads than it has now, or too few to start with",
+    fault: "one of three nodes has its threads limited to the current number, or to too few to start",
     nodes: 3,
     ..THREADS
 };
 
 const LIST: &str = "/api/v1/infrastructure/resources?limit=5000";
 const READERS: usize = 50;
-/// About half of the limits up to here are too few to start with.
+/// Upper bound of the random thread limit. About half of the values below it are too low to start.
 const TO_START: u64 = 200;
-/// What a node says that has too few.
+/// Part of the node's error when it has too few threads.
 const TOO_FEW: &str = "more threads, but a node needs";
 
 struct Descriptors;
@@ -109,7 +108,7 @@ impl Threads {
         let limit = group.read("pids.current")?;
         arena.fault(format!("at most {limit} threads in {} for {span:?}", name(n)));
         group.set("pids.max", &limit)?;
-        // Long lists want threads.
+        // Large list requests need threads.
         let hungry = Hungry::start(&arena.nodes()[n].address(), LIST, READERS);
         let ran = arena.run_in_turns(span).await;
         drop(hungry);
@@ -117,7 +116,7 @@ impl Threads {
         ran
     }
 
-    /// It may refuse to start, and starts once there are threads again.
+    /// The node may fail to start, but must start once the limit is lifted.
     async fn while_it_starts(&self, arena: &mut Arena, n: usize) -> Result<()> {
         let limit = arena.random().random_range(1..TO_START);
         arena.fault(format!("kill -9 of {}, and a start with at most {limit} threads", name(n)));
@@ -128,8 +127,8 @@ impl Threads {
         match started? {
             Started::Ready => Ok(()),
             Started::Refused(words) => {
-                ensure!(words.contains(TOO_FEW), "it ended with {limit} threads: {words}");
-                arena.fault(format!("it refused: {words}"));
+                ensure!(words.contains(TOO_FEW), "the node exited with an unexpected error at a limit of {limit} threads: {words}");
+                arena.fault(format!("the node failed to start: {words}"));
                 arena.start_at(n).await
             }
         }

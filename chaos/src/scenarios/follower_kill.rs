@@ -1,4 +1,4 @@
-//! Row 2: of three nodes the one that leads fewest shards is killed, and started again.
+//! Row 2: the node that leads the fewest shards, of three, is killed and restarted.
 
 use std::time::Duration;
 
@@ -15,7 +15,7 @@ use crate::{
 pub(super) const FOLLOWER: Scenario = Scenario {
     row: 2,
     name: "follower-kill",
-    fault: "of three nodes the one that leads fewest is killed, and started 0 to 3 s later",
+    fault: "the node that leads the fewest shards, of three, is killed and restarted 0 to 3 s later",
     begin: |_| Ok(Box::new(FollowerKill)),
     ..LEADER
 };
@@ -27,7 +27,7 @@ impl Fault for FollowerKill {
         async move {
             let moment = arena.random().random_range(100..2_000);
             arena.run(Duration::from_millis(moment)).await?;
-            let follower = *arena.by_leads().await?.last().context("no node runs")?;
+            let follower = *arena.by_leads().await?.last().context("no node is running")?;
             kill_for_a_while(arena, follower).await
         }
         .boxed()

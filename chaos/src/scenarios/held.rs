@@ -1,6 +1,5 @@
-//! Row 1: the node is killed, or stopped in order, while a threshold is violated and its holding time
-//! (`for:`) runs. After a kill the latest entries of the log are applied again; after a stop the state
-//! is read as it was written out.
+//! Row 1: the node is killed or stopped gracefully while a threshold is violated and its hold time (`for:`) is running.
+//! After a kill, the tail of the log is replayed; after a graceful stop, the state is loaded as it was flushed.
 
 use std::time::{Duration, SystemTime};
 
@@ -19,15 +18,15 @@ use crate::{
 
 pub(super) const KILL_TIMERS: Scenario = Scenario {
     name: "kill-timers",
-    fault: "kill -9, or a stop in order, while thresholds wait for their time, and a start at once",
+    fault: "kill -9 or a graceful stop while threshold timers are pending, and an immediate restart",
     begin: |_| Ok(Box::new(Held { declared: false })),
     ..super::restart::KILL
 };
 
 const RESOURCES: usize = 8;
-/// The holding time, in milliseconds.
+/// The hold time, in milliseconds.
 const HOLD: u64 = 3_000;
-/// What a restart, the next observation and the harness's own look may add, in milliseconds.
+/// Allowance in milliseconds for the restart, the next observation and the harness's polling.
 const SLACK: u64 = 1_200;
 const PAUSE: Duration = Duration::from_millis(100);
 const BAD: f64 = 90.0;
@@ -56,10 +55,10 @@ impl Fault for Held {
             let kill_at = arena.random().random_range(HOLD / 2..HOLD * 9 / 10);
             go_on(arena, &client, &mut timers, kill_at).await?;
             if arena.random().random_bool(0.5) {
-                arena.fault("kill -9 while thresholds wait");
+                arena.fault("kill -9 while threshold timers are pending");
                 arena.kill()?;
             } else {
-                arena.fault("a stop in order while thresholds wait");
+                arena.fault("graceful stop while threshold timers are pending");
                 arena.stop_at(0).await?;
             }
             arena.start().await?;
@@ -87,7 +86,7 @@ async fn declare(client: &Client) -> Result<()> {
     Ok(())
 }
 
-/// Goes on to observe and to look, until so long after the first observation.
+/// Keeps pushing violating observations and polling, until `until` ms after the first observation.
 async fn go_on(
     arena: &mut Arena,
     client: &Client,

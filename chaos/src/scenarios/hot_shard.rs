@@ -1,6 +1,6 @@
-//! Row 26: one shard gets most of the load, or shards move from a node to others. What writes to
-//! other shards take is measured before, meanwhile and after. A hot shard is compared with the same
-//! load on all shards, so that what differs is where it goes, and not how much of it there is.
+//! Row 26: one shard gets most of the load, or shards move from one node to others. The write latency of other shards
+//! is measured before, during and after. The baseline for a hot shard is the same load spread over all shards, so that
+//! only its distribution differs.
 
 use std::time::Duration;
 
@@ -25,7 +25,7 @@ pub(super) const HOT: Scenario = Scenario {
     fault: "one shard gets most of all writes",
     invariants: "AEPLCMUS",
     nodes: 3,
-    // What goes on beside is to leave processors for it.
+    // A light background workload leaves CPU for the hot shard.
     workload: Workload::LITTLE,
     begin: |_| Ok(Box::new(Hot)),
     ..Scenario::USUAL
@@ -40,18 +40,18 @@ pub(super) const MOVING: Scenario = Scenario {
 };
 
 const SHARDS: u32 = 16;
-/// Writers that measure, on as many resources.
+/// Number of writers that measure latency, each on its own resource.
 const MEASURING: usize = 4;
 const PAUSE: Duration = Duration::from_millis(80);
-/// Writers of the hot shard, and their pause: most writes are theirs.
+/// Number of writers to the hot shard, and their pause. They send most of the writes.
 const HOT_WRITERS: usize = 20;
 const HOT_PAUSE: Duration = Duration::from_millis(60);
-/// How many writes are measured at least, and for how long at least and at most.
+/// Minimum number of measured writes, and minimum and maximum duration of a measurement.
 const ENOUGH: usize = 250;
 const SPAN: Duration = Duration::from_secs(6);
 const LONGEST: u64 = 35_000;
 const LOOK: Duration = Duration::from_millis(50);
-/// What a machine with few processors adds by itself where more goes on, in microseconds.
+/// Latency in microseconds that extra load alone may add on a machine with few CPUs.
 const FLOOR: u64 = 75_000;
 
 struct Hot;
@@ -69,7 +69,7 @@ impl Fault for Hot {
             let (meanwhile, load) = under_load(arena, &clients, &heat, &others).await?;
             let beside = meanwhile.len();
             arena.fault(format!("{load} writes to shard {hot}, {beside} to others"));
-            ensure!(load > 4 * beside, "it is not hot: {load} writes of it, {beside} beside");
+            ensure!(load > 4 * beside, "the shard is not hot: {load} writes to it, {beside} to others");
             let (after, _) = under_load(arena, &clients, &even, &others).await?;
             let under = format!("shard {hot} is hot");
             arena.history.spared.push(Spared { under, floor: FLOOR, before, meanwhile, after });
@@ -93,17 +93,17 @@ impl Fault for Moving {
             arena.turn();
             arena.change(n, Change::Drain).await?;
             until_it_holds_nothing(arena, n).await?;
-            arena.fault(format!("{} holds nothing", name(n)));
+            arena.fault(format!("{} holds no replicas", name(n)));
             arena.change(n, Change::Resume).await?;
             arena.whole().await?;
-            // Short moves are few writes.
+            // A short move yields too few samples.
             while watch.taken().len() < ENOUGH {
                 arena.run(PAUSE).await?;
             }
             let meanwhile = watch.taken();
             drop(watch);
             arena.turn();
-            arena.fault("all is where it belongs");
+            arena.fault("all replicas are placed again");
             let after = measure(arena, &clients, &others).await?;
             let under = format!("the shards of {} move", name(n));
             arena.history.spared.push(Spared { under, floor: FLOOR, before, meanwhile, after });
@@ -113,8 +113,7 @@ impl Fault for Moving {
     }
 }
 
-/// Measures writes to some resources while others are written to. Answers how many of the latter
-/// there were, too.
+/// Measures the write latency of `ids` while `load` is written to. Also returns the number of writes to `load`.
 async fn under_load(
     arena: &mut Arena,
     clients: &[Client],
@@ -126,7 +125,7 @@ async fn under_load(
     Ok((taken, load.taken().len()))
 }
 
-/// Measures writes to these resources for a while.
+/// Measures the write latency of these resources.
 async fn measure(arena: &mut Arena, clients: &[Client], ids: &[String]) -> Result<Vec<u64>> {
     let watch = Stopwatch::start(clients, ids, PAUSE);
     let end = arena.now() + LONGEST;
@@ -137,7 +136,7 @@ async fn measure(arena: &mut Arena, clients: &[Client], ids: &[String]) -> Resul
     Ok(watch.taken())
 }
 
-/// Names of resources in some shards.
+/// Generates resource ids that map to the selected shards.
 fn resources(prefix: &str, count: usize, which: impl Fn(ShardId) -> bool) -> Result<Vec<String>> {
     let mut found = Vec::new();
     for number in 0.. {
@@ -145,7 +144,7 @@ fn resources(prefix: &str, count: usize, which: impl Fn(ShardId) -> bool) -> Res
             break;
         }
         let id = format!("push:{prefix}-{number}");
-        let parsed = ResourceId::new(&id).ok().context("it is a name")?;
+        let parsed = ResourceId::new(&id).ok().context("invalid resource id")?;
         if which(ShardId::of(&parsed, SHARDS)) {
             found.push(id);
         }
@@ -153,7 +152,7 @@ fn resources(prefix: &str, count: usize, which: impl Fn(ShardId) -> bool) -> Res
     Ok(found)
 }
 
-/// Declares them, which takes longer than a change. Answers whom to ask.
+/// Declares the resources up front, because that is slower than an update. Returns clients for the running nodes.
 async fn declared(arena: &mut Arena, ids: &[String]) -> Result<Vec<Client>> {
     let clients = arena.clients_of_all();
     for id in ids {
@@ -162,7 +161,7 @@ async fn declared(arena: &mut Arena, ids: &[String]) -> Result<Vec<Client>> {
     Ok(clients)
 }
 
-/// A node that votes in some shards and not in others. Where there is none, one is drained in part.
+/// Picks a node that votes in some shards but not all. If there is none, partly drains one.
 async fn in_some(arena: &mut Arena) -> Result<usize> {
     let shown = arena.cluster_shown().await?;
     let lacks = |n: usize| without(&shown, n).len();
@@ -172,7 +171,7 @@ async fn in_some(arena: &mut Arena) -> Result<usize> {
         return Ok(n);
     }
     let full = all.into_iter().filter(|n| lacks(*n) == 0);
-    let n = full.choose(arena.random()).context("nobody votes")?;
+    let n = full.choose(arena.random()).context("no node votes in every shard")?;
     arena.change(n, Change::Drain).await?;
     let half = SHARDS as usize / 2;
     while without(&arena.cluster_shown().await?, n).len() < half {
@@ -181,11 +180,11 @@ async fn in_some(arena: &mut Arena) -> Result<usize> {
     arena.change(n, Change::Resume).await?;
     arena.whole().await?;
     let lacks = without(&arena.cluster_shown().await?, n).len();
-    ensure!(lacks < SHARDS as usize, "{} votes nowhere any more", name(n));
+    ensure!(lacks < SHARDS as usize, "{} no longer votes in any shard", name(n));
     Ok(n)
 }
 
-/// The shards in which a node does not vote.
+/// Returns the shards in which a node does not vote.
 fn without(shown: &Value, n: usize) -> Vec<ShardId> {
     let id = member(shown, &name(n)).map_or(&Value::Null, |node| &node["node_id"]);
     let votes = |group: &Value| group["voters"].as_array().is_some_and(|v| v.contains(id));

@@ -1,5 +1,5 @@
-//! Row 12: a disk that does not fail and does not answer either. What its node leads could go on by
-//! the disks of the others, but the node itself has nothing durable any more: the others take over.
+//! Row 12: a disk hangs without returning errors. The node's groups could still commit on the other nodes' disks, but
+//! the node itself can make nothing durable, so the others must take over.
 
 use std::time::Duration;
 
@@ -17,7 +17,7 @@ use crate::{
 pub(super) const HUNG: Scenario = Scenario {
     row: 12,
     name: "hung-disk",
-    fault: "the disk of the node that leads most of three makes nothing durable for 8 to 15 s",
+    fault: "the disk of the busiest leader of three nodes hangs on every sync for 8 to 15 s",
     invariants: "AEPLGCMU",
     nodes: 3,
     gap: 5_000,
@@ -26,9 +26,9 @@ pub(super) const HUNG: Scenario = Scenario {
     ..Scenario::USUAL
 };
 
-/// The node's threads that sync: the log's, and the event file's.
+/// The node's threads that sync the log and the event file.
 const THREADS: [&str; 2] = ["sync", "event-file"];
-/// By then others lead what it has led.
+/// Deadline for the other nodes to take over its leaderships.
 const YIELDS: Duration = Duration::from_secs(5);
 
 struct Hung;
@@ -52,7 +52,7 @@ impl Fault for Hung {
             let ran = hurt(arena, victim, span).await;
             tokio::task::block_in_place(|| drop(tracer));
             ran?;
-            arena.fault("the disk answers again");
+            arena.fault("the disk responds again");
             arena.whole().await
         }
         .boxed()

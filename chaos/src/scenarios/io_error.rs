@@ -1,8 +1,7 @@
-//! Row 11: the disk fails once, at a call of the data directory's files or at the event file's.
+//! Row 11: an I/O error on a file of the data directory or on the event file.
 //!
-//! A failed sync says that what was written may be lost, and says so once only: the node ends
-//! rather than tries again. The event file is written again from the outbox, so that its
-//! failures end nothing.
+//! A failed sync means that written data may be lost, and the kernel reports it only once, so the node must exit
+//! instead of retrying. The event file is rewritten from the outbox, so its errors are not fatal.
 
 use std::{
     fs,
@@ -24,20 +23,20 @@ use crate::{
 pub(super) const ERROR: Scenario = Scenario {
     row: 11,
     name: "io-error",
-    fault: "EIO at the n-th write or sync of a file, while it runs and while it starts",
+    fault: "EIO on the n-th write or sync of a file, at run time and during startup",
     invariants: "AEPLCMU",
     needs: &[STRACE],
     begin: |_| Ok(Box::new(IoError)),
     ..Scenario::USUAL
 };
 
-/// How long the n-th call may take to come, and the node to end after it.
+/// Time limit for the n-th call to occur and the node to exit.
 const ENDS: Duration = Duration::from_secs(30);
-/// Calls on files that a start makes; some are the loader's.
+/// File system calls made during startup, some of them by the dynamic loader.
 const AT_START: [&str; 7] =
     ["pread64", "fdatasync", "fsync", "rename", "ftruncate", "fallocate", "unlink"];
 
-/// Where it fails.
+/// The location of the error.
 #[derive(Debug, Clone, Copy)]
 enum Place {
     Log,
@@ -54,7 +53,7 @@ impl Fault for IoError {
             let moment = arena.random().random_range(100..1_500);
             arena.run(Duration::from_millis(moment)).await?;
             let places = [Place::Log, Place::Log, Place::SideFile, Place::EventFile, Place::Start];
-            match *places.choose(arena.random()).context("there are places")? {
+            match *places.choose(arena.random()).context("the list of locations is empty")? {
                 Place::EventFile => events(arena).await,
                 Place::Start => start(arena).await,
                 fatal => ends(arena, fatal).await,
@@ -64,7 +63,7 @@ impl Fault for IoError {
     }
 }
 
-/// The node must end by itself, and comes back.
+/// Injects a fatal error. The node must exit and then restart.
 async fn ends(arena: &mut Arena, place: Place) -> Result<()> {
     let injection = match place {
         Place::SideFile => of_side_file(arena)?,
@@ -78,22 +77,22 @@ async fn ends(arena: &mut Arena, place: Place) -> Result<()> {
 
 fn of_log(arena: &mut Arena) -> Result<Injection> {
     let log = newest_log(&arena.node().data_dir())?;
-    let calls = *["fdatasync", "write"].choose(arena.random()).context("there are calls")?;
+    let calls = *["fdatasync", "write"].choose(arena.random()).context("the list of calls is empty")?;
     Ok(nth(arena.random(), calls, 60, vec![log]))
 }
 
 fn of_side_file(arena: &mut Arena) -> Result<Injection> {
     let file = arena.node().data_dir().join("SYNCED");
-    let calls = *["pwrite64", "fdatasync"].choose(arena.random()).context("there are calls")?;
+    let calls = *["pwrite64", "fdatasync"].choose(arena.random()).context("the list of calls is empty")?;
     Ok(nth(arena.random(), calls, 3, vec![file]))
 }
 
-/// The node must go on; what it told is complete in the end.
+/// Injects errors on the event file. The node must keep running, and the file must be complete in the end.
 async fn events(arena: &mut Arena) -> Result<()> {
     let file = arena.node().events_file();
-    let calls = *["fdatasync", "write"].choose(arena.random()).context("there are calls")?;
+    let calls = *["fdatasync", "write"].choose(arena.random()).context("the list of calls is empty")?;
     let mut injection = nth(arena.random(), calls, 5, vec![file]);
-    // Again and again: the first, and every so many after it.
+    // Repeat the error every few calls after the first.
     injection.effect += &format!("+{}", arena.random().random_range(1..4));
     let tracer = attach(arena, &injection)?;
     arena.run(Duration::from_secs(3)).await?;
@@ -101,9 +100,9 @@ async fn events(arena: &mut Arena) -> Result<()> {
     Ok(())
 }
 
-/// It may get ready, where the call did not count, or end and say why.
+/// Injects an error during startup. The node may become ready if the call was not essential, or exit with a reason.
 async fn start(arena: &mut Arena) -> Result<()> {
-    let calls = *AT_START.choose(arena.random()).context("there are calls")?;
+    let calls = *AT_START.choose(arena.random()).context("the list of calls is empty")?;
     let injection = nth(arena.random(), calls, 12, Vec::new());
     arena.fault(format!("kill -9, and a start with {} of {calls}", injection.effect));
     arena.kill()?;
@@ -115,7 +114,7 @@ async fn start(arena: &mut Arena) -> Result<()> {
         Started::Refused(words) => {
             let said =
                 ["error", "failed", "cannot"].iter().any(|w| words.to_lowercase().contains(w));
-            ensure!(said, "the node ended at its start without a reason: {words}");
+            ensure!(said, "the node exited during startup without a reason: {words}");
         }
     }
     arena.start().await
@@ -134,15 +133,15 @@ fn attach(arena: &mut Arena, injection: &Injection) -> Result<Tracer> {
     tokio::task::block_in_place(|| Tracer::of_process(pid, injection))
 }
 
-/// It ended by a decision, not by a crash.
+/// Checks that the node exited deliberately with the I/O error, and did not crash.
 fn in_order(arena: &Arena, status: ExitStatus) -> Result<()> {
     let words = arena.last_words();
-    ensure!(status.code().is_some_and(|code| code != 101), "it crashed with {status}: {words}");
+    ensure!(status.code().is_some_and(|code| code != 101), "the node crashed with {status}: {words}");
     ensure!(words.contains("Input/output error") || words.contains("os error 5"), "{words}");
     Ok(())
 }
 
-/// The write-ahead log that is written now.
+/// Returns the current write-ahead log.
 pub(super) fn newest_log(data: &Path) -> Result<PathBuf> {
     let files = fs::read_dir(data.join("raft"))?.flatten().map(|file| file.path());
     let logs = files.filter(|path| path.extension().is_some_and(|end| end == "log"));

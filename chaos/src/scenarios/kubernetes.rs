@@ -1,5 +1,5 @@
-//! Row 18: the API server of a watched cluster is killed, out of reach, silent, or has forgotten what has
-//! changed, while objects change all the time. In every other round the node that watches is killed, too.
+//! Row 18: the API server of a watched cluster is killed, is unreachable, hangs, or compacts its history, while objects
+//! change continuously. In half of the rounds the watching node is also killed.
 
 mod churn;
 mod reading;
@@ -32,10 +32,10 @@ use crate::{
 pub(super) const KUBERNETES: Scenario = Scenario {
     row: 18,
     name: "kubernetes",
-    fault: "the API server of a watched cluster is killed, out of reach, silent, or forgets changes",
+    fault: "the API server of a watched cluster is killed, is unreachable, hangs, or compacts its history",
     invariants: "AEPLCMUF",
     nodes: 3,
-    // The control plane needs processors, too.
+    // The control plane also needs CPU.
     workload: Workload::LITTLE,
     needs: &[Mechanism { name: "Kubernetes", probe }],
     begin: |site| {
@@ -49,12 +49,12 @@ pub(super) const KUBERNETES: Scenario = Scenario {
 /// The source's name.
 const SOURCE: &str = "chaos";
 const PODS: &str = "/api/v1/pods";
-/// How long it may take until the source says that it is blind.
+/// Time limit for the source to report its resources as UNKNOWN.
 const BLIND: Duration = Duration::from_secs(60);
 const LOOK: Duration = Duration::from_millis(200);
-/// How long it may take to find everything for the first time.
+/// Time limit for the initial discovery.
 const FOUND: Duration = Duration::from_secs(60);
-/// In one round of so many nothing gets through until the source says so, which takes longer than all else.
+/// One round in this many blocks all traffic until the source reports it. That takes longer than the other faults.
 const DARK: u32 = 5;
 
 fn probe() -> Result<(), String> {
@@ -62,7 +62,7 @@ fn probe() -> Result<(), String> {
     programs.try_for_each(|name| component::find_now(name).map(drop).map_err(|why| why.to_string()))
 }
 
-/// A cluster, and the way by which the nodes reach it. What changes its objects goes another way.
+/// A Kubernetes cluster, and the proxy through which the nodes reach it. The churn bypasses the proxy.
 struct Watched {
     plane: ControlPlane,
     way: Proxy,
@@ -78,14 +78,14 @@ impl Watched {
         Ok(Self { plane, way, churn })
     }
 
-    /// What the nodes' configuration has of the cluster.
+    /// Returns the `secrets` section that the nodes need for the cluster.
     fn secret(&self) -> String {
         let (token, _) = self.plane.credentials();
         let origins = [format!("https://{}", self.way.address())];
         format!("secrets: {}", json!({SOURCE: {"file": token, "origins": origins}}))
     }
 
-    /// Declares the source; nothing changes if it is there.
+    /// Declares the source. Idempotent.
     async fn declare(&self, client: &Client) -> Result<()> {
         let (_, authority) = self.plane.credentials();
         let check = json!({"kubernetes": {
@@ -127,7 +127,7 @@ async fn hurt(plane: &mut ControlPlane, way: &Proxy, arena: &mut Arena) -> Resul
     if arena.round() % DARK == DARK / 2 {
         return darken(way, arena).await;
     }
-    // Each in turn, beginning with any.
+    // Cycle through the faults, starting at one that depends on the seed.
     match (arena.round() + u32::from(arena.history.seed.to_le_bytes()[0])) % 3 {
         0 => {
             arena.fault("kill -9 of the API server");
@@ -140,7 +140,7 @@ async fn hurt(plane: &mut ControlPlane, way: &Proxy, arena: &mut Arena) -> Resul
     }
 }
 
-/// Some time goes by; in every other round the node dies meanwhile that watches.
+/// Lets the fault last a while. In half of the rounds, kills the watching node meanwhile.
 async fn meanwhile(arena: &mut Arena) -> Result<()> {
     if arena.random().random_bool(0.5) {
         let watcher = watcher(arena, SOURCE).await?;
@@ -150,11 +150,11 @@ async fn meanwhile(arena: &mut Arena) -> Result<()> {
     arena.run(Duration::from_millis(span)).await
 }
 
-/// Objects change and go while nobody gets through, and whoever watches on is told 410 (Gone).
+/// Blocks traffic while objects change and the history is compacted, so that a resumed watch gets 410 Gone.
 async fn forget(plane: &mut ControlPlane, way: &Proxy, arena: &mut Arena) -> Result<()> {
-    arena.fault("no way to the API server, which forgets what has changed");
+    arena.fault("the API server is unreachable and compacts its history");
     let pods = plane.api().get(PODS).await?;
-    let version = pods["metadata"]["resourceVersion"].as_str().context("a list has a version")?;
+    let version = pods["metadata"]["resourceVersion"].as_str().context("the list has no resourceVersion")?;
     way.stall();
     way.cut();
     meanwhile(arena).await?;
@@ -163,16 +163,16 @@ async fn forget(plane: &mut ControlPlane, way: &Proxy, arena: &mut Arena) -> Res
     plane.launch(Part::Server).await?;
     let watch = format!("{PODS}?watch=true&timeoutSeconds=1&resourceVersion={version}");
     let answer = format!("{:?}", plane.api().get(&watch).await);
-    ensure!(answer.contains("410"), "the API server has forgotten nothing: {answer}");
+    ensure!(answer.contains("410"), "expected 410 Gone after the compaction: {answer}");
     way.flow();
     Ok(())
 }
 
-/// Nothing gets through, and nobody is told.
+/// Stalls all connections without closing them.
 async fn stall(way: &Proxy, arena: &mut Arena) -> Result<()> {
     let is_lost = arena.random().random_bool(0.5);
-    let then = if is_lost { "end" } else { "go on" };
-    arena.fault(format!("connections to the API server stand still, and then {then}"));
+    let then = if is_lost { "end" } else { "resume" };
+    arena.fault(format!("connections to the API server stall, and then {then}"));
     way.stall();
     meanwhile(arena).await?;
     if is_lost {
@@ -182,11 +182,11 @@ async fn stall(way: &Proxy, arena: &mut Arena) -> Result<()> {
     Ok(())
 }
 
-/// Nothing gets through until the source says so. Connections are open all the time, or end.
+/// Blocks all traffic until the source reports it. The connections either stay open or are cut.
 async fn darken(way: &Proxy, arena: &mut Arena) -> Result<()> {
     let is_cut = arena.random().random_bool(0.5);
-    let how = if is_cut { "no way to the API server" } else { "the API server is silent" };
-    arena.fault(format!("{how} until the source says so"));
+    let how = if is_cut { "the API server is unreachable" } else { "the API server hangs" };
+    arena.fault(format!("{how} until the source reports it"));
     way.stall();
     if is_cut {
         way.cut();
@@ -196,28 +196,28 @@ async fn darken(way: &Proxy, arena: &mut Arena) -> Result<()> {
     Ok(())
 }
 
-/// The objects that the source has found, as they are shown. The cluster as a whole is none.
+/// Returns the rows of the discovered objects, without the row of the cluster itself.
 async fn found(client: &Client) -> Result<Vec<Value>> {
     let mut rows = client.list(&format!("limit=5000&managed_by=source:{SOURCE}")).await?;
     rows.retain(|row| row["resource_id"] != format!("cluster:{SOURCE}"));
     Ok(rows)
 }
 
-/// Waits until there is something to lose: in the first round the source has just begun.
+/// Waits for the initial discovery, which in the first round has only just started.
 async fn until_found(client: &Client) -> Result<()> {
-    eventually("the source has found pods that are always there", FOUND, async || {
+    eventually("the source has discovered the permanent pods", FOUND, async || {
         let found = found(client).await?;
-        ensure!(found.len() > churn::STEADY, "it has found {}", found.len());
+        ensure!(found.len() > churn::STEADY, "it has discovered {} objects", found.len());
         Ok::<_, anyhow::Error>(())
     })
     .await
 }
 
-/// Waits until all that was found is UNKNOWN, or the time is up, and notes how it is shown then.
+/// Waits until all discovered objects are UNKNOWN or the wait times out, and records their health.
 async fn until_blind(arena: &mut Arena, under: &str) -> Result<()> {
     let (client, began) = (arena.node().client(), Instant::now());
     loop {
-        // A shard may lack a leader for a moment, as always.
+        // A shard may be briefly without a leader.
         let found = match found(&client).await {
             Err(_) if began.elapsed() < BLIND => {
                 arena.run(LOOK).await?;

@@ -1,4 +1,4 @@
-//! Row 1: of three nodes the one that leads most shards is killed, and started again.
+//! Row 1: the node that leads the most shards, of three, is killed and restarted.
 
 use std::time::Duration;
 
@@ -18,7 +18,7 @@ use crate::{
 pub(super) const LEADER: Scenario = Scenario {
     row: 1,
     name: "leader-kill",
-    fault: "of three nodes the one that leads most is killed, and started 0 to 3 s later",
+    fault: "the node that leads the most shards, of three, is killed and restarted 0 to 3 s later",
     invariants: "AEPLGCMU",
     nodes: 3,
     gap: 2_000,
@@ -50,18 +50,18 @@ pub(super) async fn kill_for_a_while(arena: &mut Arena, n: usize) -> Result<()> 
     arena.whole().await
 }
 
-/// The node that leads a source's shard.
+/// Returns the node that leads a source's shard.
 pub(super) async fn watcher(arena: &mut Arena, source: &str) -> Result<usize> {
     let (client, id) = (arena.node().client(), format!("source:{source}"));
     let count = arena.nodes().len();
-    // A shard may lack a leader for a moment, as always.
+    // A shard may be briefly without a leader.
     eventually("a node leads the source's shard", Duration::from_secs(60), async || {
         let (source, shown) = (client.resource(&id).await?, status(&client).await?);
         let shard = format!("shard {}", source["shard"]);
         let group = groups(&shown).find(|(name, _)| *name == shard);
-        let leader = group.map(|(_, group)| &group["leader"]).context("its shard is not shown")?;
+        let leader = group.map(|(_, group)| &group["leader"]).context("the shard is not in the cluster status")?;
         let mut nodes = shown["nodes"].as_array().into_iter().flatten();
-        let node = nodes.find(|node| node["node_id"] == *leader).context("nobody leads it")?;
+        let node = nodes.find(|node| node["node_id"] == *leader).context("the shard has no leader")?;
         (0..count)
             .find(|n| node["name"] == name(*n))
             .with_context(|| format!("an unknown node: {node}"))

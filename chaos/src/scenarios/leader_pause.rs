@@ -1,5 +1,4 @@
-//! Row 3: of three nodes the one that leads most stands still for a while, and goes on as if
-//! nothing had been.
+//! Row 3: the busiest leader of three nodes is paused, and then resumes unaware of the pause.
 
 use std::time::Duration;
 
@@ -17,7 +16,7 @@ use crate::{
 pub(super) const PAUSE: Scenario = Scenario {
     row: 3,
     name: "leader-pause",
-    fault: "of three nodes the one that leads most stands still for 0.2 to 8 s (SIGSTOP)",
+    fault: "the busiest leader of three nodes is paused for 0.2 to 8 s (SIGSTOP)",
     invariants: "AEPLGCMU",
     nodes: 3,
     gap: 3_000,
@@ -25,7 +24,7 @@ pub(super) const PAUSE: Scenario = Scenario {
     ..Scenario::USUAL
 };
 
-/// How long it runs on before everything is looked at.
+/// Run time after healing, before the invariants are checked.
 const AFTER: Duration = Duration::from_secs(2);
 
 pub(super) struct LeaderPause;
@@ -37,14 +36,14 @@ impl Fault for LeaderPause {
             arena.run(Duration::from_millis(moment)).await?;
             let leader = arena.by_leads().await?[0];
             let span = Duration::from_millis(arena.random().random_range(200..8_000));
-            arena.fault(format!("{} stands still for {span:?}", name(leader)));
+            arena.fault(format!("{} is paused for {span:?}", name(leader)));
             arena.turn();
             arena.nodes()[leader].signal(Signal::STOP)?;
             let ran = arena.run(span).await;
             arena.nodes()[leader].signal(Signal::CONT)?;
             ran?;
             arena.turn();
-            arena.fault(format!("{} goes on", name(leader)));
+            arena.fault(format!("{} resumes", name(leader)));
             arena.run(AFTER).await?;
             arena.whole().await
         }

@@ -1,4 +1,4 @@
-//! Row 6: packets between nodes get lost.
+//! Row 6: packet loss between nodes.
 
 use std::time::Duration;
 
@@ -16,8 +16,8 @@ use crate::{
 pub(super) const LOSS: Scenario = Scenario {
     row: 6,
     name: "loss",
-    fault: "1 to 30 % of the packets between three nodes get lost for 3 to 8 s",
-    // Not M: a leader that is not heard may well be replaced.
+    fault: "1 to 30 % packet loss between three nodes for 3 to 8 s",
+    // M is omitted: a leader whose heartbeats are lost may legitimately be replaced.
     invariants: "AELCU",
     begin: |_| Ok(Box::new(Loss)),
     ..PARTITION
@@ -30,7 +30,7 @@ impl Fault for Loss {
         async move {
             let percent = arena.random().random_range(1..=30);
             let span = Duration::from_millis(arena.random().random_range(3_000..8_000));
-            arena.fault(format!("{percent} % of the packets get lost for {span:?}"));
+            arena.fault(format!("{percent} % packet loss for {span:?}"));
             hurt(arena, span, |network| everywhere(network, percent)).await
         }
         .boxed()

@@ -1,5 +1,5 @@
-//! Row 2: two of three nodes are killed at once. The third one refuses what needs a majority, says
-//! how old the rest is, and that it is not ready.
+//! Row 2: two of three nodes are killed at once. The survivor must reject requests that need a quorum, state the age of
+//! its stale reads, and report that it is not ready.
 
 use std::time::Duration;
 
@@ -26,8 +26,8 @@ pub(super) const MAJORITY: Scenario = Scenario {
 
 const LIST: &str = "/api/v1/infrastructure/resources?limit=5000";
 const PAUSE: Duration = Duration::from_millis(50);
-/// What is asked so early, in ms, may have gone to a leader that does not know yet, which keeps it
-/// until its outcome is known: then it is asked anew.
+/// Requests in the first this many ms may reach a leader that has not noticed the loss of quorum and holds them until
+/// their outcome is known. They get a short timeout and are retried.
 const EARLY: u64 = 1_000;
 const FIRST: u64 = 700;
 
@@ -43,7 +43,7 @@ impl Fault for MajorityKill {
             arena.fault(format!("kill -9 of all but {} for {span} ms", name(alone)));
             let others: Vec<usize> = (0..3).filter(|n| *n != alone).collect();
             others.iter().try_for_each(|n| arena.kill_at(*n))?;
-            // What it led it goes on to probe until it knows that it is alone.
+            // The survivor keeps probing its shards until it notices the loss of quorum.
             arena.turn();
             let minority = question(arena, alone, span).await;
             arena.history.minorities.push(minority);
@@ -55,7 +55,7 @@ impl Fault for MajorityKill {
     }
 }
 
-/// Asks the node that is left for everything, again and again.
+/// Sends every kind of request to the survivor repeatedly.
 async fn question(arena: &Arena, alone: usize, span: u64) -> Minority {
     let from = arena.now();
     let client = arena.nodes()[alone].client();
@@ -78,7 +78,7 @@ struct Survivor<'a> {
 }
 
 impl Survivor<'_> {
-    /// Who is asked one more question, if there is time for it.
+    /// Returns a client for the next request, or `None` if the time is up.
     async fn left(&self) -> Option<Client> {
         tokio::time::sleep(PAUSE).await;
         let now = self.arena.now();
@@ -97,7 +97,7 @@ impl Survivor<'_> {
         None
     }
 
-    /// What was asked and answered while the others were away.
+    /// Sends one kind of request until the time is up, and returns those that got a response.
     async fn ask(&self, what: Question) -> Vec<Asked> {
         let mut all = Vec::new();
         while let Some(client) = self.left().await {

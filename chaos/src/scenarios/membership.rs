@@ -15,7 +15,7 @@ use crate::{
 pub(super) const MEMBERSHIP: Scenario = Scenario {
     row: 24,
     name: "membership",
-    fault: "a fourth node joins, one drains, one leaves for good, and others are killed meanwhile",
+    fault: "a fourth node joins, one drains, one is removed, and others are killed meanwhile",
     nodes: 3,
     begin: |_| Ok(Box::new(Membership { out: None, shows_four: false })),
     ..Scenario::USUAL
@@ -23,19 +23,19 @@ pub(super) const MEMBERSHIP: Scenario = Scenario {
 
 pub(super) const FOUR: Scenario = Scenario {
     name: "four-nodes",
-    fault: "the same, and what four nodes show is looked at",
+    fault: "the membership scenario, with the invariants also checked on four nodes",
     begin: |_| Ok(Box::new(Membership { out: None, shows_four: true })),
     ..MEMBERSHIP
 };
 
-/// How long a node may take to hand everything over.
+/// Time limit for a node to drain, in milliseconds.
 const DRAINED: u64 = 60_000;
 const PAUSE: Duration = Duration::from_millis(200);
 
 struct Membership {
-    /// The node that is no member now, once there are four.
+    /// The node that is currently not a member, once four exist.
     out: Option<usize>,
-    /// Whether every other round ends with four.
+    /// True if every other round ends with four nodes.
     shows_four: bool,
 }
 
@@ -57,14 +57,14 @@ impl Fault for Membership {
     }
 }
 
-/// Three become four.
+/// Grows the cluster from three nodes to four.
 async fn join(arena: &mut Arena, new: usize) -> Result<()> {
     arena.fault(format!("{} joins", name(new)));
     arena.begin_start_at(new)?;
     kill_another(arena, &[new]).await
 }
 
-/// Four become three: one is drained, and it or another one leaves. Answers which.
+/// Shrinks the cluster from four nodes to three: drains one, and removes it or another. Returns the removed node.
 async fn leave(arena: &mut Arena) -> Result<usize> {
     let drained = arena.any_but(&[])?;
     arena.change(drained, Change::Drain).await?;
@@ -98,7 +98,7 @@ pub(super) async fn until_it_holds_nothing(arena: &mut Arena, n: usize) -> Resul
     let until = arena.now() + DRAINED;
     loop {
         let shown = arena.cluster_shown().await?;
-        let node = crate::arena::member(&shown, &name(n)).context("it is no member")?;
+        let node = crate::arena::member(&shown, &name(n)).context("the node is not a member")?;
         let id = &node["node_id"];
         let groups = shown["shards"].as_array().into_iter().flatten().chain([&shown["meta"]]);
         let votes = |group: &serde_json::Value| {

@@ -1,5 +1,5 @@
-//! Row 21: too many clients want too much, and memory is limited: reads are refused first,
-//! writes go on, and the system does not end the node: the only one, or one of three.
+//! Row 21: many clients request large responses from a node with a memory limit, either a single node or one of three.
+//! Reads must be shed first, writes must continue, and the node must not be OOM-killed.
 
 use std::time::Duration;
 
@@ -34,28 +34,27 @@ pub(super) const SHORT: Scenario = Scenario {
 
 pub(super) const SHORT_OF_THREE: Scenario = Scenario {
     name: "memory-of-three",
-    fault: "a memory limit on one of three nodes, and many slow readers of long lists at it",
+    fault: "a memory limit on one of three nodes, with many slow readers of long lists",
     nodes: 3,
     ..SHORT
 };
 
-/// Resources with as many labels as there may be, so that a list of all is long.
+/// Number of resources with the maximum number of labels, which make a full list large.
 const FAT: usize = 2_000;
 const LABELS: usize = 16;
 const LABEL: usize = 60;
 const AT_ONCE: usize = 8;
 const READERS: usize = 300;
-/// What the node may use beyond what it uses just after a start, in bytes. Answering readers at
-/// all takes a quarter of it and the store's buffers fill slowly, so that a few dozen lists that
-/// have not begun yet are what does not fit any more.
+/// Memory allowed beyond the node's usage just after startup, in bytes. Serving the readers takes a quarter of it and
+/// the store's buffers fill slowly, so a few dozen pending lists exceed the limit.
 const SPARE: u64 = 128 << 20;
-/// How long the readers have to fill it, in milliseconds.
+/// Time limit for the readers to reach the memory limit, in milliseconds.
 const PATIENCE: u64 = 30_000;
 const LIST: &str = "/api/v1/infrastructure/resources?limit=5000";
 
 struct Short {
     groups: Vec<Group>,
-    /// The node with a limit, once it has one.
+    /// The node that has the limit, once it is set.
     limited: Option<usize>,
 }
 
@@ -79,10 +78,10 @@ impl Fault for Short {
             arena.run_in_turns(span).await?;
             let (answered, refused) = hungry.counted();
             drop(hungry);
-            arena.fault(format!("{answered} lists were answered, {refused} refused"));
+            arena.fault(format!("{answered} lists were served, {refused} rejected"));
             let until = arena.now();
             arena.history.pressures.push(Pressure { from, until, answered, refused });
-            // What it gives back it gives back now, or the rows of the look are refused, too.
+            // Let the node release memory, or the final inspection's reads would be shed too.
             arena.run(Duration::from_secs(2)).await?;
             arena.whole().await
         }
@@ -91,8 +90,8 @@ impl Fault for Short {
 }
 
 impl Short {
-    /// Declares many resources, and restarts a node with little room beyond them: the limit is
-    /// one that it finds at its start.
+    /// Declares many resources, and restarts a node with a limit slightly above its usage. The restart is needed
+    /// because the node reads its limit at startup.
     async fn limit(&mut self, arena: &mut Arena) -> Result<usize> {
         declare_many(&arena.node().client(), FAT).await?;
         let n = arena.victim().await?;
@@ -101,10 +100,10 @@ impl Short {
         arena.run(Duration::from_secs(3)).await?;
         let node = name(n);
         let sample = arena.history.memory.iter().rfind(|resident| resident.2 == node);
-        let used = sample.context("no sample of its memory")?.1;
+        let used = sample.context("the node has no memory sample")?.1;
         let limit = used + SPARE;
         let (used, most) = (used >> 20, limit >> 20);
-        arena.fault(format!("{node} has {used} MiB in use, at most {most} MiB from now on"));
+        arena.fault(format!("{node} uses {used} MiB and is now limited to {most} MiB"));
         arena.kill_at(n)?;
         self.groups[n].set("memory.limit_in_bytes", &limit)?;
         self.limited = Some(n);
@@ -114,7 +113,7 @@ impl Short {
     }
 }
 
-/// How fast memory fills depends on the machine.
+/// Waits for the first shed read. How fast memory fills depends on the machine.
 async fn until_refused(arena: &mut Arena, hungry: &Hungry) -> Result<()> {
     let until = arena.now() + PATIENCE;
     while hungry.counted().1 == 0 {
@@ -124,7 +123,7 @@ async fn until_refused(arena: &mut Arena, hungry: &Hungry) -> Result<()> {
     Ok(())
 }
 
-/// Declares so many of the largest resources.
+/// Declares `count` resources of the maximum size.
 pub(super) async fn declare_many(client: &Client, count: usize) -> Result<()> {
     let all = stream::iter((0..count).map(|n| declare(client, n)));
     all.buffer_unordered(AT_ONCE).try_collect().await

@@ -1,5 +1,5 @@
-//! Row 15: stored records come back with a flipped bit, and the checksums of the store's blocks
-//! hold: memory or a controller is at fault. Only a checksum of the record's own can tell.
+//! Row 15: stored records are read back with a flipped bit although the store's block checksums match, as with faulty
+//! memory or a faulty controller. Only the record's own checksum can detect this.
 
 use anyhow::{Result, ensure};
 use futures_util::future::{BoxFuture, FutureExt};
@@ -16,7 +16,7 @@ use crate::{
 pub(super) const MISREAD: Scenario = Scenario {
     row: 15,
     name: "misread",
-    fault: "a bit of one stored record in a hundred flips on its way from the store",
+    fault: "one stored record in a hundred has a bit flipped when it is read from the store",
     invariants: "AELCDM",
     fail_points: true,
     begin: |site| {
@@ -42,10 +42,10 @@ impl Fault for Misread {
                 let seed: u32 = arena.random().random();
                 let points = joined(&self.points, &format!("seed={seed};{POINT}=1%return"));
                 let log = original.hurt(arena, &Harm::Points(points), false).await?;
-                // It tells when a point strikes first.
+                // The node logs the first time that a fail point triggers.
                 hit |= log.contains(POINT);
             }
-            ensure!(hit, "no record was read with another bit");
+            ensure!(hit, "the fail point corrupted no record");
             Ok(())
         }
         .boxed()

@@ -1,8 +1,7 @@
-//! Row 8: one of three nodes has to get everything anew, and little comes through to it. Meanwhile
-//! nobody elects anew.
+//! Row 8: one of three nodes has to catch up from scratch over a slow link. No election may occur meanwhile.
 //!
-//! A fail point lets groups build snapshots early and drop the log before them, so that nobody gets
-//! there without one.
+//! A fail point makes the groups build snapshots early and purge the log, so that the node cannot catch up without a
+//! snapshot.
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -29,20 +28,20 @@ pub(super) const NARROW_LINK: Scenario = Scenario {
     name: "narrow-link",
     fault: "a node that has lost its disk gets its snapshots through a link of 1 Mbit/s",
     needs: &[NARROW],
-    // What goes on beside is to leave room for it.
+    // A light background workload leaves bandwidth for the snapshots.
     workload: Workload::LITTLE,
     fail_points: true,
     begin,
     ..PARTITION
 };
 
-/// From each of two other nodes.
+/// Bandwidth from each of the two other nodes, in kbit/s.
 const KBIT: u32 = 1_000;
-/// Resources that fill the snapshots.
+/// Number of resources, to make the snapshots large.
 const MANY: usize = 2_000;
-/// Entries after which a group builds a snapshot: each has more.
+/// Number of entries after which a group builds a snapshot. Every group has more.
 const AFTER: u64 = 50;
-/// How long it may take until the others lead, and until it votes everywhere.
+/// Time limits in ms until the other nodes lead, and until the new node votes in every group.
 const LEAD: u64 = 20_000;
 const LEVEL: u64 = 110_000;
 const LOOK: Duration = Duration::from_millis(500);
@@ -76,22 +75,22 @@ impl Fault for Narrow {
             let joined = catch_up(arena, n).await;
             let held_back = network(arena)?.widen(n)?;
             joined?;
-            arena.fault(format!("all links are wide again, {held_back} packets were held back"));
-            ensure!(held_back > 0, "the link was wide enough");
+            arena.fault(format!("the bandwidth limit is removed; {held_back} packets were throttled"));
+            ensure!(held_back > 0, "no packet was throttled");
             arena.whole().await
         }
         .boxed()
     }
 }
 
-/// From when the others lead all groups for good until it votes in all of them, which it does in a group
-/// only once it is level there. Nobody elects anew in a group before that.
+/// Waits for stable leaders on the other nodes, then rejoins node `n` and waits until it votes in every group, which
+/// requires it to be caught up. Records the terms, because no group may hold an election before then.
 async fn catch_up(arena: &mut Arena, n: usize) -> Result<()> {
     let lost = arena.id_of(n).await?;
     until(arena, n, LEAD, |shown| groups(shown).all(|(_, group)| leads(group, &lost.into())))
         .await?;
     arena.change(n, Change::Remove).await?;
-    // Then leads are handed on until they are even, which is no election.
+    // Wait for leader balancing to finish, because its transfers would look like elections.
     until(arena, n, LEAD, |shown| {
         let gone = groups(shown).all(|(_, group)| !votes(group, &lost.into()));
         let mut moves = shown["moves"].as_array().into_iter().flatten();
@@ -119,7 +118,7 @@ async fn catch_up(arena: &mut Arena, n: usize) -> Result<()> {
     joined
 }
 
-/// The cluster as the others show it: the way to the one may be narrow.
+/// Returns the cluster status from the nodes other than `n`, whose link may be slow.
 async fn shown_but(arena: &Arena, n: usize) -> Result<Value> {
     let others: Vec<usize> = arena.running().into_iter().filter(|other| *other != n).collect();
     arena.cluster_shown_by(&others).await
@@ -137,12 +136,12 @@ async fn until(
         if so(&shown) {
             return Ok(());
         }
-        ensure!(arena.now() < end, "not so after {limit} ms: {shown}");
+        ensure!(arena.now() < end, "the condition does not hold after {limit} ms: {shown}");
         arena.run(LOOK).await?;
     }
 }
 
-/// Somebody does, and not this one.
+/// Returns true if the group has a leader other than `not`.
 fn leads(group: &Value, not: &Value) -> bool {
     !group["leader"].is_null() && group["leader"] != *not
 }

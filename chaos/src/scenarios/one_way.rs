@@ -1,4 +1,4 @@
-//! Row 5: one of three nodes does not hear another one, which hears it.
+//! Row 5: an asymmetric partition. One of three nodes receives nothing from another, while the reverse direction works.
 
 use std::time::Duration;
 
@@ -17,7 +17,7 @@ use crate::{
 pub(super) const ONE_WAY: Scenario = Scenario {
     row: 5,
     name: "one-way",
-    fault: "one of three nodes does not hear another one for 1 to 8 s",
+    fault: "one of three nodes receives nothing from another for 1 to 8 s",
     invariants: "AEPLGCMU",
     gap: 5_000,
     begin: |_| Ok(Box::new(OneWay)),
@@ -35,7 +35,7 @@ impl Fault for OneWay {
             let unheard = arena.any_but(&[deaf])?;
             let span = Duration::from_millis(arena.random().random_range(1_000..8_000));
             let (who, whom) = (name(deaf), name(unheard));
-            arena.fault(format!("{who} does not hear {whom} for {span:?}"));
+            arena.fault(format!("{who} receives nothing from {whom} for {span:?}"));
             hurt(arena, span, |network| network.drop_at(deaf, unheard, Dropped::All)).await
         }
         .boxed()

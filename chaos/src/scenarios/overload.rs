@@ -65,7 +65,7 @@ impl Fault for Overload {
             arena.fault(format!("{shed} checks shed, {} leaders changed", changed.count()));
             ensure!(shed > 0, "the quota was enough for all checks");
             let victim = kill(arena).await?;
-            // The invariants compare every resource with its target, which takes all checks.
+            // Lift the quota: the checkers compare every resource with its target, so all checks must run.
             self.set_quota(-1)?;
             arena.start_at(victim).await?;
             until(arena, "the cluster settles", GROWTH_TIMEOUT, has_settled).await.map(drop)
@@ -82,7 +82,7 @@ impl Overload {
     async fn grow(&mut self, arena: &mut Arena) -> Result<()> {
         while arena.nodes().len() < NODES {
             let (new, cgroup) = (arena.add_node()?, Group::new(Controller::Cpu)?);
-            // It has inherited the first node's cgroup.
+            // The launcher was copied from the first node, including its cgroup.
             arena.node_at(new).launcher().unwrap_all();
             put_above(slice::from_mut(arena.node_at(new)));
             cgroup.confine(arena.node_at(new).launcher());
@@ -102,14 +102,14 @@ async fn kill(arena: &mut Arena) -> Result<usize> {
     let victim = arena.any_but(&[])?;
     arena.fault(format!("kill -9 of {}", name(victim)));
     arena.kill_at(victim)?;
-    // A leader is shown only if it has responded itself.
+    // The status lists a leader only if that leader has responded.
     let led = |shown: &Value| groups(shown).all(|(_, group)| !group["leader"].is_null());
     let took = until(arena, "every group has a leader", FAILOVER_TIMEOUT, led).await?;
     arena.fault(format!("every group has a leader after {took} ms"));
     Ok(victim)
 }
 
-/// Five nodes respond, `meta` has five voters and each shard three, and nothing is to be moved.
+/// Returns true if five nodes respond, `meta` has five voters and each shard three, and no rebalancing is pending.
 fn has_settled(shown: &Value) -> bool {
     let meta = &shown["meta"];
     let voters = meta["voters"].as_array().map_or(0, Vec::len);
@@ -142,7 +142,7 @@ async fn shown(arena: &Arena) -> Result<Value> {
     status(&arena.clients_of_all()[0].patient(REQUEST_TIMEOUT)).await
 }
 
-/// Checks that the running nodes have missed for overload.
+/// Returns the number of checks that the running nodes have shed because of overload.
 async fn shed(arena: &Arena) -> Result<u64> {
     let mut sum = 0;
     for client in arena.clients_of_all() {

@@ -1,5 +1,5 @@
-//! Row 4: one of three nodes is cut off from the others, or one link between them is cut; what
-//! they watch is within reach of all.
+//! Row 4: one of three nodes is partitioned from the others, or one link between them is cut. All nodes can still reach
+//! the targets.
 
 use std::time::Duration;
 
@@ -17,7 +17,7 @@ use crate::{
 pub(super) const PARTITION: Scenario = Scenario {
     row: 4,
     name: "partition",
-    fault: "one of three nodes is cut off from the others for 1 to 8 s",
+    fault: "one of three nodes is partitioned from the others for 1 to 8 s",
     nodes: 3,
     network: true,
     begin: |_| Ok(Box::new(Partition)),
@@ -26,12 +26,12 @@ pub(super) const PARTITION: Scenario = Scenario {
 
 pub(super) const RING: Scenario = Scenario {
     name: "ring",
-    fault: "two of three nodes cannot see each other, and the third one sees both, for 1 to 8 s",
+    fault: "two of three nodes cannot reach each other for 1 to 8 s, while the third reaches both",
     begin: |_| Ok(Box::new(Ring)),
     ..PARTITION
 };
 
-/// How long it runs on before everything is looked at.
+/// Run time after healing, before the invariants are checked.
 const AFTER: Duration = Duration::from_secs(2);
 
 pub(super) struct Partition;
@@ -44,7 +44,7 @@ impl Fault for Partition {
             let alone = arena.victim().await?;
             let others: Vec<usize> = (0..3).filter(|n| *n != alone).collect();
             let span = Duration::from_millis(arena.random().random_range(1_000..8_000));
-            arena.fault(format!("{} is cut off for {span:?}", name(alone)));
+            arena.fault(format!("{} is partitioned for {span:?}", name(alone)));
             hurt(arena, span, |network| network.part(alone, &others)).await
         }
         .boxed()
@@ -62,14 +62,14 @@ impl Fault for Ring {
             let other = arena.any_but(&[one])?;
             let span = Duration::from_millis(arena.random().random_range(1_000..8_000));
             let (who, whom) = (name(one), name(other));
-            arena.fault(format!("{who} and {whom} do not see each other for {span:?}"));
+            arena.fault(format!("{who} and {whom} cannot reach each other for {span:?}"));
             hurt(arena, span, |network| network.part(one, &[other])).await
         }
         .boxed()
     }
 }
 
-/// Sets rules for a while and takes them away; they must have dropped something.
+/// Applies drop rules for `span` and then removes them. Fails if they dropped no packet.
 pub(super) async fn hurt(
     arena: &mut Arena,
     span: Duration,
@@ -78,7 +78,7 @@ pub(super) async fn hurt(
     hurt_while(arena, rules, async |arena| arena.run(span).await).await
 }
 
-/// The same while something else happens.
+/// Like [`hurt`], but runs `meanwhile` while the rules are active.
 pub(super) async fn hurt_while(
     arena: &mut Arena,
     rules: impl FnOnce(&Network) -> Result<()>,
@@ -91,8 +91,8 @@ pub(super) async fn hurt_while(
     network(arena)?.heal()?;
     ran?;
     arena.turn();
-    arena.fault("all links are whole");
-    ensure!(dropped(arena)? > before, "nothing was dropped");
+    arena.fault("all links are healed");
+    ensure!(dropped(arena)? > before, "no packet was dropped");
     arena.run(AFTER).await?;
     arena.whole().await
 }

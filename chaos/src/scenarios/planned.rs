@@ -1,4 +1,4 @@
-//! Row 24: nodes are stopped in order and started again, one after the other, as an upgrade does.
+//! Row 24: nodes are restarted gracefully one after another, as in a rolling upgrade.
 
 use std::time::Duration;
 
@@ -15,7 +15,7 @@ use crate::{
 pub(super) const PLANNED: Scenario = Scenario {
     row: 24,
     name: "planned",
-    fault: "the node that leads most is stopped in order and started again; leads move twice",
+    fault: "the busiest leader is restarted gracefully; leadership moves twice",
     invariants: "AEPLGCMU",
     nodes: 3,
     gap: 2_000,
@@ -32,16 +32,16 @@ impl Fault for Planned {
     }
 }
 
-/// Stops the node that leads most, and starts it again.
+/// Gracefully restarts the node that leads the most shards.
 pub(super) async fn stop_in_order(arena: &mut Arena) -> Result<()> {
     let moment = arena.random().random_range(100..2_000);
     arena.run(Duration::from_millis(moment)).await?;
-    let leader = *arena.by_leads().await?.first().context("no node runs")?;
-    arena.fault(format!("{} is stopped in order", name(leader)));
+    let leader = *arena.by_leads().await?.first().context("no node is running")?;
+    arena.fault(format!("{} is stopped gracefully", name(leader)));
     arena.stop_at(leader).await?;
     let away = arena.random().random_range(0..2_000);
     arena.run(Duration::from_millis(away)).await?;
     arena.start_at(leader).await?;
-    // It gets leads back, which is planned as well.
+    // The node gets leaderships back, also by graceful transfer.
     arena.whole().await
 }

@@ -1,5 +1,5 @@
-//! Row 13: the power of disks is cut at a random moment, also while a node starts: of the only
-//! node, of one of three, of all of them at once.
+//! Row 13: disks lose power at a random time, including during startup. This affects a single node, one of three, or
+//! all three at once.
 
 use std::time::Duration;
 
@@ -17,7 +17,7 @@ use crate::{
 pub(super) const POWER: Scenario = Scenario {
     row: 13,
     name: "power-cut",
-    fault: "the disk loses its power, and with it all that was not synced; also during a start",
+    fault: "the disk loses power and all unsynced data, also during startup",
     needs: &[POWER_CUT],
     begin: |site| begin(site, false),
     ..Scenario::USUAL
@@ -25,26 +25,26 @@ pub(super) const POWER: Scenario = Scenario {
 
 pub(super) const POWER_OF_ONE: Scenario = Scenario {
     name: "power-cut-of-one",
-    fault: "the disk of one of three nodes loses its power; also during a start",
+    fault: "the disk of one of three nodes loses power, also during startup",
     nodes: 3,
     ..POWER
 };
 
 pub(super) const POWER_OF_ALL: Scenario = Scenario {
     name: "power-cut-of-all",
-    fault: "the disks of all three nodes lose their power within a moment; also during a start",
+    fault: "the disks of all three nodes lose power almost at once, also during startup",
     begin: |site| begin(site, true),
     ..POWER_OF_ONE
 };
 
-/// Room enough; the file behind it takes what is used.
+/// Ample size. The sparse image takes only the space that is used.
 const DISK: u64 = 1 << 30;
-/// One round in so many loses the power again while the node starts.
+/// One round in this many cuts the power again during startup.
 const AGAIN: u32 = 4;
 
 struct Power {
     disks: Vec<SmallFs>,
-    /// Whether all lose it.
+    /// True if all nodes lose power.
     all: bool,
 }
 
@@ -57,7 +57,7 @@ impl Power {
     fn cut(&mut self, arena: &mut Arena, victims: &[usize]) -> Result<()> {
         for &n in victims {
             cut(self.disks[n].at(), arena.nodes()[n].pid())?;
-            // From here on it tells nobody what it had under way; its end is noted later.
+            // The process is stopped from here on and reports no in-flight results. Its exit is recorded later.
             arena.turn();
         }
         for &n in victims {
@@ -85,7 +85,7 @@ impl Fault for Power {
                 tokio::time::sleep(Duration::from_millis(moment)).await;
                 self.cut(arena, &victims)?;
             }
-            let (last, others) = victims.split_last().context("nobody is hurt")?;
+            let (last, others) = victims.split_last().context("no node was selected")?;
             others.iter().try_for_each(|n| arena.begin_start_at(*n))?;
             arena.start_at(*last).await?;
             arena.whole().await

@@ -1,6 +1,6 @@
-//! One of three nodes whose files are damaged while it is down. It refuses and says where, or it
-//! shows what the others show; meanwhile these go on. Then it is replaced by a new one, because
-//! what hit nothing that counts today may do so when it is read.
+//! The files of one of three nodes are corrupted while it is down. It must either fail with an error that locates the
+//! corruption, or serve the same data as the others, which keep running. It is then replaced, because corruption that
+//! is harmless now may matter when it is read later.
 
 use std::{path::Path, time::Duration};
 
@@ -17,12 +17,12 @@ use crate::{
     scenario::Fault,
 };
 
-/// How long it serves before everything comes to rest.
+/// Time for which the node serves before the workload is stopped.
 const SERVES: Duration = Duration::from_secs(2);
 
-/// See the module.
+/// A fault that corrupts one replica.
 pub(super) struct Replica {
-    /// Chooses the damage to the files below a directory.
+    /// Chooses a corruption of the files under a directory.
     pub(super) wound: fn(&Path, &mut StdRng) -> Result<Wound>,
 }
 
@@ -32,7 +32,7 @@ impl Fault for Replica {
             let moment = arena.random().random_range(100..2_000);
             arena.run(Duration::from_millis(moment)).await?;
             let n = arena.victim().await?;
-            // A start writes tables: there are some from the first round on.
+            // A restart writes tables, so that there are some in the first round.
             arena.kill_at(n)?;
             arena.start_at(n).await?;
             arena.kill_at(n)?;
@@ -45,7 +45,7 @@ impl Fault for Replica {
                 Started::Ready => serve(arena, n).await?,
             };
             if let Some(words) = &refused {
-                arena.fault(format!("refused: {words}"));
+                arena.fault(format!("the node failed with: {words}"));
             }
             let (round, harm) = (arena.round(), Harm::Wound(wound));
             let (what, file, found_by) = (harm.to_string(), harm.file(), None);
@@ -59,7 +59,7 @@ impl Fault for Replica {
     }
 }
 
-/// What it refuses, and what it shows that is wrong.
+/// Lets the node serve. Returns its error, if any, and the differences from the other nodes.
 async fn serve(arena: &mut Arena, n: usize) -> Result<(Option<String>, Vec<String>)> {
     if arena.until_it_ends_at(n, SERVES).await.is_ok() {
         return Ok((Some(arena.last_words_of(n)), Vec::new()));

@@ -1,4 +1,4 @@
-//! Row 1: the node is killed at a random moment, or at a named place, and started again.
+//! Row 1: the node is killed at a random time or at a fail point, and restarted.
 
 use std::time::{Duration, Instant};
 
@@ -16,7 +16,7 @@ use crate::{
 pub(super) const KILL: Scenario = Scenario {
     row: 1,
     name: "kill",
-    fault: "kill -9 at a random moment, and a start at once",
+    fault: "kill -9 at a random time, and an immediate restart",
     invariants: "AEPLGCMU",
     gap: 3_000,
     begin: |_| Ok(Box::new(Kill { down: Duration::ZERO })),
@@ -25,7 +25,7 @@ pub(super) const KILL: Scenario = Scenario {
 
 pub(super) const KILL_LONG: Scenario = Scenario {
     name: "kill-long",
-    fault: "kill -9 at a random moment, and a start some intervals later",
+    fault: "kill -9 at a random time, and a restart a few intervals later",
     gap: 3_000 + DOWN,
     begin: |_| Ok(Box::new(Kill { down: Duration::from_millis(DOWN) })),
     ..KILL
@@ -33,7 +33,7 @@ pub(super) const KILL_LONG: Scenario = Scenario {
 
 pub(super) const KILL_POINTS: Scenario = Scenario {
     name: "kill-points",
-    fault: "the node dies at a place where a promise is half kept",
+    fault: "the node crashes at a fail point in the middle of a write or publish",
     gap: 4_000,
     fail_points: true,
     begin: |site| Ok(Box::new(KillPoints { always: points(site) })),
@@ -42,14 +42,14 @@ pub(super) const KILL_POINTS: Scenario = Scenario {
 
 pub(super) const LEADER_POINTS: Scenario = Scenario {
     name: "leader-kill-points",
-    fault: "of three nodes one that leads dies at a place where a promise is half kept",
+    fault: "a leader of three nodes crashes at a fail point in the middle of a write or publish",
     nodes: 3,
     ..KILL_POINTS
 };
 
-/// The longest time without a node, in milliseconds.
+/// Maximum downtime, in milliseconds.
 const DOWN: u64 = 3_500;
-/// Where it dies, and after how many passes at most.
+/// The fail points to crash at, each with the maximum number of passes before the crash.
 const PLACES: [(&str, u32); 6] = [
     ("before-append", 400),
     ("before-sync", 400),
@@ -58,9 +58,9 @@ const PLACES: [(&str, u32); 6] = [
     ("sink-before-write", 60),
     ("sink-after-write-before-ack", 60),
 ];
-/// How long it may take until a place has been passed so often.
+/// Time limit for the fail point to trigger.
 const UNTIL_DEAD: Duration = Duration::from_secs(30);
-/// What a node of several passes of a place before it leads again what it led.
+/// Number of times that a cluster node passes a fail point before it regains its leaderships.
 const LEADS_AGAIN: u32 = 1_500;
 const PAUSE: Duration = Duration::from_millis(200);
 
@@ -95,7 +95,7 @@ impl Fault for KillPoints {
         async move {
             let (place, most) = PLACES[arena.random().random_range(0..PLACES.len())];
             let several = arena.nodes().len() > 1;
-            // A sink writes only where it leads; elsewhere it dies once it had time to lead again.
+            // A sink writes only on a leader. For other fail points, delay the crash until the node leads again.
             let first = if several && !place.starts_with("sink") { LEADS_AGAIN } else { 0 };
             let passes = first + arena.random().random_range(0..most);
             let n = arena.victim().await?;
@@ -103,7 +103,7 @@ impl Fault for KillPoints {
             arena.fault(format!("kill -9 of {}, and a start with {deadly}", name(n)));
             arena.kill_at(n)?;
             arm(arena.node_at(n).launcher(), &joined(&self.always, &deadly));
-            // Where it dies before it is ready, that is as good a moment.
+            // A crash before the node is ready is an equally valid test.
             arena.begin_start_at(n)?;
             until_it_is_dead(arena, n).await?;
             arm(arena.node_at(n).launcher(), &self.always);
@@ -114,7 +114,7 @@ impl Fault for KillPoints {
     }
 }
 
-/// Waits for it, and notes how much it led.
+/// Waits for the node to crash, and records how many shards it led.
 async fn until_it_is_dead(arena: &mut Arena, n: usize) -> Result<()> {
     let (until, mut leads) = (Instant::now() + UNTIL_DEAD, 0);
     loop {
@@ -124,6 +124,6 @@ async fn until_it_is_dead(arena: &mut Arena, n: usize) -> Result<()> {
             Err(_) => leads = arena.leads_of(n).await.unwrap_or(leads),
         }
     }
-    arena.fault(format!("{} is dead; it led {leads} shards", name(n)));
+    arena.fault(format!("{} crashed; it led {leads} shards", name(n)));
     Ok(())
 }

@@ -1,5 +1,5 @@
-//! Row 1 with samples: a real Prometheus writes to three nodes, a third of its series to each, while leaders are killed.
-//! After each round every node has each sample that Prometheus has, from the very first.
+//! Row 1 with samples: a real Prometheus remote-writes a third of its series to each of three nodes, while leaders are
+//! killed. After each round, every node must have every sample that Prometheus has, from the start.
 
 use std::time::Duration;
 
@@ -38,7 +38,7 @@ pub(super) const SAMPLES: Scenario = Scenario {
 
 const PATIENCE: Duration = Duration::from_secs(90);
 
-/// The sender, and since when it sends all.
+/// The running Prometheus, and the time since which all its queues are sending.
 struct Written(Option<(Prometheus, i64)>);
 
 impl Fault for Written {
@@ -72,7 +72,7 @@ impl Fault for Written {
     }
 }
 
-/// It scrapes itself. One of the three queues speaks remote write 2.0.
+/// Starts a Prometheus that scrapes itself. One of its three queues uses remote write 2.0.
 async fn start(nodes: &[Api]) -> Result<(Prometheus, i64)> {
     let port = free_port()?;
     let queue = |(third, node): (usize, &Api)| {
@@ -99,7 +99,7 @@ async fn start(nodes: &[Api]) -> Result<(Prometheus, i64)> {
     Ok((prometheus, now()))
 }
 
-/// Says how many samples there are.
+/// Waits until every node has the same samples as Prometheus, and returns their number.
 async fn compare(prometheus: &Api, nodes: &[Api], since: i64) -> Result<usize> {
     let until = now();
     let all = format!("{{third=~'.+'}}[{}ms]", until - since);
@@ -107,7 +107,7 @@ async fn compare(prometheus: &Api, nodes: &[Api], since: i64) -> Result<usize> {
     for node in nodes {
         let equal = async || {
             let theirs = prometheus.query(&all, until).await?;
-            // Go computes the bounds of buckets otherwise in the last bit.
+            // Go's bucket bounds can differ in the last bit.
             same(&node.query(&all, until).await?, &theirs, 1e-15).map(|()| theirs)
         };
         theirs =

@@ -1,5 +1,5 @@
-//! Row 12: every sync of a node takes long for a while. Slots may be missed, nothing wrong may be
-//! said; of three nodes, the others take over what it cannot do in time.
+//! Row 12: every sync of a node is slow for a while. Slots may be missed, but nothing wrong may be reported. In a
+//! cluster, the other nodes take over what it cannot do in time.
 
 use std::time::Duration;
 
@@ -33,7 +33,7 @@ pub(super) const SLOW_OF_THREE: Scenario = Scenario {
 };
 
 const DELAYS: [u64; 5] = [50, 200, 500, 1_000, 3_000];
-/// The node's threads that sync: the log's, and the event file's.
+/// The node's threads that sync the log and the event file.
 const THREADS: [&str; 2] = ["sync", "event-file"];
 
 struct Slow;
@@ -43,7 +43,7 @@ impl Fault for Slow {
         async move {
             let moment = arena.random().random_range(100..1_000);
             arena.run(Duration::from_millis(moment)).await?;
-            let delay = *DELAYS.choose(arena.random()).context("there are delays")?;
+            let delay = *DELAYS.choose(arena.random()).context("the list of delays is empty")?;
             let threads = match arena.random().random_range(0..4) {
                 0 => &THREADS[..1],
                 1 => &THREADS[1..],

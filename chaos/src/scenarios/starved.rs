@@ -1,4 +1,4 @@
-//! Row 22: a node gets a tenth of a processor for a while: the only one, or one of three.
+//! Row 22: a single node, or one of three, is throttled to 0.1 CPU for a while.
 
 use std::time::Duration;
 
@@ -16,7 +16,7 @@ use crate::{
 pub(super) const STARVED: Scenario = Scenario {
     row: 22,
     name: "cpu",
-    fault: "a tenth of a processor for some seconds",
+    fault: "the node is throttled to 0.1 CPU for a few seconds",
     invariants: "AEPLCMU",
     needs: &[CPU],
     begin,
@@ -25,7 +25,7 @@ pub(super) const STARVED: Scenario = Scenario {
 
 pub(super) const STARVED_OF_THREE: Scenario = Scenario {
     name: "starved-cluster",
-    fault: "one of three nodes gets a tenth of a processor for some seconds",
+    fault: "one of three nodes is throttled to 0.1 CPU for a few seconds",
     nodes: 3,
     ..STARVED
 };
@@ -50,15 +50,15 @@ impl Fault for Starved {
             arena.run(BEFORE).await?;
             let n = arena.victim().await?;
             let span = Duration::from_millis(arena.random().random_range(3_000..7_000));
-            arena.fault(format!("{} gets a tenth of a processor for {span:?}", name(n)));
+            arena.fault(format!("{} is throttled to 0.1 CPU for {span:?}", name(n)));
             let group = &self.groups[n];
             group.set("cpu.cfs_quota_us", &QUOTA)?;
             let ran = arena.run_in_turns(span).await;
             group.set("cpu.cfs_quota_us", &-1)?;
             ran?;
-            arena.fault("it has what it wants");
+            arena.fault("the CPU limit is removed");
             let held_back = group.count("cpu.stat", "nr_throttled")? > 0;
-            ensure!(held_back, "the node never needed more than it had");
+            ensure!(held_back, "the node was never throttled");
             arena.whole().await
         }
         .boxed()

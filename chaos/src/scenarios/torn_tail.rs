@@ -1,5 +1,5 @@
-//! Row 14: the end of the write-ahead log is gone, or garbage stands behind it: on a copy of the
-//! only node's files, or on one of three nodes, while it is down.
+//! Row 14: the tail of the write-ahead log is lost or followed by garbage while the node is down, either in a copy of a
+//! single node's files or on one of three nodes.
 
 use std::{fs, path::Path};
 
@@ -22,7 +22,7 @@ use crate::{
 pub(super) const TORN: Scenario = Scenario {
     row: 14,
     name: "torn-tail",
-    fault: "the end of the write-ahead log is cut off, reads as zeros, or has garbage behind it",
+    fault: "the tail of the write-ahead log is truncated, zeroed, or followed by garbage",
     invariants: "AELCDM",
     begin: |site| Ok(Box::new(Torn { config: site.config.clone() })),
     ..Scenario::USUAL
@@ -30,14 +30,14 @@ pub(super) const TORN: Scenario = Scenario {
 
 pub(super) const TORN_OF_THREE: Scenario = Scenario {
     name: "torn-tail-of-three",
-    fault: "the same at one of three nodes while it is down; then it is replaced",
+    fault: "the log tail of one of three nodes is torn while it is down; the node is then replaced",
     nodes: 3,
     begin: |_| Ok(Box::new(Replica { wound: |root, random| any(root, random) })),
     ..TORN
 };
 
 const WOUNDS: u32 = 4;
-/// What a write that was under way may leave: less than a few entries.
+/// Maximum bytes lost by a torn write: less than a few entries.
 const FEW: u64 = 200;
 const MOST: u64 = 256 << 10;
 const MOST_GARBAGE: usize = 8 << 10;
@@ -72,13 +72,13 @@ fn any(root: &Path, random: &mut StdRng) -> Result<Wound> {
     })
 }
 
-/// Where one of the file's last blocks begins.
+/// Returns the offset of one of the file's last blocks.
 fn last_block(file: &Path, random: &mut impl Rng) -> Result<u64> {
     let blocks = fs::metadata(file)?.len() / BLOCK;
     Ok(blocks.saturating_sub(random.random_range(0..3)) * BLOCK)
 }
 
-/// Zeros, as an unwritten block has them, or anything.
+/// Returns zeros, as in an unwritten block, or random bytes.
 fn garbage(random: &mut impl Rng) -> Vec<u8> {
     let mut bytes = vec![0; random.random_range(1..MOST_GARBAGE)];
     if random.random() {

@@ -1,8 +1,7 @@
-//! A copy of a node's files, another node on it, and what that one shows: what is done to a copy
-//! may be anything, and the run goes on.
+//! Starts a second node on a corrupted copy of a node's files and checks what it serves. The copy can be corrupted
+//! arbitrarily while the run continues.
 //!
-//! Invariant: nothing is compared but what stood still since before the copy was made, or whose
-//! bounds are known.
+//! Invariant: only data that was stable before the copy was made, or whose bounds are known, is compared.
 
 mod known;
 
@@ -28,33 +27,33 @@ use crate::{
     },
 };
 
-/// Flips that were under way have been seen after this; and what was stored before is older than
-/// what the side file of synced positions may lack.
+/// Quiet period after which in-flight flips have been observed, and earlier writes are certain to be covered by the
+/// side file of synced positions.
 const STILL: Duration = Duration::from_millis(2_200);
-/// How long a damaged start may take.
+/// Time limit for a start on corrupted files.
 const STARTS: Duration = Duration::from_secs(30);
-/// How long it is watched after everything was read.
+/// Time for which the node is monitored after everything was read.
 const AFTER: Duration = Duration::from_millis(200);
-/// How many of its last lines are its last words.
+/// Number of log lines reported for an exit.
 const WORDS: usize = 6;
 
-/// What was copied, and what was known of it. The original runs again.
+/// A copy of a node's files, and its known state. The original node is running again.
 pub(super) struct Original {
     files: TempDir,
     known: Known,
     config: Config,
 }
 
-/// How a copy is hurt.
+/// The fault injected into a copy.
 pub(super) enum Harm {
-    /// In its files.
+    /// Corruption of its files.
     Wound(Wound),
-    /// In its records, by fail points, while it reads them.
+    /// Corruption of records as they are read, by fail points.
     Points(String),
 }
 
 impl Harm {
-    /// The name of the file; `record` where none is damaged.
+    /// Returns the name of the corrupted file, or `record` if there is none.
     pub(super) fn file(&self) -> String {
         let file = match self {
             Self::Wound(wound) => wound.file().and_then(Path::file_name),
@@ -63,7 +62,7 @@ impl Harm {
         file.unwrap_or(OsStr::new("record")).to_string_lossy().into_owned()
     }
 
-    /// Nothing but the checksum of a record tells that it came back as another one.
+    /// Returns the error text to expect. Only a record's checksum can detect that it was altered on read.
     fn found_by(&self) -> Option<String> {
         matches!(self, Self::Points(_)).then(|| "checksum of key".to_owned())
     }
@@ -79,7 +78,7 @@ impl fmt::Display for Harm {
 }
 
 impl Original {
-    /// Lets everything come to rest, kills the node, copies its files, and starts it again.
+    /// Quiesces the workload, kills the node, copies its files and restarts it.
     pub(super) async fn take(arena: &mut Arena, config: &Config) -> Result<Self> {
         arena.crowd.calm().await;
         arena.run(STILL).await?;
@@ -101,8 +100,8 @@ impl Original {
         self.files.path()
     }
 
-    /// Starts a node on a copy, hurts it, and notes how it takes it. `lately` says whether the
-    /// damage may cost what was stored in the last second (SEMANTICS 26). Returns its log's end.
+    /// Starts a node on a corrupted copy and records the outcome. If `lately` is set, writes of the last second may be
+    /// lost (SEMANTICS 26). Returns the tail of the node's log.
     pub(super) async fn hurt(
         &self,
         arena: &mut Arena,
@@ -126,7 +125,7 @@ impl Original {
             (Some(words(&victim)), Vec::new())
         };
         if let Some(words) = &refused {
-            arena.fault(format!("refused: {words}"));
+            arena.fault(format!("the node failed with: {words}"));
         }
         let (what, file, found_by) = (harm.to_string(), harm.file(), harm.found_by());
         let round = arena.round();
@@ -134,7 +133,7 @@ impl Original {
         Ok(victim.log_tail())
     }
 
-    /// What it refuses, and what it shows that is wrong.
+    /// Returns the node's error, if any, and the differences from the known state.
     async fn compare(
         &self,
         victim: &mut Node,
@@ -152,17 +151,17 @@ impl Original {
         Ok((shown.refusals.first().cloned(), Vec::new()))
     }
 
-    /// What was told is told: apart from the damage itself, lines only come behind it.
+    /// Checks that the event file was only appended to, apart from the corruption itself.
     fn other_lines(&self, victim: &Node) -> Result<Option<String>> {
         let before = fs::read(self.root().join("events.jsonl"))?;
         let now = fs::read(victim.events_file())?;
         let (before, now) = (lines(&before), lines(&now));
         let changed = before.iter().zip(&now).filter(|(before, now)| before != now).count();
-        // A damaged line break makes one line of two.
+        // A corrupted newline merges two lines.
         let gone = before.len().saturating_sub(now.len());
         let wrong = changed > 1 && gone != 1 || gone > 1;
         Ok(wrong.then(|| {
-            format!("of {} lines of the event file, {changed} differ, {gone} gone", before.len())
+            format!("of {} lines of the event file, {changed} differ and {gone} are missing", before.len())
         }))
     }
 }
@@ -171,7 +170,7 @@ fn lines(text: &[u8]) -> Vec<&[u8]> {
     text.split(|byte| *byte == b'\n').collect()
 }
 
-/// Whether it gets ready; if not, it has ended.
+/// Waits until the node is ready (true) or has exited (false).
 async fn ready(victim: &mut Node) -> Result<bool> {
     let (client, started) = (victim.client(), Instant::now());
     while victim.ended()?.is_none() {
@@ -179,7 +178,7 @@ async fn ready(victim: &mut Node) -> Result<bool> {
             return Ok(true);
         }
         let took = started.elapsed();
-        ensure!(took < STARTS, "neither ready nor ended after {took:?}: {}", words(victim));
+        ensure!(took < STARTS, "the node has neither become ready nor exited after {took:?}: {}", words(victim));
         tokio::time::sleep(Duration::from_millis(10)).await;
     }
     Ok(false)

@@ -1,4 +1,4 @@
-//! Row 6: packets between nodes come twice, or overtake each other. Row 7: all of them come late.
+//! Row 6: packets between nodes are duplicated or reordered. Row 7: all packets are delayed.
 
 use std::time::Duration;
 
@@ -17,8 +17,8 @@ use crate::{
 pub(super) const REORDER: Scenario = Scenario {
     row: 6,
     name: "reorder",
-    fault: "1 to 20 % of the packets between three nodes come twice, 1 to 30 % are overtaken",
-    // Not M: a leader that is not heard may well be replaced.
+    fault: "between three nodes, 1 to 20 % of the packets are duplicated and 1 to 30 % reordered",
+    // M is omitted: a leader whose heartbeats are late may legitimately be replaced.
     invariants: "AEPLCU",
     needs: &[ROUTER],
     begin: |_| Ok(Box::new(Rough { router: None, choose: reorder, steady: false })),
@@ -28,22 +28,22 @@ pub(super) const REORDER: Scenario = Scenario {
 pub(super) const DELAY: Scenario = Scenario {
     row: 7,
     name: "delay",
-    fault: "the round trip between three nodes takes 2 to 200 ms more, by more or less",
+    fault: "the round trip between three nodes takes 2 to 200 ms longer, with jitter",
     invariants: "AEPLCMU",
     begin: |_| Ok(Box::new(Rough { router: None, choose: delay, steady: true })),
     ..REORDER
 };
 
-/// How long it runs on before everything is looked at.
+/// Run time after healing, before the invariants are checked.
 const AFTER: Duration = Duration::from_secs(2);
 const SHORT: u64 = 2;
-/// Each way. Nodes that are farther apart want other timers than those of a region.
+/// Maximum one-way delay in ms. Nodes further apart would need longer timeouts than the defaults for one region.
 const LONGEST: u64 = 100;
 
 struct Rough {
     router: Option<Router>,
     choose: fn(&mut Arena) -> Weather,
-    /// Whether no group has a reason to elect.
+    /// True if no group may hold an election.
     steady: bool,
 }
 
@@ -93,14 +93,14 @@ impl Rough {
             let network = arena.network.as_ref().context("there is no network")?;
             self.router = Some(Router::between(network, arena.history.seed)?);
         }
-        self.router.as_mut().context("it is there")
+        self.router.as_mut().context("the router is not running")
     }
 }
 
 fn bites(weather: Weather, before: Routed, now: Routed) -> Result<()> {
     ensure!(now.packets > before.packets, "no packet was routed");
-    ensure!(weather.twice == 0 || now.twice > before.twice, "no packet came twice");
+    ensure!(weather.twice == 0 || now.twice > before.twice, "no packet was duplicated");
     let overtaken = now.overtaken > before.overtaken;
-    ensure!(weather.overtaken == 0 || overtaken, "no packet was overtaken");
+    ensure!(weather.overtaken == 0 || overtaken, "no packet was reordered");
     Ok(())
 }

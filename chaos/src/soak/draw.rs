@@ -1,6 +1,6 @@
-//! Which faults a soak draws from, and in which order.
+//! Selects the faults of a soak test and their order.
 //!
-//! They are those of the scenarios of three nodes, begun and healed by the same code.
+//! They come from the three-node scenarios, and are injected and healed by the same code.
 
 use anyhow::Result;
 use rand::{SeedableRng, rngs::StdRng, seq::SliceRandom};
@@ -10,8 +10,8 @@ use crate::{
     scenarios,
 };
 
-/// The scenarios. Those that lose, reorder or delay packets are not among them: under these, leads
-/// may move as often as they like, and the soak judges by **M** that they do not.
+/// The scenarios to draw from. Packet loss, reordering and delay are excluded, because they allow any number of leader
+/// changes, which invariant **M** would reject.
 const FAULTS: [&str; 8] = [
     "leader-kill",
     "follower-kill",
@@ -22,10 +22,10 @@ const FAULTS: [&str; 8] = [
     "ring",
     "one-way",
 ];
-/// Those that end a process.
+/// The scenarios that stop a process.
 const ENDING: [&str; 3] = ["leader-kill", "follower-kill", "planned"];
 
-/// What this machine can do, and what not and why.
+/// Returns the scenarios that this machine supports, and the others with their reasons.
 pub(super) fn possible() -> (Vec<Scenario>, Vec<(&'static str, String)>) {
     let (mut possible, mut missing) = (Vec::new(), Vec::new());
     for scenario in scenarios::ALL.iter().filter(|scenario| FAULTS.contains(&scenario.name)) {
@@ -44,7 +44,7 @@ pub(super) struct Drawn {
 }
 
 impl Drawn {
-    /// Whether the process of its victim is another one afterwards.
+    /// Returns true if the fault restarts its victim's process.
     pub(super) fn ends_a_process(&self) -> bool {
         ENDING.contains(&self.scenario.name)
     }
@@ -57,10 +57,11 @@ pub(super) struct Draw {
 }
 
 impl Draw {
-    /// Prepares the faults of these scenarios.
+    /// Sets up the faults of these scenarios.
     ///
     /// # Errors
-    /// Where one cannot be prepared.
+    ///
+    /// Fails if one cannot be set up.
     pub(super) fn begin(scenarios: &[Scenario], site: &mut Site<'_>) -> Result<Self> {
         let mut faults = Vec::new();
         for scenario in scenarios {
@@ -71,15 +72,15 @@ impl Draw {
         Ok(Self { faults, order })
     }
 
-    /// The next one.
+    /// Returns the next fault.
     pub(super) fn draw(&mut self) -> &mut Drawn {
         let place = self.order.place();
         &mut self.faults[place]
     }
 }
 
-/// All places below a count in an order by the seed, then all of them in another one, and so on: in
-/// a short soak, too, each comes about as often as any other.
+/// Yields the indexes below `count` in successive seeded permutations, so that each occurs about equally often even in
+/// a short run.
 struct Order {
     count: usize,
     left: Vec<usize>,
@@ -114,7 +115,7 @@ mod tests {
         for name in FAULTS {
             let scenario = scenario(name);
             assert!(scenario.nodes == 3 && !scenario.fail_points, "{name}");
-            // The gap is bounded where the scenario says so; the soak leaves out the others' spans.
+            // G applies only to scenarios that bound the gap. The soak exempts the periods of the others.
             let judged = INVARIANTS.chars().filter(|letter| *letter != 'G');
             for letter in judged {
                 assert!(scenario.invariants.contains(letter), "{name} {letter}");

@@ -1,33 +1,32 @@
-//! The slots of one target, as arithmetic from outside: which were due, and which were answered.
+//! Reconstructs one target's slots externally: which were due, and which got a probe.
 //!
-//! From a declaration on there is one slot an interval (SEMANTICS 6; an interval of at most ten
-//! seconds has no early first slot, see decision 3). Where in the interval, no node is asked for:
-//! the probes tell, which come a moment after their slots are due.
+//! There is one slot per interval from the declaration on (SEMANTICS 6; an interval of at most ten seconds has no early
+//! first slot, see decision 3). The phase within the interval is not read from a node but inferred from the probes,
+//! which arrive just after their slots are due.
 
 use std::{collections::BTreeSet, ops::Range};
 
 use crate::history::Moment;
 
-/// How far clocks and rhythms are trusted, in ms: what is due so close to an end of a window may lie
-/// on either side of it.
+/// Tolerance of clocks and phases, in ms. A slot that is due this close to a window's boundary may be on either side.
 const APART: i64 = 100;
-/// By how much a probe may come earlier than the rhythm that was found, in ms: a probe is never
-/// early, but the rhythm is that of probes that were a little late.
+/// Maximum time in ms by which a probe may precede the inferred phase. Probes are never early, but the phase is
+/// inferred from slightly late ones.
 const EARLY: i64 = 50;
-/// A probe that begins when its slot is all but over arrives so much later at most, in ms.
+/// Maximum time in ms by which a probe that starts at the very end of its slot arrives after it.
 const LATE: i64 = 500;
 
-/// When slots are due. Numbers of slots are relative, and may be negative.
+/// The schedule of a target's slots. Slot numbers are relative and may be negative.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Grid {
-    /// A moment at which one is due.
+    /// A time at which a slot is due.
     anchor: i64,
     interval: i64,
 }
 
 impl Grid {
-    /// The rhythm of probes that came while nothing was hurt; absent where there are none. Of how
-    /// late they are the first tenth counts, so that it does not matter who was held up.
+    /// Infers the phase from probes received outside of faults. Returns `None` if there are none. Uses the 10th
+    /// percentile of their offsets, so that delayed probes have no effect.
     pub(super) fn of(quiet: &[i64], interval: Moment) -> Option<Self> {
         let interval = i64::try_from(interval).ok().filter(|interval| *interval > 0)?;
         let one = *quiet.get(quiet.len() / 2)?;
@@ -38,7 +37,7 @@ impl Grid {
         Some(Self { anchor: one + offs[offs.len() / 10], interval })
     }
 
-    /// The slot that is under way at a moment.
+    /// Returns the slot that contains a time.
     fn slot(&self, at: i64) -> i64 {
         (at - self.anchor + EARLY).div_euclid(self.interval)
     }
@@ -47,12 +46,12 @@ impl Grid {
         self.anchor + slot * self.interval
     }
 
-    /// The first slot that is due at or after a moment.
+    /// Returns the first slot that is due at or after a time.
     fn first_from(&self, at: i64) -> i64 {
         -(self.anchor - at).div_euclid(self.interval)
     }
 
-    /// The slots between a declaration, which took effect between two moments, and an end.
+    /// Returns the slots between a declaration, which took effect between two times, and `end`.
     pub(super) fn window(&self, (asked, acknowledged): (i64, i64), end: i64) -> Window {
         Window {
             first: (self.first_from(asked - APART), self.first_from(acknowledged + APART)),
@@ -60,7 +59,7 @@ impl Grid {
         }
     }
 
-    /// Those of `slots` during which one of these probes came.
+    /// Returns those of `slots` in which one of the probes arrived.
     pub(super) fn during(
         &self,
         probes: impl IntoIterator<Item = i64>,
@@ -70,8 +69,8 @@ impl Grid {
         numbers.filter(|slot| slots.contains(slot)).collect()
     }
 
-    /// As many of `slots` as these probes, in order of time, may have been for: where two came
-    /// during one slot, the first of them may be a late one of the slot before.
+    /// Returns the largest subset of `slots` that the time-ordered probes can account for. If two probes arrived in one
+    /// slot, the first may be a late probe of the previous slot.
     pub(super) fn answered(&self, probes: &[i64], slots: &Range<i64>) -> BTreeSet<i64> {
         let mut answered = self.during(probes.iter().copied(), slots);
         for pair in probes.windows(2) {
@@ -84,13 +83,13 @@ impl Grid {
         answered
     }
 
-    /// The slot that the first of these probes came in.
+    /// Returns the slot of the first probe.
     pub(super) fn first_of(&self, probes: &[i64]) -> Option<i64> {
         probes.first().map(|at| self.slot(*at))
     }
 }
 
-/// The slots of a window: the first of them, and the first after it; each at least, and at most.
+/// The slots of a window: lower and upper bounds on its first slot and on the first slot after it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Window {
     first: (i64, i64),
@@ -98,15 +97,14 @@ pub(super) struct Window {
 }
 
 impl Window {
-    /// How many slots were due, at least and at most. Both are the same unless one was due at an
-    /// end of the window.
+    /// Returns lower and upper bounds on the number of due slots. They are equal unless a slot was due at a boundary.
     pub(super) fn due(&self) -> (u64, u64) {
         let count = |first: i64, end: i64| u64::try_from(end - first).unwrap_or(0);
         (count(self.first.1, self.end.0), count(self.first.0, self.end.1))
     }
 
-    /// The slots. Whether one belongs to them that was due at an end of the window, its probe tells
-    /// at the begin, and how many there are at the end.
+    /// Returns the slots of the window. An ambiguous slot is resolved by the first probe at the start, and by `count`
+    /// at the end.
     pub(super) fn slots(&self, count: u64, first_probe: Option<i64>) -> Range<i64> {
         let early = first_probe.filter(|slot| (self.first.0..self.first.1).contains(slot));
         let first = early.unwrap_or(self.first.1);
@@ -121,7 +119,7 @@ mod tests {
 
     const INTERVAL: i64 = 10_000;
 
-    /// A rhythm whose slots are due at 3, 13, 23 s and so on.
+    /// Returns a schedule with slots due at 3 s, 13 s, 23 s and so on.
     fn grid() -> Grid {
         Grid { anchor: 3_000, interval: INTERVAL }
     }
@@ -133,7 +131,7 @@ mod tests {
             let found = Grid::of(&quiet, 10_000).unwrap();
             assert_eq!((found.anchor - anchor).rem_euclid(INTERVAL), 0, "{anchor}");
         }
-        // One in five late by 4 s.
+        // One probe in five is 4 s late.
         let late = |n: i64| if n % 5 == 0 { 4_000 } else { 5 };
         let quiet: Vec<i64> = (0..40).map(|n| n * INTERVAL + late(n)).collect();
         let found = Grid::of(&quiet, 10_000).unwrap();
@@ -149,7 +147,7 @@ mod tests {
             ((500, 600), 32_000, (3, 3)),
             ((3_500, 3_900), 32_000, (2, 2)),
             ((3_500, 3_900), 12_000, (0, 0)),
-            // It took effect before or after the first was due.
+            // The declaration may have taken effect before or after the first slot was due.
             ((2_990, 3_010), 32_000, (2, 3)),
             ((500, 600), 33_050, (3, 4)),
             ((500, 600), 32_950, (3, 4)),
@@ -166,7 +164,7 @@ mod tests {
         assert_eq!(begin.slots(2, Some(1)), 1..3);
         let end = grid().window((500, 600), 33_050);
         assert_eq!((end.slots(3, Some(0)), end.slots(4, Some(0))), (0..3, 0..4));
-        // What is not recorded does not change what was due.
+        // The ledger's count cannot move the window beyond its bounds.
         assert_eq!((end.slots(9, Some(0)), end.slots(0, Some(0))), (0..4, 0..3));
     }
 
@@ -177,9 +175,9 @@ mod tests {
             assert_eq!(found, slots, "{probes:?}");
         };
         check(&[3_002, 13_001, 22_990, 33_004, 43_000], &[0, 1, 2, 3, 4]);
-        // A repeat, a gap, and what came after the end.
+        // A duplicate, a gap, and a probe after the end.
         check(&[3_002, 5_100, 23_001, 53_002], &[0, 2]);
-        // Late in its slot, and too late by a moment.
+        // A probe late in its slot, and probes just after their slot.
         check(&[12_900, 13_003], &[0, 1]);
         check(&[3_001, 23_005, 23_010, 33_001], &[0, 1, 2, 3]);
         check(&[3_001, 25_005, 25_010, 33_001], &[0, 2, 3]);

@@ -1,4 +1,4 @@
-//! What came of a soak: for people a few tables, for programs a file.
+//! The results of a soak test, as tables and as a JSON file.
 
 use std::{collections::BTreeMap, fs, path::PathBuf};
 
@@ -18,25 +18,25 @@ use crate::{
     runner::{self, Verdict},
 };
 
-/// Offences that are shown of one kind; the file has all.
+/// Maximum number of violations printed. The file has all of them.
 const SHOWN: usize = 10;
 
-/// See the module.
+/// The results of a soak test.
 #[derive(Debug, Serialize)]
 pub struct Outcome {
     verdict: Verdict,
-    /// Absent where the soak did not come to its end.
+    /// `None` if the soak test did not finish.
     uptime: Option<Uptime>,
     growth: Vec<Growth>,
-    /// Whether what can be judged of that is flat.
+    /// Result of checking that resource usage is flat.
     flat: Judgement,
     periods: Vec<Period>,
-    /// Faults that this machine cannot do, and why.
+    /// Faults that this machine does not support, with the reasons.
     not_injected: Vec<(&'static str, String)>,
 }
 
 impl Outcome {
-    /// Judges what was seen.
+    /// Evaluates the recorded data.
     pub(super) fn of(
         verdict: Verdict,
         history: &History,
@@ -48,19 +48,19 @@ impl Outcome {
         Self { verdict, uptime, growth, flat, periods, not_injected }
     }
 
-    /// Whether nothing was found that must not be. What could not be judged is told.
+    /// Returns true if no violation was found. Anything that could not be checked is reported separately.
     #[must_use]
     pub fn held(&self) -> bool {
         self.offences().next().is_none() && !self.verdict.broke()
     }
 
-    /// What is wrong with the count and with what nodes cost.
+    /// Returns the violations of the uptime count and of resource usage.
     fn offences(&self) -> impl Iterator<Item = &String> {
         let uptime = self.uptime.iter().flat_map(|uptime| &uptime.offences);
         uptime.chain(&self.flat.broken)
     }
 
-    /// What people are shown.
+    /// Renders the human-readable report.
     #[must_use]
     pub fn text(&self) -> String {
         let tables = [
@@ -77,7 +77,7 @@ impl Outcome {
         let missing = self.not_injected.iter();
         let mut lines: Vec<String> =
             missing.map(|(fault, why)| format!("not injected: {fault}: {why}")).collect();
-        lines.extend(self.flat.not_judged.iter().map(|why| format!("growth not judged: {why}")));
+        lines.extend(self.flat.not_judged.iter().map(|why| format!("growth not checked: {why}")));
         let details = report::details(&self.verdict);
         lines.extend(details.lines().map(str::to_owned));
         lines.extend(self.offences().take(SHOWN).cloned());
@@ -88,23 +88,24 @@ impl Outcome {
         lines.into_iter().map(|line| format!("\n{line}")).collect::<String>() + "\n"
     }
 
-    /// Writes this beside the history, which `replay` judges again.
+    /// Writes the results and the history, which `replay` can check again.
     ///
     /// # Errors
-    /// Where the folder cannot be written.
+    ///
+    /// Fails if the directory is not writable.
     pub(super) fn write(&self, soak: &Soak, history: &History) -> Result<()> {
         report::write(&soak.results, &self.verdict, history)?;
         Ok(fs::write(file(soak, "soak.json"), serde_json::to_vec_pretty(self)?)?)
     }
 }
 
-/// Where a soak's file of this kind is.
+/// Returns the path of one kind of result file.
 pub(super) fn file(soak: &Soak, kind: &str) -> PathBuf {
     let Soak { options: runner::Options { seed, .. }, results, .. } = soak;
     results.join(format!("00-soak-{seed}.{kind}"))
 }
 
-/// How often each fault was injected, and how long healing took.
+/// Renders how often each fault was injected, and its recovery times.
 fn faults(periods: &[Period]) -> String {
     if periods.is_empty() {
         return String::new();
@@ -124,7 +125,7 @@ fn faults(periods: &[Period]) -> String {
     report::aligned(["FAULT", "TIMES", "WHOLE AFTER, S", "AT MOST"], healed.into_iter().map(row))
 }
 
-/// What nodes cost: the medians of the second and of the last quarter, and the line.
+/// Renders resource usage: the medians of the second and the last quarter, and the slope.
 fn growth(all: &[Growth]) -> String {
     if all.is_empty() {
         return String::new();
@@ -133,7 +134,7 @@ fn growth(all: &[Growth]) -> String {
         let number = |of: Option<f64>| of.map_or_else(|| "-".to_owned(), |of| format!("{of:.1}"));
         let Growth { node, figure, trend, allowed, offence } = growth;
         let word = match (trend, allowed, offence) {
-            (None, ..) => "not judged",
+            (None, ..) => "not checked",
             (.., Some(_)) => "NO",
             (_, None, _) => "by design",
             _ => "yes",
@@ -151,7 +152,7 @@ fn growth(all: &[Growth]) -> String {
     report::aligned(headings, all.iter().map(row))
 }
 
-/// Both counts, and what lies between them.
+/// Renders the ledger's count, the external count, and their difference.
 fn uptime(uptime: &Uptime) -> String {
     let row = |name: &str, slots: Slots| {
         let share = format!("{:.5} %", slots.uptime() * 100.0);
@@ -166,9 +167,7 @@ fn uptime(uptime: &Uptime) -> String {
     let equal = if uptime.offences.is_empty() { "equal" } else { "NOT EQUAL" };
     let met = if ledger.uptime() >= FLOOR { "met" } else { "NOT met" };
     format!(
-        "{table}{equal}: {taken} answered slots are not recorded, faults may take {most}\n\
-         checked: {ok} passed, {failed} failed; missed: {missed}\n\
-         the floor of {:.1} % is {met}\n",
+        "{table}{equal}: {taken} probed slots are not recorded, faults explain up to {most}\nchecked: {ok} passed, {failed} failed; missed: {missed}\nthe floor of {:.1} % is {met}\n",
         FLOOR * 100.0
     )
 }
@@ -209,7 +208,7 @@ mod tests {
         for part in [
             "ledger   1000       998      99.80000 %\n",
             "outside  1000       998      99.80000 %\n",
-            "equal: 0 answered slots are not recorded",
+            "equal: 0 probed slots are not recorded",
             "missed: 2 takeover\n",
             "the floor of 99.9 % is NOT met\n",
             "\nnot injected: ring: it needs root\n",
@@ -226,7 +225,7 @@ mod tests {
         assert!(!broken.held() && text.contains("NOT EQUAL"), "{text}");
         assert!(text.contains("\nhttp:9: odd\nand 2 more\nthe soak is BROKEN\n"), "{text}");
         let mut failed = outcome(Vec::new());
-        (failed.uptime, failed.verdict.failed) = (None, Some("it fell".to_owned()));
-        assert!(!failed.held() && failed.text().contains("it fell"));
+        (failed.uptime, failed.verdict.failed) = (None, Some("the node crashed".to_owned()));
+        assert!(!failed.held() && failed.text().contains("the node crashed"));
     }
 }

@@ -1,4 +1,4 @@
-//! What the nodes cost, once a period: memory, descriptors, threads, files, leads.
+//! Samples the nodes' resource usage once per period: memory, descriptors, threads, files and leaderships.
 
 use std::{
     fmt,
@@ -18,22 +18,22 @@ use crate::{
     mechanism::limits,
 };
 
-/// What one node costs.
+/// Resource usage of one node.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub(super) struct Cost {
     pub(super) node: String,
-    /// Its process: another number is another process.
+    /// Process id. A change indicates a restart.
     pub(super) pid: u32,
     /// Resident memory, in bytes.
     pub(super) resident: u64,
-    /// Files, sockets and the like that it has open.
+    /// Number of open file descriptors.
     pub(super) descriptors: u64,
     pub(super) threads: u64,
-    /// Files in its data directory.
+    /// Number of files in the data directory.
     pub(super) files: u64,
-    /// The bytes of these.
+    /// Total size of those files.
     pub(super) bytes: u64,
-    /// Shards that it leads.
+    /// Number of shards that the node leads.
     pub(super) leads: u64,
 }
 
@@ -49,18 +49,18 @@ impl fmt::Display for Cost {
     }
 }
 
-/// One fault, and what the nodes cost at the end of its period.
+/// One fault, and the nodes' resource usage at the end of its period.
 #[derive(Debug, Clone, Serialize)]
 pub(super) struct Period {
-    /// From 1.
+    /// Sequence number, starting at 1.
     pub(super) number: u32,
-    /// The scenario that it is of.
+    /// The scenario that the fault comes from.
     pub(super) fault: &'static str,
-    /// What was done to whom.
+    /// Description of the fault and its victim.
     pub(super) what: String,
-    /// How long after the fault was over the cluster was whole again, in milliseconds.
+    /// Time from the end of the fault until the cluster had recovered, in milliseconds.
     pub(super) whole_after: u64,
-    /// When the nodes were looked at.
+    /// When the nodes were sampled.
     pub(super) at: Moment,
     pub(super) nodes: Vec<Cost>,
 }
@@ -68,15 +68,16 @@ pub(super) struct Period {
 impl fmt::Display for Period {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { number, fault, what, whole_after, nodes, .. } = self;
-        write!(f, "{number} {fault}: {what}; whole {whole_after} ms after it")?;
+        write!(f, "{number} {fault}: {what}; recovered after {whole_after} ms")?;
         nodes.iter().try_for_each(|cost| write!(f, "; {cost}"))
     }
 }
 
-/// What the nodes cost now.
+/// Samples the nodes' current resource usage.
 ///
 /// # Errors
-/// Where one of them does not run, or the cluster is not shown.
+///
+/// Fails if a node is not running or the cluster status is unavailable.
 pub(super) async fn costs(arena: &Arena) -> Result<Vec<Cost>> {
     let shown = arena.cluster_shown().await?;
     let nodes = arena.nodes().iter().enumerate();
@@ -84,7 +85,7 @@ pub(super) async fn costs(arena: &Arena) -> Result<Vec<Cost>> {
 }
 
 fn cost(node: &Node, name: &str, shown: &Value) -> Result<Cost> {
-    let pid = node.pid().with_context(|| format!("{name} does not run"))?;
+    let pid = node.pid().with_context(|| format!("{name} is not running"))?;
     let (files, bytes) = held(&node.data_dir());
     Ok(Cost {
         node: name.to_owned(),
@@ -98,8 +99,7 @@ fn cost(node: &Node, name: &str, shown: &Value) -> Result<Cost> {
     })
 }
 
-/// How many files are below a directory, and how many bytes they have. What the node takes away
-/// meanwhile is not counted.
+/// Returns the number and total size of the files under a directory, ignoring files deleted during the walk.
 fn held(dir: &Path) -> (u64, u64) {
     let Ok(entries) = fs::read_dir(dir) else { return (0, 0) };
     let of_entry = |entry: fs::DirEntry| match entry.metadata() {
@@ -111,26 +111,28 @@ fn held(dir: &Path) -> (u64, u64) {
     all.fold((0, 0), |(files, bytes), (more, size)| (files + more, bytes + size))
 }
 
-/// All periods so far, in a file from which nothing is lost where the soak does not come to its end.
+/// All periods so far. They are also appended to a file, so that they survive an aborted run.
 pub(super) struct Samples {
     file: File,
     pub(super) periods: Vec<Period>,
 }
 
 impl Samples {
-    /// Begins with an empty file.
+    /// Creates an empty samples file.
     ///
     /// # Errors
-    /// Where it cannot be made.
+    ///
+    /// Fails if it cannot be created.
     pub(super) fn create(path: &Path) -> Result<Self> {
-        let file = File::create(path).with_context(|| format!("cannot make {}", path.display()))?;
+        let file = File::create(path).with_context(|| format!("cannot create {}", path.display()))?;
         Ok(Self { file, periods: Vec::new() })
     }
 
-    /// Adds a period, as one line of JSON.
+    /// Appends a period as one line of JSON.
     ///
     /// # Errors
-    /// Where it cannot be written.
+    ///
+    /// Fails if it cannot be written.
     pub(super) fn add(&mut self, period: Period) -> Result<()> {
         writeln!(self.file, "{}", serde_json::to_string(&period)?)?;
         self.periods.push(period);

@@ -1,21 +1,21 @@
-//! When something was hurt.
+//! The periods affected by faults.
 
 use crate::{
     history::{History, Moment},
     invariants::{IN_THE_SOCKET, UNTIL_IT_KNOWS},
 };
 
-/// The longest from an answer of a target until a majority has its record, in ms, while nothing is
-/// hurt: reports wait 20 ms for each other, the rest is room for a machine with few processors.
+/// Maximum time in ms from a target's response until its result is committed, without faults. Reports are batched for
+/// 20 ms; the rest is headroom for machines with few CPUs.
 const RECORDED: u64 = 2_000;
 
-/// Spans of time that do not touch each other, in order.
+/// Sorted, disjoint time ranges.
 #[derive(Debug, Default)]
 pub(super) struct Spans(Vec<(Moment, Moment)>);
 
 impl Spans {
-    /// When an answer of a target may not become a record, or come late to the harness: about the
-    /// end of a process, about a move of leads, and while the harness itself did not run.
+    /// Returns the periods in which a target's response may go unrecorded or be logged late: around process exits and
+    /// leader changes, and while the harness was delayed.
     pub(super) fn hurt(history: &History) -> Self {
         let about = |at: Moment, after: u64| (at.saturating_sub(RECORDED), at + after);
         let ends = history.stops().map(|at| about(at, IN_THE_SOCKET));
@@ -36,7 +36,7 @@ impl Spans {
         Self(spans)
     }
 
-    /// Whether a moment lies in one of them.
+    /// Returns true if a time is in one of the ranges.
     pub(super) fn contain(&self, at: Moment) -> bool {
         let begun = self.0.partition_point(|(from, _)| *from <= at);
         begun.checked_sub(1).is_some_and(|last| at <= self.0[last].1)

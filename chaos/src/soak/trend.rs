@@ -1,21 +1,21 @@
-//! Whether what a node costs stays what it was.
+//! Checks that a node's resource usage stays flat.
 //!
-//! A soak begins with stores and caches that fill: two families with two memory tables of 32 MiB, and
-//! a cache of 64, take up to half an hour for it. Where one process has lived all the time, the line
-//! through its second half says what goes on for good. Where the process was another one meanwhile,
-//! the median of the second quarter is held beside that of the last: both are of young processes.
+//! At first, stores and caches are still filling: two column families with two 32 MiB memtables each, and a 64 MiB
+//! cache, take up to half an hour. For a process that ran throughout, the regression line over the second half gives
+//! the long-term trend. For a node that was restarted, the medians of the second and the last quarter are compared,
+//! since both come from young processes.
 
 use serde::Serialize;
 
 use super::sample::{Cost, Period};
 use crate::invariants::Judgement;
 
-/// Fewer samples say nothing: three in a quarter.
+/// Minimum number of samples: three per quarter.
 const LEAST: usize = 12;
 const MIB: f64 = (1 << 20) as f64;
 const HOUR: f64 = 3_600_000.0;
 
-/// How much more than before is flat: a share of what was, and so much.
+/// The growth that still counts as flat: a fraction of the earlier value plus a constant.
 #[derive(Debug, Clone, Copy)]
 struct Allowance {
     share: f64,
@@ -28,34 +28,33 @@ impl Allowance {
     }
 }
 
-/// Something that is counted of a node.
+/// A resource usage metric of a node.
 struct Figure {
     name: &'static str,
     of: fn(&Cost) -> f64,
-    /// Absent where it grows by design.
+    /// `None` if the metric grows by design.
     flat: Option<Allowance>,
-    /// Whether it begins anew with each process.
+    /// True if the metric resets when the process restarts.
     anew: bool,
 }
 
 static FIGURES: [Figure; 5] = [
-    // Rows and actors stay as many as they are. A memory table of the store, 32 MiB, is full at one
-    // time and empty at another: of some 200 MiB, that much is flat.
+    // The number of rows and actors is constant. The allowance covers one 32 MiB memtable being full or empty, out of
+    // about 200 MiB.
     Figure {
         name: "memory, MiB",
         of: |cost| cost.resident as f64 / MIB,
         flat: Some(Allowance { share: 0.1, more: 16.0 }),
         anew: true,
     },
-    // A few probes and connections of clients are under way whenever somebody looks, and tables are
-    // merged; nothing else that is opened stays open.
+    // At any sample, a few probes, client connections and compactions are in progress. Nothing else stays open.
     Figure {
         name: "descriptors",
         of: |cost| cost.descriptors as f64,
         flat: Some(Allowance { share: 0.0, more: 16.0 }),
         anew: true,
     },
-    // A node has up to 64 threads for work that blocks, made when they are first needed, and kept
+    // A node has up to 64 threads for blocking work, which are created on demand and then retained
     // (`node/src/run/threads.rs`).
     Figure {
         name: "threads",
@@ -63,31 +62,31 @@ static FIGURES: [Figure; 5] = [
         flat: Some(Allowance { share: 0.0, more: 64.0 }),
         anew: true,
     },
-    // Tables are merged when there are four of a family at the top, and a log stays until what is
-    // in it has been written to tables. A start leaves nothing behind for good.
+    // Tables are compacted when a column family has four at level 0, and a log remains until it is flushed to tables. A
+    // restart leaves no permanent files behind.
     Figure {
         name: "files",
         of: |cost| cost.files as f64,
         flat: Some(Allowance { share: 0.1, more: 16.0 }),
         anew: false,
     },
-    // Changes are kept for an hour, events for a week, ends of slots for a month (decision 9).
+    // Changes are retained for an hour, events for a week, and slot outcomes for a month (decision 9).
     Figure { name: "data, MiB", of: |cost| cost.bytes as f64 / MIB, flat: None, anew: false },
 ];
 
-/// What a figure did over a run.
+/// The trend of a metric over a run.
 #[derive(Debug, Clone, Copy, PartialEq, Serialize)]
 pub(super) struct Trend {
     /// The median of the second quarter.
     pub(super) early: f64,
     /// The median of the last quarter.
     pub(super) late: f64,
-    /// How much a line rises in an hour that fits the second half best.
+    /// Slope per hour of the least-squares line over the second half.
     pub(super) per_hour: f64,
 }
 
 impl Trend {
-    /// Of pairs of hours and figures, in order of time; absent where there are too few.
+    /// Computes the trend of time-ordered (hours, value) points. Returns `None` if there are too few.
     fn of(points: &[(f64, f64)]) -> Option<Self> {
         let quarter = points.len() / 4;
         let warm = points.get(2 * quarter..).filter(|_| points.len() >= LEAST)?;
@@ -99,7 +98,7 @@ impl Trend {
     }
 }
 
-/// The slope of the line with the least sum of squared distances.
+/// Returns the slope of the least-squares line.
 fn slope(points: &[(f64, f64)]) -> f64 {
     let mean =
         |of: fn(&(f64, f64)) -> f64| points.iter().map(of).sum::<f64>() / points.len() as f64;
@@ -109,26 +108,26 @@ fn slope(points: &[(f64, f64)]) -> f64 {
     if under > 0.0 { over / under } else { 0.0 }
 }
 
-/// The one in the middle; of two, the upper.
+/// Returns the median; the upper one for an even count.
 fn median(points: &[(f64, f64)]) -> f64 {
     let mut figures: Vec<f64> = points.iter().map(|point| point.1).collect();
     figures.sort_unstable_by(f64::total_cmp);
     figures.get(figures.len() / 2).copied().unwrap_or_default()
 }
 
-/// What one figure of one node did.
+/// The growth of one metric of one node.
 #[derive(Debug, Clone, Serialize)]
 pub(super) struct Growth {
     pub(super) node: String,
     pub(super) figure: &'static str,
     pub(super) trend: Option<Trend>,
-    /// How much more than early is flat; absent where it grows by design.
+    /// Allowed increase over the early median; `None` if the metric grows by design.
     pub(super) allowed: Option<f64>,
-    /// Why it is not flat, if so.
+    /// The violation, if the metric is not flat.
     pub(super) offence: Option<String>,
 }
 
-/// What all figures of all nodes did, and whether they are flat.
+/// Returns the growth of all metrics of all nodes, and the result of checking that they are flat.
 pub(super) fn judge(periods: &[Period]) -> (Vec<Growth>, Judgement) {
     let nodes = periods.first().map_or(0, |period| period.nodes.len());
     let all = (0..nodes).flat_map(|n| FIGURES.iter().map(move |figure| growth(periods, n, figure)));
@@ -161,7 +160,7 @@ fn violation(trend: &Trend, most: f64, by_line: bool) -> Option<String> {
     let Trend { early, late, per_hour } = trend;
     if by_line {
         return (*per_hour > most).then(|| {
-            format!("rises by {per_hour:.0} an hour in the second half, up to {late:.0}")
+            format!("grows by {per_hour:.0} per hour in the second half, up to {late:.0}")
         });
     }
     (late - early > most)
@@ -172,7 +171,7 @@ fn violation(trend: &Trend, most: f64, by_line: bool) -> Option<String> {
 mod tests {
     use super::*;
 
-    /// An hour with a sample each minute.
+    /// Returns an hour of samples, one per minute.
     fn hour(of: impl Fn(u32) -> f64) -> Vec<(f64, f64)> {
         (0..60).map(|minute| (f64::from(minute) / 60.0, of(minute))).collect()
     }
@@ -209,9 +208,9 @@ mod tests {
         let mib = |count: u32| u64::from(count) << 20;
         let offences = |of: &dyn Fn(u32) -> Cost| judge(&periods(of)).1.broken.len();
         assert_eq!(offences(&|_| cost(1, mib(200), 30)), 0);
-        // 90 MiB an hour: the medians are 45 MiB apart, 39 are flat.
+        // 90 MiB per hour: the medians are 45 MiB apart, and 39 MiB are allowed.
         assert_eq!(offences(&|n| cost(n / 6, mib(200) + mib(n) * 3 / 2, 30)), 1);
-        // 60 MiB an hour: the medians are 30 MiB apart, the line of one life says what it is.
+        // 60 MiB per hour: the medians are only 30 MiB apart, but the slope of a single process reveals the leak.
         assert_eq!(offences(&|n| cost(1, mib(200) + mib(n), 30)), 1);
         assert_eq!(offences(&|n| cost(n / 6, mib(200) + mib(n), 30)), 0);
         // A cache that is full after half an hour.

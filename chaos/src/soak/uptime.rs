@@ -1,13 +1,12 @@
-//! The ledger beside what the targets saw, slot by slot (SEMANTICS 6, 7): the monitor's uptime by
-//! its own account, and by that of those who were to be checked.
+//! Compares the ledger with the probes that the targets received, slot by slot (SEMANTICS 6, 7). This gives the
+//! monitor's uptime both by its own account and as measured externally.
 //!
-//! From outside, how many slots were due follows from the interval, the declaration and the rhythm
-//! of the probes; how many had a check, from the probes that a target answered. No node is asked for
-//! either.
+//! Externally, the number of due slots follows from the interval, the declaration time and the phase of the probes. The
+//! number of checked slots follows from the probes that a target responded to. Neither uses data from a node.
 //!
-//! Invariant: both count the same slots as due. No slot is recorded as checked that its target did
-//! not answer in, and none is lacking that it answered in while nothing was hurt. What a fault took
-//! away between an answer and its record makes the one difference, and its bound is counted.
+//! Invariant: both sides count the same due slots. No slot is recorded as checked without a response from its target,
+//! and no slot with a response outside of a fault is missing. The only allowed difference is results that a fault lost
+//! between the response and the commit, and that has a computed bound.
 
 use std::collections::BTreeMap;
 
@@ -18,12 +17,12 @@ use serde::Serialize;
 use super::{grid::Grid, spans::Spans};
 use crate::history::{History, Moment, TargetLog};
 
-/// Reasons with which a slot may be missed under the faults that are drawn.
+/// The reasons for missed slots that the injected faults can cause.
 const BY_FAULTS: [&str; 3] = ["overload", "restart", "takeover"];
-/// What the monitor's uptime is to be at least.
+/// The minimum uptime.
 pub(super) const FLOOR: f64 = 0.999;
 
-/// Slots that were due, and those of them that had a check.
+/// Number of due slots, and of those that were checked.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize)]
 pub(super) struct Slots {
     pub(super) due: u64,
@@ -31,7 +30,7 @@ pub(super) struct Slots {
 }
 
 impl Slots {
-    /// The share that had one; 1 where none was due.
+    /// Returns the fraction that was checked, or 1 if none was due.
     pub(super) fn uptime(self) -> f64 {
         if self.due == 0 {
             return 1.0;
@@ -40,14 +39,14 @@ impl Slots {
     }
 }
 
-/// What came of all slots of all targets.
+/// The outcomes of all slots of all targets.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
 pub(super) struct Uptime {
-    /// By the ledgers.
+    /// The count according to the ledgers.
     pub(super) ledger: Slots,
-    /// By the targets.
+    /// The count according to the targets.
     pub(super) outside: Slots,
-    /// Slots in which a target answered while nothing was hurt.
+    /// Slots in which a target responded outside of any fault.
     pub(super) sure: u64,
     /// Slots whose check passed.
     pub(super) ok: u64,
@@ -55,12 +54,12 @@ pub(super) struct Uptime {
     pub(super) failed: u64,
     /// Slots without a result, by reason.
     pub(super) missed: BTreeMap<String, u64>,
-    /// What no fault explains.
+    /// Discrepancies that no fault explains.
     pub(super) offences: Vec<String>,
 }
 
 impl Uptime {
-    /// Counts both sides.
+    /// Computes both counts.
     pub(super) fn of(history: &History) -> Self {
         let hurt = Spans::hurt(history);
         let mut uptime = Self::default();
@@ -72,8 +71,7 @@ impl Uptime {
         uptime
     }
 
-    /// How many slots a target answered in of which the ledger does not know, and how many those may
-    /// be at most.
+    /// Returns the number of probed slots that the ledger does not record, and the maximum that faults can explain.
     pub(super) fn taken_away(&self) -> (u64, u64) {
         let Self { ledger, outside, sure, .. } = self;
         (outside.checked.saturating_sub(ledger.checked), outside.checked.saturating_sub(*sure))
@@ -99,14 +97,14 @@ impl Uptime {
     }
 }
 
-/// What one target saw of its slots.
+/// One target's view of its slots.
 #[derive(Debug, PartialEq, Eq)]
 struct Seen {
-    /// How many were due, at least and at most.
+    /// Lower and upper bounds on the number of due slots.
     due: (u64, u64),
-    /// In how many of them it answered.
+    /// Number of slots in which the target responded.
     answered: u64,
-    /// In how many while nothing was hurt.
+    /// Number of those that were outside of any fault.
     sure: u64,
 }
 
@@ -117,7 +115,7 @@ impl Seen {
         ledger: &Ledger,
         hurt: &Spans,
     ) -> Result<Self, String> {
-        let declared = history.declared.get(&target.id).ok_or("nobody noted its declaration")?;
+        let declared = history.declared.get(&target.id).ok_or("its declaration was not recorded")?;
         let declared = (signed(declared.0), signed(declared.1));
         let to = WallTime::parse_rfc3339(&ledger.to).ok_or("its ledger has no end")?;
         let probes: Vec<i64> = target.probes.iter().map(|(at, _)| signed(*at)).collect();
@@ -136,7 +134,7 @@ impl Seen {
     }
 }
 
-/// What no fault explains.
+/// Returns the discrepancies that no fault explains.
 fn offences(ledger: &Ledger, seen: &Seen) -> Vec<String> {
     let (expected, recorded) = (ledger.expected, ledger.ok + ledger.failed);
     let Seen { due: (least, most), answered, sure } = seen;
@@ -145,11 +143,11 @@ fn offences(ledger: &Ledger, seen: &Seen) -> Vec<String> {
         wrong.push(format!("the ledger has {expected} slots, the schedule {least} to {most}"));
     }
     if recorded > *answered {
-        wrong.push(format!("{recorded} slots are recorded, its target answered in {answered}"));
+        wrong.push(format!("{recorded} slots are recorded, but the target responded in {answered}"));
     }
     if recorded < *sure {
         wrong.push(format!(
-            "{recorded} slots are recorded, its target answered in {sure} while nothing was hurt"
+            "{recorded} slots are recorded, but the target responded in {sure} outside of any fault"
         ));
     }
     let unexplained = ledger.missed.iter().filter(|(why, _)| !BY_FAULTS.contains(&why.as_str()));
@@ -166,10 +164,10 @@ mod tests {
     use super::*;
     use crate::history::{Bounds, End, State};
 
-    /// Moment 0 on the wall clock, which is a round second.
+    /// Wall-clock time of moment 0, a whole second.
     const WALL: i64 = 1_800_000_000_000;
 
-    /// Ten slots of a second each, due at 1.2, 2.2 s and so on, of which all were checked.
+    /// Returns ten one-second slots, due at 1.2 s, 2.2 s and so on, all of them checked.
     fn well() -> History {
         let id = "http:0".to_owned();
         let probes = (1..=10).map(|n| (n * 1_000 + 203, n % 4 != 0)).collect();
@@ -217,7 +215,7 @@ mod tests {
         history.targets[0].probes.remove(5);
         let uptime = Uptime::of(&history);
         assert_eq!((uptime.offences.len(), uptime.outside.checked), (1, 9));
-        assert!(uptime.offences[0].contains("answered in 9"), "{uptime:?}");
+        assert!(uptime.offences[0].contains("responded in 9"), "{uptime:?}");
     }
 
     #[test]
@@ -229,7 +227,7 @@ mod tests {
         end_at(&mut history, 5_300);
         let uptime = Uptime::of(&history);
         assert_eq!(uptime.offences, Vec::<String>::new());
-        // Of the answers at 4.2 and 5.2 s either may be the one that is lacking.
+        // The missing result may be that of the response at 4.2 s or at 5.2 s.
         assert_eq!((uptime.taken_away(), uptime.sure), ((1, 2), 8));
         assert!((uptime.ledger.uptime() - 0.9).abs() < 1e-9);
         assert!((uptime.outside.uptime() - 1.0).abs() < 1e-9);

@@ -1,8 +1,7 @@
 //! Clients that declare resources, change them, and read them back.
 //!
-//! Invariant: a resource has either one writer, whose versions rise, so that what a read may show
-//! follows from what was asked for and what was acknowledged; or several, whose operations are all
-//! written down ([`registers`]).
+//! Invariant: a resource has either a single writer with increasing versions, so that the valid read results follow
+//! from the sent and acknowledged writes, or several writers whose operations are all recorded ([`registers`]).
 
 mod caller;
 mod registers;
@@ -27,9 +26,9 @@ use self::{
 use super::Workload;
 use crate::history::{ReadNote, WriteNote};
 
-/// The most resources of one writer, so that a look at everything stays short.
+/// Maximum resources per writer, to keep the final inspection short.
 const RESOURCES: u64 = 50;
-/// A write is repeated until it is acknowledged, or until the run is long over.
+/// Time limit for retrying a write. Far longer than any fault lasts.
 const PATIENCE: Duration = Duration::from_secs(180);
 
 /// The clients of a run. They stop when this is dropped.
@@ -40,7 +39,7 @@ pub struct Clients {
 }
 
 impl Clients {
-    /// Starts writers, for each node as many readers, and those who share registers.
+    /// Starts the writers, one reader per writer and node, and the clients that share registers.
     #[must_use]
     pub fn start(nodes: Vec<Client>, workload: Workload, seed: u64, began: Instant) -> Self {
         let Workload { writers, sharing, .. } = workload;
@@ -63,32 +62,33 @@ impl Clients {
         Self { shared, tasks }
     }
 
-    /// One more node to talk to.
+    /// Adds a node to send requests to.
     pub fn join(&self, node: Client) {
         self.shared.nodes.lock().push(node);
     }
 
-    /// Lets no further write begin, and waits until all that have begun are acknowledged.
+    /// Pauses new writes and waits until all in-flight writes are acknowledged.
     ///
     /// # Errors
-    /// Where one is not within `limit`.
+    ///
+    /// Fails if that takes longer than `limit`.
     pub async fn hush(&self, limit: Duration) -> Result<()> {
         self.shared.hushed.store(true, Ordering::SeqCst);
         eventually("all writes are acknowledged", limit, async || {
             let writing = self.shared.writing.load(Ordering::SeqCst);
-            ensure!(writing == 0, "{writing} are not");
+            ensure!(writing == 0, "{writing} writes are in flight");
             Ok(())
         })
         .await
     }
 
-    /// Lets writes go on.
+    /// Resumes writes.
     pub fn wake(&self) {
         self.shared.era.fetch_add(1, Ordering::SeqCst);
         self.shared.hushed.store(false, Ordering::SeqCst);
     }
 
-    /// What was noted so far.
+    /// Returns everything recorded so far.
     #[must_use]
     pub(crate) fn noted(&self) -> Notes {
         self.shared.notes.lock().clone()
@@ -143,7 +143,7 @@ impl Caller {
             tokio::time::sleep(pause).await;
             let (id, asked) = (self.resource(), self.now());
             let path = format!("/api/v1/infrastructure/resources/{id}?consistency=linearizable");
-            // A node that is down or refuses says nothing about what is there.
+            // An error gives no information about the stored value.
             let Ok(answer) = self.look(&path).await else { continue };
             let version = match answer.status.as_u16() {
                 200 => version(&answer.json()),
@@ -156,7 +156,7 @@ impl Caller {
     }
 }
 
-/// The version that a row of a written resource shows.
+/// Returns the version in the row of a written resource.
 pub(crate) fn version(row: &Value) -> Option<u64> {
     row["labels"]["version"].as_str()?.parse().ok()
 }

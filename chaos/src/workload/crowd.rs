@@ -1,4 +1,4 @@
-//! The targets of a run, most of which flip, and some of which never do.
+//! The targets of a run. Most flip between up and down, and some never change.
 
 use std::{
     collections::BTreeMap,
@@ -17,10 +17,10 @@ use serde_json::{Value, json};
 use super::{Watched, Workload};
 use crate::history::TargetLog;
 
-/// How long a declaration may take.
+/// Time limit for one declaration.
 const DECLARED: Duration = Duration::from_secs(30);
 
-/// See the module.
+/// All targets of a run.
 pub struct Crowd {
     http: Targets,
     tcp: Targets,
@@ -30,10 +30,11 @@ pub struct Crowd {
 }
 
 impl Crowd {
-    /// Starts the targets at an address of this machine.
+    /// Starts the targets on a local address.
     ///
     /// # Errors
-    /// Where no ports are left.
+    ///
+    /// Fails if no ports are available.
     pub async fn start(workload: Workload, ip: IpAddr) -> Result<Self> {
         let count = workload.http + workload.always_up + workload.always_down;
         let http = Targets::start_at(ip, Protocol::Http, count).await?;
@@ -44,11 +45,11 @@ impl Crowd {
         Ok(Self { http, tcp, workload, flipper: None, extra: Vec::new() })
     }
 
-    /// Declares all of them at the node. Answers when each was asked for, and when it was
-    /// acknowledged.
+    /// Declares all targets on the node. Returns when each declaration was sent and acknowledged.
     ///
     /// # Errors
-    /// Where one is refused.
+    ///
+    /// Fails if one is rejected.
     pub async fn declare(&self, client: &Client) -> Result<BTreeMap<String, [Instant; 2]>> {
         let mut declared = BTreeMap::new();
         for (id, _, check) in self.all() {
@@ -60,10 +61,11 @@ impl Crowd {
         Ok(declared)
     }
 
-    /// Declares one that a scenario brings along.
+    /// Declares a target that a scenario provides.
     ///
     /// # Errors
-    /// Where it is refused.
+    ///
+    /// Fails if it is rejected.
     pub async fn join(&mut self, client: &Client, watched: Arc<dyn Watched>) -> Result<()> {
         let (id, check) = (watched.id(), watched.check());
         let body = json!({"type": "ENDPOINT", "name": id, "check": check});
@@ -72,7 +74,7 @@ impl Crowd {
         Ok(())
     }
 
-    /// Lets them flip.
+    /// Starts flipping the targets.
     pub fn stir(&mut self, seed: u64) {
         let flipping = (0..self.workload.http)
             .map(|n| Arc::clone(self.http.target(n)))
@@ -82,14 +84,14 @@ impl Crowd {
         self.flipper = Some(Flipper::start(flipping, pause, seed));
     }
 
-    /// Lets them stay as they are.
+    /// Stops flipping the targets.
     pub async fn calm(&mut self) {
         if let Some(flipper) = self.flipper.take() {
             flipper.stop().await;
         }
     }
 
-    /// Every target: the id of its resource, its switch, its check.
+    /// Returns each target's resource id, handle and check.
     fn all(&self) -> impl Iterator<Item = (String, &Arc<Target>, Value)> {
         let http = (0..self.http.len())
             .map(|n| (format!("http:{n}"), self.http.target(n), self.http.check(n)));
@@ -103,13 +105,13 @@ impl Crowd {
         self.all().map(|(id, ..)| id).chain(self.extra.iter().map(|watched| watched.id()))
     }
 
-    /// What each target is now.
+    /// Returns each target's actual current state.
     pub fn truth(&self) -> impl Iterator<Item = (String, bool)> {
         let extra = self.extra.iter().map(|watched| (watched.id(), watched.is_up()));
         self.all().map(|(id, target, _)| (id, target.is_up())).chain(extra)
     }
 
-    /// What reached them, in times since `began`.
+    /// Returns the probes that each target received, with times relative to `began`.
     #[must_use]
     pub fn logs(&self, began: Instant) -> Vec<TargetLog> {
         let log = |(n, (id, target, _)): (usize, (String, &Arc<Target>, Value))| TargetLog {

@@ -1,5 +1,5 @@
-//! Clients that ask for everything and are slow to take it: what a node must not hold in memory
-//! for them, however many there are.
+//! Clients that request large responses and read them slowly. A node must not buffer all of those in memory, however
+//! many clients there are.
 
 use std::{
     sync::{
@@ -15,11 +15,11 @@ use tokio::{
     task::JoinHandle,
 };
 
-/// How long one of them dawdles over an answer.
+/// Time for which a client leaves a response unread.
 const DAWDLE: Duration = Duration::from_millis(2_500);
 const PAUSE: Duration = Duration::from_millis(20);
 
-/// Such clients. They go when this is dropped.
+/// Running slow readers. They stop when this is dropped.
 #[derive(Debug)]
 pub(crate) struct Hungry {
     counted: Arc<Counted>,
@@ -33,7 +33,7 @@ struct Counted {
 }
 
 impl Hungry {
-    /// Lets so many lists be asked for at `address`, again and again.
+    /// Starts `clients` readers that repeatedly request `path` at `address`.
     pub(crate) fn start(address: &str, path: &str, clients: usize) -> Self {
         let counted = Arc::<Counted>::default();
         let one = |_| {
@@ -41,7 +41,7 @@ impl Hungry {
             let request = format!("GET {path} HTTP/1.1\r\nhost: {address}\r\n\r\n");
             tokio::spawn(async move {
                 loop {
-                    // A refused or broken connection says nothing; the next one may.
+                    // Ignore a refused or broken connection and try the next.
                     let _ = eat(&address, &request, &counted).await;
                     tokio::time::sleep(PAUSE).await;
                 }
@@ -51,7 +51,7 @@ impl Hungry {
         Self { counted, tasks }
     }
 
-    /// How many were answered (200), and how many were refused with 503.
+    /// Returns the number of responses with status 200 and with status 503.
     pub(crate) fn counted(&self) -> (u64, u64) {
         let Counted { answered, refused } = &*self.counted;
         (answered.load(Ordering::SeqCst), refused.load(Ordering::SeqCst))
@@ -66,7 +66,7 @@ impl Drop for Hungry {
     }
 }
 
-/// Reads the status line and leaves the rest where it is.
+/// Reads only the status line, and leaves the body unread.
 async fn eat(address: &str, request: &str, counted: &Counted) -> std::io::Result<()> {
     let mut stream = TcpStream::connect(address).await?;
     stream.write_all(request.as_bytes()).await?;

@@ -1,4 +1,4 @@
-//! Clients that write to some resources for a while, and note how long each write took.
+//! Clients that write to some resources and record the latency of each write.
 
 use std::{
     sync::Arc,
@@ -11,12 +11,12 @@ use parking_lot::Mutex;
 use serde_json::json;
 use tokio::task::JoinHandle;
 
-/// How long a write may take until it is acknowledged.
+/// Time limit for a write to be acknowledged.
 const PATIENCE: Duration = Duration::from_secs(30);
-/// How long one node may take before another is asked.
+/// Timeout of a write to one node, before another is tried.
 const ATTEMPT: Duration = Duration::from_secs(2);
 
-/// Such clients. They stop when this is dropped.
+/// Running writers. They stop when this is dropped.
 #[derive(Debug)]
 pub(crate) struct Stopwatch {
     taken: Arc<Mutex<Vec<u64>>>,
@@ -24,19 +24,19 @@ pub(crate) struct Stopwatch {
 }
 
 impl Stopwatch {
-    /// Starts one writer for each of these resources, which pauses between two writes.
+    /// Starts one writer per resource, with `pause` between its writes.
     pub(crate) fn start(nodes: &[Client], ids: &[String], pause: Duration) -> Self {
         let taken = Arc::<Mutex<Vec<u64>>>::default();
         let one = |(n, id): (usize, &String)| {
             let (id, taken) = (id.clone(), Arc::clone(&taken));
-            // Its own node first: which one it is does not change from write to write.
+            // Each writer always tries the same node first.
             let mut nodes: Vec<Client> = nodes.iter().map(|node| node.patient(ATTEMPT)).collect();
             let first = n % nodes.len().max(1);
             nodes.rotate_left(first);
             tokio::spawn(async move {
                 for count in 0.. {
                     let began = Instant::now();
-                    // What is not acknowledged in time has taken that long.
+                    // A write that times out is recorded with the time that it took.
                     let _ = write(&nodes, &id, count).await;
                     let micros = u64::try_from(began.elapsed().as_micros()).unwrap_or(u64::MAX);
                     taken.lock().push(micros);
@@ -48,7 +48,7 @@ impl Stopwatch {
         Self { taken, tasks }
     }
 
-    /// How long each write took until now, in microseconds.
+    /// Returns the latency of each write so far, in microseconds.
     pub(crate) fn taken(&self) -> Vec<u64> {
         self.taken.lock().clone()
     }
@@ -62,7 +62,7 @@ impl Drop for Stopwatch {
     }
 }
 
-/// Writes something else than before, at one node after another until one acknowledges.
+/// Writes a new value, trying the nodes in turn until one acknowledges it.
 pub(crate) async fn write(nodes: &[Client], id: &str, count: u64) -> Result<()> {
     let now = Instant::now();
     let body = json!({

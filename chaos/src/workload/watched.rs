@@ -1,4 +1,4 @@
-//! A resource that a scenario brings along, judged as all others are.
+//! A target that a scenario provides. It is checked like all other targets.
 
 use std::time::Instant;
 
@@ -6,26 +6,26 @@ use serde_json::Value;
 
 use crate::history::{Moment, TargetLog};
 
-/// Something with a true state of its own, and a log of all that reached it.
+/// A target with a known actual state and a log of the probes that it received.
 pub trait Watched: Send + Sync {
     /// The resource's id.
     fn id(&self) -> String;
 
-    /// Its check, as it stands in a declaration.
+    /// Returns the check to put in its declaration.
     fn check(&self) -> Value;
 
-    /// Every probe: when it arrived, and whether it was answered that all is well.
+    /// Returns every probe: its arrival time, and true if the target responded as healthy.
     fn probes(&self, began: Instant) -> Vec<(Moment, bool)>;
 
-    /// Whether all is well now.
+    /// Returns true if the target is currently healthy.
     fn is_up(&self) -> bool;
 
-    /// Whether the fault hits the way to it.
+    /// Returns true if the fault affects the path to the target.
     fn is_hit(&self) -> bool {
         true
     }
 
-    /// What is known of it.
+    /// Returns the target's entry for the history.
     fn log(&self, began: Instant) -> TargetLog {
         TargetLog {
             id: self.id(),

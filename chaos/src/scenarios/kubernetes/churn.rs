@@ -1,6 +1,6 @@
-//! Objects that change all the time: pods come, go and are evicted, nodes are cordoned and fall silent.
+//! Continuous object churn: pods are created, deleted and evicted, and nodes are cordoned and stop reporting.
 //!
-//! Nobody simulates a kubelet here: what is written stays, so that all is at rest once nobody writes.
+//! No kubelet is simulated, so the objects stop changing as soon as the churn stops.
 
 use std::{
     collections::BTreeSet,
@@ -18,23 +18,23 @@ use super::reading;
 use crate::history::Objects;
 
 const PODS: &str = "/api/v1/namespaces/default/pods";
-/// Those of them that never change come first.
+/// Number of nodes. The first `STEADY_NODES` never change.
 const NODES: usize = 8;
 const STEADY_NODES: usize = 4;
-/// Pods that are always there, and the most others.
+/// Number of permanent pods, and maximum number of temporary pods.
 pub(super) const STEADY: usize = 20;
 const MOST: usize = 40;
 const PAUSE: Duration = Duration::from_millis(40);
 
-/// See the module.
+/// The churn generator.
 pub(super) struct Churn {
     api: Api,
     random: StdRng,
-    /// Pods that come and go.
+    /// The temporary pods.
     pods: Vec<String>,
-    /// Names that another pod has taken.
+    /// Names that were reused by a new pod.
     reborn: BTreeSet<String>,
-    /// How many names were given.
+    /// Number of pod names generated.
     named: usize,
 }
 
@@ -53,8 +53,8 @@ impl Churn {
         Ok(churn)
     }
 
-    /// Mends all nodes: one that is silent for minutes is worse than any of this. Looks which pods there are, because
-    /// nobody knows what became of a request that was not answered.
+    /// Makes all nodes healthy again, because a node that stops reporting for minutes would become CRITICAL. Also
+    /// relists the pods, because the outcome of a request without a response is unknown.
     pub(super) async fn begin(&mut self) -> Result<()> {
         for n in STEADY_NODES..NODES {
             self.report(n, "True").await?;
@@ -67,16 +67,16 @@ impl Churn {
         Ok(())
     }
 
-    /// Changes one thing after another until it is over.
+    /// Makes one change after another until `over` is set.
     pub(super) async fn go_on(&mut self, over: &AtomicBool) {
         while !over.load(Ordering::Relaxed) {
-            // The API server may be away.
+            // The API server may be down.
             let _ = self.change().await;
             tokio::time::sleep(PAUSE).await;
         }
     }
 
-    /// All that there is now.
+    /// Reads all current objects.
     pub(super) async fn read(&self, source: &str) -> Result<Objects> {
         reading::read(&self.api, source, &self.reborn).await
     }
@@ -119,11 +119,11 @@ impl Churn {
     }
 
     async fn remove(&self, name: &str) -> Result<()> {
-        // No kubelet would agree to more grace.
+        // There is no kubelet to complete a graceful deletion.
         self.api.delete(&format!("{PODS}/{name}?gracePeriodSeconds=0")).await.map(drop)
     }
 
-    /// A node falls silent, speaks again, is cordoned or let go.
+    /// Makes a node stop or resume reporting, or cordons or uncordons it.
     async fn turn(&mut self, n: usize) -> Result<()> {
         match self.random.random_range(0..4) {
             0 => self.report(n, "Unknown").await,

@@ -1,4 +1,4 @@
-//! What an API server has, read in the simplest way, which shares nothing with the product.
+//! Reads the API server's objects in the simplest way, sharing no code with the product.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -8,11 +8,11 @@ use serde_json::Value;
 
 use crate::history::{Object, Objects};
 
-/// Kinds as paths have them, and as ids begin. There are objects of no other; nodes come before their pods.
+/// Each kind as it appears in API paths and as an id prefix. No other kinds exist here. Nodes must come before pods.
 const KINDS: [(&str, &str); 4] =
     [("nodes", "node"), ("namespaces", "namespace"), ("services", "service"), ("pods", "pod")];
 
-/// Reads all objects. The names of some have belonged to others before.
+/// Reads all objects. `reborn` holds the names that were reused.
 pub(super) async fn read(api: &Api, source: &str, reborn: &BTreeSet<String>) -> Result<Objects> {
     let (mut there, mut silent) = (BTreeMap::new(), BTreeSet::new());
     for (path, kind) in KINDS {

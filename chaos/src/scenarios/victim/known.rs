@@ -1,4 +1,4 @@
-//! What a node had acknowledged, and how another one's answers compare with it.
+//! The state that a node had acknowledged, and its comparison with another node's responses.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,7 +11,7 @@ use crate::{
     workload::{Notes, version},
 };
 
-/// What of a row stands still while its target does.
+/// Row fields that are stable while the target is.
 const STILL: [&str; 16] = [
     "resource_type",
     "name",
@@ -31,13 +31,13 @@ const STILL: [&str; 16] = [
     "depends_on",
 ];
 
-/// What of it changes with an event: a slow answer may be one.
+/// The fields among those that change with an event, which a slow response can cause.
 const CHANGING: [&str; 3] = ["health_status", "reason", "sequence"];
 
-/// See the module.
+/// The acknowledged state.
 #[derive(Debug, Default)]
 pub(in crate::scenarios) struct Known {
-    /// Of each target: the row, the events, the ledger.
+    /// Each target's row, events and ledger.
     targets: BTreeMap<String, Target>,
     writes: BTreeMap<String, Versions>,
     /// Resources that several clients write.
@@ -54,25 +54,25 @@ struct Target {
 /// Versions of a written resource.
 #[derive(Debug, Clone, Copy, Default)]
 struct Versions {
-    /// The last that was acknowledged well before the end.
+    /// The last version acknowledged well before the kill.
     sure: Option<u64>,
-    /// The last that was acknowledged.
+    /// The last version acknowledged.
     acknowledged: Option<u64>,
-    /// The last that was asked for.
+    /// The last version sent.
     asked: u64,
 }
 
-/// What another node said.
+/// The result of a comparison.
 #[derive(Debug, Default)]
 pub(super) struct Shown {
-    /// What is not as it was.
+    /// Differences from the known state.
     pub(super) differences: Vec<String>,
-    /// Answers that say that something is damaged.
+    /// Error responses, which should report the corruption.
     pub(super) refusals: Vec<String>,
 }
 
 impl Known {
-    /// Reads everything of the targets, which must be at rest.
+    /// Reads the state of all targets, which must not be changing.
     pub(super) async fn read(client: &Client, ids: impl Iterator<Item = String>) -> Result<Self> {
         let mut targets = BTreeMap::new();
         for id in ids {
@@ -84,7 +84,7 @@ impl Known {
         Ok(Self { targets, ..Self::default() })
     }
 
-    /// Takes in what clients wrote before the end; `sure` was well before it.
+    /// Adds the client writes made before the kill. `sure` is a time well before it.
     pub(super) fn note(&mut self, noted: &Notes, sure: Moment) {
         self.shared.extend(noted.operations.iter().map(|operation| operation.key.clone()));
         for write in &noted.writes {
@@ -96,7 +96,7 @@ impl Known {
         }
     }
 
-    /// Reads everything of another node and compares.
+    /// Reads everything from another node and compares it with the known state.
     pub(super) async fn compare(&self, client: &Client, lately: bool) -> Shown {
         let mut shown = Shown::default();
         if let Some(rows) = shown.take(client.list("limit=5000").await) {
@@ -107,7 +107,7 @@ impl Known {
         for (id, target) in &self.targets {
             if let Some(events) = shown.take(client.events(id, 0).await) {
                 let kept = events.starts_with(&target.events);
-                shown.must(kept, || format!("{id} has other events"));
+                shown.must(kept, || format!("{id} has different events"));
             }
             if let Some(now) = shown.take(ledger(client, id).await) {
                 let before = &target.ledger;
@@ -134,7 +134,7 @@ impl Known {
             let now = rows.get(id.as_str()).and_then(|row| version(row));
             let least = if lately { versions.sure } else { versions.acknowledged };
             if now < least || now > Some(versions.asked) {
-                wrong.push(format!("{id} is at version {now:?}, wanted is {versions:?}"));
+                wrong.push(format!("{id} is at version {now:?}, expected {versions:?}"));
             }
         }
         let known = |id: &str| {
@@ -142,7 +142,7 @@ impl Known {
             watched || self.writes.contains_key(id) || self.shared.contains(id)
         };
         let unknown = rows.keys().filter(|id| !known(id));
-        wrong.extend(unknown.map(|id| format!("nobody declared {id}")));
+        wrong.extend(unknown.map(|id| format!("{id} was never declared")));
         wrong
     }
 }
@@ -163,7 +163,7 @@ fn still(row: &Value) -> Value {
     STILL.iter().map(|&name| (name.to_owned(), row[name].clone())).collect()
 }
 
-/// Whether a row is the same, or says of a later event what that changes.
+/// Returns true if a row is unchanged, or differs only by the effects of a later event.
 fn follows(before: &Value, now: &Value) -> bool {
     let mut now = now.clone();
     if now["sequence"].as_u64() > before["sequence"].as_u64() {

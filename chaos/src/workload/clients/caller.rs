@@ -1,4 +1,4 @@
-//! One client among several: whom it asks, for how long, and where it notes what came of it.
+//! One workload client: node selection, timeouts, retries and the shared operation log.
 
 use std::{
     sync::{
@@ -16,40 +16,40 @@ use serde_json::Value;
 
 use crate::history::{Moment, Operation, ReadNote, WriteNote};
 
-/// Between two tries of a write.
+/// Pause between attempts of a write.
 const AGAIN: Duration = Duration::from_millis(25);
-/// How long one of several nodes may take for a write before another is asked.
+/// Timeout of a write to one cluster node, before another is tried.
 const ATTEMPT: Duration = Duration::from_secs(2);
-/// How long one of several nodes may take for a read: some readers go on with another node soon,
-/// and some wait for what a node says that was frozen or cut off.
+/// Read timeouts in a cluster, chosen at random. Some reads move on to another node quickly; others wait for the
+/// response of a node that was paused or partitioned.
 const LOOKS: [Duration; 2] = [Duration::from_millis(700), Duration::from_secs(10)];
 
-/// What all clients noted.
+/// The operations recorded by all clients.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Notes {
-    /// Writes of resources that have one writer.
+    /// Writes to single-writer resources.
     pub(crate) writes: Vec<WriteNote>,
-    /// Reads of them.
+    /// Reads of single-writer resources.
     pub(crate) reads: Vec<ReadNote>,
-    /// What was done to registers that have several.
+    /// Operations on shared registers.
     pub(crate) operations: Vec<Operation>,
-    /// What was refused although it never may be.
+    /// Errors of writes that must always succeed.
     pub(crate) refused: Vec<String>,
 }
 
-/// What all clients share.
+/// State shared by all clients.
 #[derive(Debug, Default)]
 pub(super) struct Shared {
     pub(super) nodes: Mutex<Vec<Client>>,
     pub(super) notes: Mutex<Notes>,
     pub(super) hushed: AtomicBool,
-    /// Writes that are not acknowledged yet.
+    /// Number of writes in flight.
     pub(super) writing: AtomicUsize,
-    /// How often they were woken.
+    /// Number of times that writes were resumed, once per round.
     pub(super) era: AtomicU64,
 }
 
-/// A write, which may be sent any number of times: the key makes one of them.
+/// A write that can be retried safely, because it has an idempotency key.
 pub(super) struct Write {
     pub(super) method: Method,
     pub(super) path: String,
@@ -57,17 +57,17 @@ pub(super) struct Write {
     pub(super) body: Option<Value>,
 }
 
-/// What came of a write.
+/// The outcome of a write.
 pub(super) enum Outcome {
-    /// It is acknowledged.
+    /// The write was acknowledged.
     Done,
-    /// It never may be.
+    /// The write was rejected permanently.
     Refused(String),
-    /// Nobody has said so in time: it may be done, now or later.
+    /// The write timed out. It may have taken effect, or may do so later.
     Unknown(String),
 }
 
-/// See the module.
+/// A workload client.
 pub(super) struct Caller {
     pub(super) shared: Arc<Shared>,
     pub(super) random: StdRng,
@@ -76,7 +76,7 @@ pub(super) struct Caller {
 }
 
 impl Caller {
-    /// One that makes choices of its own.
+    /// Creates a client with its own random number generator.
     pub(super) fn new(shared: &Arc<Shared>, number: u64, seed: u64, began: Instant) -> Self {
         let random = StdRng::seed_from_u64(seed);
         Self { shared: Arc::clone(shared), random, number, began }
@@ -90,9 +90,10 @@ impl Caller {
         u64::try_from(self.began.elapsed().as_micros()).unwrap_or(u64::MAX)
     }
 
-    /// Lets a write begin, unless there shall be none.
+    /// Runs a write, unless writes are paused.
     pub(super) async fn in_turn(&mut self, write: impl AsyncFnOnce(&mut Self)) {
-        // Counted before it is looked whether it may: who hushes then waits for it, or it sees.
+        // Increment before checking the flag, so that either the pauser waits for this write or this write sees the
+        // flag.
         self.shared.writing.fetch_add(1, Ordering::SeqCst);
         if !self.shared.hushed.load(Ordering::SeqCst) {
             write(self).await;
@@ -100,20 +101,20 @@ impl Caller {
         self.shared.writing.fetch_sub(1, Ordering::SeqCst);
     }
 
-    /// Asks one node after another for the same, until one has done it or the time is up.
+    /// Retries a write on random nodes until it succeeds, is rejected, or `limit` passes.
     pub(super) async fn until_done(&mut self, write: &Write, limit: Duration) -> Outcome {
         let started = Instant::now();
         loop {
             let why = match self.send(write).await {
                 Ok(answer) if answer.status.is_success() => return Outcome::Done,
                 Ok(answer) if answer.may_succeed_later() => answer.text,
-                // Another one was quicker to take away what is no more.
+                // Another client deleted it first.
                 Ok(answer) if write.method == Method::DELETE && answer.status == 404 => {
                     return Outcome::Done;
                 }
                 Ok(answer) => {
                     let (status, text) = (answer.status, answer.text);
-                    return Outcome::Refused(format!("{} is refused: {status} {text}", write.path));
+                    return Outcome::Refused(format!("{} was rejected: {status} {text}", write.path));
                 }
                 Err(lost) => lost.to_string(),
             };
@@ -132,15 +133,16 @@ impl Caller {
         self.node(&[ATTEMPT])?.send(write.method.clone(), &write.path, &headers, body).await
     }
 
-    /// Asks any of the nodes.
+    /// Sends a GET to a random node.
     ///
     /// # Errors
-    /// None has answered, which says nothing.
+    ///
+    /// Fails without a response, which gives no information about the stored value.
     pub(super) async fn look(&mut self, path: &str) -> Result<harness::Answer> {
         self.node(&LOOKS)?.get(path).await
     }
 
-    /// Any of the nodes; of several, with any of these patiences.
+    /// Picks a random node and, in a cluster, one of the timeouts at random.
     fn node(&mut self, patiences: &[Duration]) -> Result<Client> {
         let nodes = self.shared.nodes.lock();
         let node = nodes.choose(&mut self.random).context("there is no node")?;

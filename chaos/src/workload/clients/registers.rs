@@ -1,8 +1,8 @@
-//! Several clients that write, clear and read a few registers at the same moments: resources, and
-//! a maintenance window that concerns nobody.
+//! Clients that concurrently write, clear and read a few shared registers: resources, and a maintenance window that
+//! matches no resource.
 //!
-//! Invariant: no two writes of a register have the same value, and what was called is noted also
-//! where nobody has said what came of it.
+//! Invariant: no two writes to a register have the same value, and every write is recorded even if its outcome is
+//! unknown.
 
 use std::{sync::atomic::Ordering, time::Duration};
 
@@ -16,20 +16,20 @@ use super::{
 };
 use crate::history::{Did, Operation};
 
-/// How many clients there are, by kind of register.
+/// Number of clients per kind of register.
 pub(super) const CLIENTS: u64 = 4;
-/// All clients of a kind begin together, so that what they do is concurrent.
+/// Tick in ms on which all clients of a kind start, so that their operations are concurrent.
 const BEAT: u64 = 120;
-/// A window is set in every shard, which is more work.
+/// A longer tick for windows, which are written to every shard.
 const WINDOW_BEAT: u64 = 600;
 const RESOURCES: u64 = 2;
-/// After this the outcome of a write is left open.
+/// Timeout after which a write's outcome is recorded as unknown.
 const GIVES_UP: Duration = Duration::from_secs(5);
 const FAR: &str = "2099-01-01T00:00:00Z";
 const WINDOWS: &str = "/api/v1/infrastructure/maintenance";
 const ROWS: &str = "/api/v1/infrastructure/resources";
 
-/// Which kind of register a client works on.
+/// The kind of register that a client uses.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Kind {
     /// A resource.
@@ -46,8 +46,8 @@ impl Kind {
         }
     }
 
-    /// The register of a moment, the same for all. Each round has its own, so that a history of
-    /// many rounds is many short ones.
+    /// Returns the register for a tick, the same for all clients. Each round has its own registers, so that a long
+    /// history splits into short ones.
     fn register(self, era: u64, beat: u64) -> String {
         match self {
             Self::Resource => format!("push:shared-{era}-{}", beat % RESOURCES),
@@ -71,7 +71,7 @@ impl Kind {
         }
     }
 
-    /// The value that an answer shows.
+    /// Extracts the register's value from a response.
     fn value(self, answer: &Value) -> Option<u64> {
         match self {
             Self::Resource => version(answer),
@@ -89,7 +89,7 @@ fn choose(random: &mut impl rand::Rng, value: u64) -> Did {
 }
 
 impl Caller {
-    /// Goes on for good.
+    /// Runs operations on the shared registers forever.
     pub(super) async fn share(mut self, kind: Kind, seed: u64) {
         for count in 1.. {
             let beat = self.until_next(kind.beat()).await;
@@ -105,7 +105,7 @@ impl Caller {
         }
     }
 
-    /// Waits for the next moment at which all begin. Answers which.
+    /// Waits for the next tick and returns its number.
     async fn until_next(&self, beat: u64) -> u64 {
         let next = self.now() / beat + 1;
         tokio::time::sleep(Duration::from_millis((next * beat).saturating_sub(self.now()))).await;
@@ -128,7 +128,7 @@ impl Caller {
             called: self.micros(),
             returned: None,
         };
-        // Noted at its call: it may take effect although the run ends before it returns.
+        // Record the call first, because it may take effect even if the run ends before it returns.
         let place = {
             let mut notes = self.shared.notes.lock();
             notes.operations.push(operation);
@@ -153,7 +153,7 @@ impl Caller {
         let value = match answer.status.as_u16() {
             200 => kind.value(&answer.json()),
             404 => None,
-            // A node that refuses says nothing about what is there.
+            // An error gives no information about the stored value.
             _ => return,
         };
         let (client, did) = (self.number, Did::Get(value));
