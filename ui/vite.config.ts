@@ -7,7 +7,7 @@ const OUT = "built/pages";
 const node = process.env.BELLWETHER_SERVER ?? "http://127.0.0.1:7420";
 
 /** Writes a gzip copy of each output file, to be embedded in the binary. */
-const pack: Plugin = {
+const gzipAssets: Plugin = {
   name: "pack",
   apply: "build",
   closeBundle() {
@@ -20,7 +20,7 @@ const pack: Plugin = {
 export default defineConfig({
   // Relative URLs: the node fills in the path prefix, which depends on the reverse proxy.
   base: "./",
-  plugins: [pack],
+  plugins: [gzipAssets],
   build: {
     outDir: OUT,
     // The Content Security Policy forbids `data:` URLs.

@@ -19,7 +19,7 @@ const PAGES = [
   ...["kubernetes", "cost", "cluster", "nowhere"],
 ];
 
-async function faults(page: Page): Promise<string[]> {
+async function pageProblems(page: Page): Promise<string[]> {
   await expect(page.getByRole("heading", { level: 1 })).not.toHaveText("Connecting…");
   await expect(page.locator(".loading")).toHaveCount(0);
   await page.evaluate(axe.source);
@@ -36,7 +36,7 @@ async function faults(page: Page): Promise<string[]> {
 
 test("axe finds nothing on any page, and markup stays text", async ({ shop, page }) => {
   test.setTimeout(400_000);
-  await shop.ask("GET", "/api/v1/incidents/2");
+  await shop.request("GET", "/api/v1/incidents/2");
   for (const [colorScheme, width] of [
     ["light", 1440],
     ["dark", 360],
@@ -45,13 +45,13 @@ test("axe finds nothing on any page, and markup stays text", async ({ shop, page
     await page.setViewportSize({ width, height: 900 });
     for (const path of PAGES) {
       await page.goto(`${shop.url}/ui/${path}`);
-      expect.soft(await faults(page), `/${path}, ${colorScheme}`).toEqual([]);
+      expect.soft(await pageProblems(page), `/${path}, ${colorScheme}`).toEqual([]);
     }
     await page.goto(`${shop.url}/ui/resources/host:odd`);
     await expect(page.getByText(MARKUP)).toHaveCount(5);
     for (const name of ["Maintenance…", "Thresholds for cpu_usage_percent", "Details", "Search", "Settings"]) {
       await page.getByRole("button", { name }).first().click();
-      expect.soft(await faults(page), `${name}, ${colorScheme}`).toEqual([]);
+      expect.soft(await pageProblems(page), `${name}, ${colorScheme}`).toEqual([]);
       await page.keyboard.press("Escape");
     }
   }
@@ -61,8 +61,8 @@ test("axe finds nothing on any page, and markup stays text", async ({ shop, page
 async function tabTo(page: Page, name: string): Promise<void> {
   for (let presses = 0; presses < 60; presses++) {
     await page.keyboard.press("Tab");
-    const said = await page.evaluate(() => document.activeElement?.ariaLabel ?? document.activeElement?.textContent);
-    if (said?.startsWith(name) && said.length < 200) return;
+    const label = await page.evaluate(() => document.activeElement?.ariaLabel ?? document.activeElement?.textContent);
+    if (label?.startsWith(name) && label.length < 200) return;
   }
   throw new Error(`Tab does not reach ${name}`);
 }
@@ -101,7 +101,9 @@ test("the keyboard finds, takes, mutes, undoes and announces work", async ({ sho
   await expect(page.getByLabel("Duration")).toBeFocused();
   await keys.press("Enter");
   await expect(page.getByText("Maintenance started for pod:cart until")).toBeVisible();
-  expect(await shop.ask("GET", "/api/v1/infrastructure/maintenance")).toMatchObject([{ resource_ids: ["pod:cart"] }]);
+  expect(await shop.request("GET", "/api/v1/infrastructure/maintenance")).toMatchObject([
+    { resource_ids: ["pod:cart"] },
+  ]);
 });
 
 test("a stranger's five questions are answered within one click", async ({ shop, page }) => {
@@ -121,7 +123,7 @@ test("a stranger's five questions are answered within one click", async ({ shop,
 
 test("the first load is at most 120 KB, and asks nobody else", async ({ shop, page, context }) => {
   const files = new Set<string>();
-  context.on("request", (asked) => files.add(asked.url()));
+  context.on("request", (request) => files.add(request.url()));
   await page.goto(shop.url);
   await expect(page.getByRole("region", { name: "Problems" })).toBeVisible();
   expect([...files].filter((url) => !url.startsWith(shop.url))).toEqual([]);

@@ -47,7 +47,7 @@ test("nothing is missed while leaders and the page's own node are killed", async
   const rounds = Number(process.env.BELLWETHER_ROUNDS ?? 2);
   test.setTimeout(120_000 + rounds * 60_000);
   for (let round = 0; round < rounds; round++) {
-    const { nodes } = await own.ask("GET", "/api/v1/cluster");
+    const { nodes } = await own.request("GET", "/api/v1/cluster");
     const leads = (node: Node) => nodes.find(({ api }: { api: string }) => api === node.url).leads;
     const leader = others.toSorted((a, b) => leads(b) - leads(a))[0] as Node;
     const [victim, survivor] = round % 2 === 0 ? [leader, own] : [own, leader];
@@ -57,7 +57,7 @@ test("nothing is missed while leaders and the page's own node are killed", async
     victim.start();
     const rows = page.getByRole("row").filter({ hasText: `round ${round}` });
     await expect(rows.getByRole("img", { name: health })).toHaveCount(ids.length);
-    await victim.ask("GET", "/readyz");
+    await victim.request("GET", "/readyz");
   }
   expect(await page.evaluate("window.isSamePage")).toBe(true);
 });
@@ -110,7 +110,7 @@ test("a tab that was frozen shows now when it is back", async ({ start, page, co
   await browser.send("Debugger.enable");
   await browser.send("Debugger.pause");
   await node.report("service:shop", "critical", "while the tab was hidden");
-  await node.ask("DELETE", "/api/v1/infrastructure/resources/service:gone");
+  await node.request("DELETE", "/api/v1/infrastructure/resources/service:gone");
   // A fixed sleep is intended: the tab must stay frozen for longer than the staleness limit.
   await new Promise((done) => setTimeout(done, seconds * 1000));
   await browser.send("Debugger.resume");
@@ -123,15 +123,15 @@ test("a tab that was frozen shows now when it is back", async ({ start, page, co
 test("the reference client of GraphQL resumes at another node when its own is killed", async ({ start }) => {
   const [first, second] = (await start(3)) as [Node, Node];
   await first.declare("service:shop");
-  const asked = await first.ask("POST", "/graphql", { query: "{ resources { cursor } }" });
-  let cursor: string = asked.data.resources.cursor;
+  const response = await first.request("POST", "/graphql", { query: "{ resources { cursor } }" });
+  let cursor: string = response.data.resources.cursor;
   const query = `subscription ($cursor: String) {
     watch(cursor: $cursor, filter: { resourceType: ["SERVICE"] }) { kind cursor resource { reason } } }`;
-  type Told = { watch: { kind: string; cursor: string; resource: { reason: string } } };
-  const hear = async (node: Node, amount: number) => {
+  type WatchEvent = { watch: { kind: string; cursor: string; resource: { reason: string } } };
+  const collectReasons = async (node: Node, amount: number) => {
     const client = createClient({ url: `${node.url.replace("http", "ws")}/graphql`, webSocketImpl: WebSocket });
     const reasons: string[] = [];
-    for await (const { data } of client.iterate<Told>({ query, variables: { cursor } })) {
+    for await (const { data } of client.iterate<WatchEvent>({ query, variables: { cursor } })) {
       cursor = data?.watch.cursor ?? cursor;
       if (data?.watch.kind === "TRANSITION" && reasons.push(data.watch.resource.reason) === amount) break;
     }
@@ -139,9 +139,9 @@ test("the reference client of GraphQL resumes at another node when its own is ki
     return reasons;
   };
   await first.report("service:shop", "critical", "one");
-  expect(await hear(first, 1)).toEqual(["one"]);
+  expect(await collectReasons(first, 1)).toEqual(["one"]);
   await first.kill();
   await second.report("service:shop", "warning", "two");
   await second.report("service:shop", "critical", "three");
-  expect(await hear(second, 2)).toEqual(["two", "three"]);
+  expect(await collectReasons(second, 2)).toEqual(["two", "three"]);
 });

@@ -22,16 +22,18 @@ async function freePorts(amount: number): Promise<number[]> {
 export class Node {
   process?: ChildProcess;
   token?: string;
-  readonly folder: string;
+  readonly directory: string;
   readonly url: string;
 
-  constructor(folder: string, url: string) {
-    [this.folder, this.url] = [folder, url];
+  constructor(directory: string, url: string) {
+    [this.directory, this.url] = [directory, url];
   }
 
   start(): void {
-    const log = openSync(join(this.folder, "log"), "a");
-    this.process = spawn(BINARY, ["run", "--config", join(this.folder, "node.yaml")], { stdio: ["ignore", log, log] });
+    const log = openSync(join(this.directory, "log"), "a");
+    this.process = spawn(BINARY, ["run", "--config", join(this.directory, "node.yaml")], {
+      stdio: ["ignore", log, log],
+    });
   }
 
   async kill(): Promise<void> {
@@ -42,39 +44,39 @@ export class Node {
 
   /** Creates a token through the node's Unix socket. */
   newToken(...options: string[]): string {
-    const server = `unix:${join(this.folder, "data/api.sock")}`;
-    const made = execFileSync(BINARY, ["--server", server, "token", "create", ...options], { stdio: "pipe" });
-    return made.toString().match(/bw_\w+/)?.[0] ?? "";
+    const server = `unix:${join(this.directory, "data/api.sock")}`;
+    const output = execFileSync(BINARY, ["--server", server, "token", "create", ...options], { stdio: "pipe" });
+    return output.toString().match(/bw_\w+/)?.[0] ?? "";
   }
 
   /** Sends a request and retries until it succeeds, because a shard may be electing a leader. */
   // biome-ignore lint/suspicious/noExplicitAny: each test asserts the shape that it expects
-  async ask(method: string, path: string, body?: unknown): Promise<any> {
+  async request(method: string, path: string, body?: unknown): Promise<any> {
     let text = "";
     const headers = {
       "content-type": "application/json",
       ...(this.token && { authorization: `Bearer ${this.token}` }),
     };
     await expect(async () => {
-      const answer = await fetch(this.url + path, { method, headers, body: JSON.stringify(body) });
-      text = await answer.text();
-      expect(answer.ok, text).toBe(true);
+      const response = await fetch(this.url + path, { method, headers, body: JSON.stringify(body) });
+      text = await response.text();
+      expect(response.ok, text).toBe(true);
     }).toPass({ timeout: 60_000, intervals: [200] });
     return /^[[{]/.test(text) ? JSON.parse(text) : text;
   }
 
   /** Creates a resource with a push check and reports it healthy. */
   async declare(id: string, more: object = {}): Promise<void> {
-    await this.ask("PUT", `${RESOURCES}/${id}`, { ...pushed(id), ...more });
+    await this.request("PUT", `${RESOURCES}/${id}`, { ...pushResource(id), ...more });
     await this.report(id, "ok");
   }
 
   report(id: string, outcome: string, message?: string, metrics?: object) {
-    return this.ask("POST", `${RESOURCES}/${id}/observations`, { outcome, message, metrics });
+    return this.request("POST", `${RESOURCES}/${id}/observations`, { outcome, message, metrics });
   }
 }
 
-export const pushed = (name: string) => ({
+export const pushResource = (name: string) => ({
   type: "SERVICE",
   name,
   failures: 1,
@@ -85,22 +87,22 @@ export const pushed = (name: string) => ({
 
 async function prepare(home: string, amount: number, more: object): Promise<Node[]> {
   const names = Array.from({ length: amount }, (_, n) => `n${n + 1}`);
-  const places = (await freePorts(2 * amount)).map((port) => `127.0.0.1:${port}`);
+  const addresses = (await freePorts(2 * amount)).map((port) => `127.0.0.1:${port}`);
   if (amount > 1) execFileSync(BINARY, ["certs", "--out", join(home, "certs"), ...names], { stdio: "pipe" });
   return names.map((name, n) => {
-    const [folder, http, peer] = [join(home, name), places[n], places[amount + n]];
+    const [directory, http, peer] = [join(home, name), addresses[n], addresses[amount + n]];
     const tls = { ca_file: "../certs/ca.pem", cert_file: `../certs/${name}.pem`, key_file: `../certs/${name}.key` };
     const config = {
       cluster: { name: "home", shards: 4 },
       node: { name, zone: name, data_dir: "data" },
       listen: { http, grpc: "127.0.0.1:0", ...(amount > 1 && { peer }) },
-      ...(amount > 1 && { peers: places.slice(amount), tls }),
+      ...(amount > 1 && { peers: addresses.slice(amount), tls }),
       resources: [],
       ...more,
     };
-    mkdirSync(folder);
-    writeFileSync(join(folder, "node.yaml"), JSON.stringify(config));
-    return new Node(folder, `http://${http}`);
+    mkdirSync(directory);
+    writeFileSync(join(directory, "node.yaml"), JSON.stringify(config));
+    return new Node(directory, `http://${http}`);
   });
 }
 
@@ -118,13 +120,13 @@ export const test = base.extend<Fixtures>({
       const [first, ...others] = all as [Node, ...Node[]];
       for (const node of all) node.start();
       if (amount > 1) {
-        await first.ask("POST", "/api/v1/cluster/init");
+        await first.request("POST", "/api/v1/cluster/init");
         await expect(async () => {
-          const { meta, shards, moves } = await first.ask("GET", "/api/v1/cluster");
+          const { meta, shards, moves } = await first.request("GET", "/api/v1/cluster");
           expect([moves, [meta, ...shards].filter(({ voters }) => voters.length < amount)]).toEqual([[], []]);
         }).toPass({ timeout: 90_000, intervals: [300] });
       }
-      for (const node of all) await node.ask("GET", "/readyz");
+      for (const node of all) await node.request("GET", "/readyz");
       return [first, ...others];
     });
     await Promise.all(all.map((node) => node.kill()));
@@ -132,10 +134,10 @@ export const test = base.extend<Fixtures>({
   },
   // Uncaught exceptions and Content Security Policy violations fail the test.
   page: async ({ page }, provide) => {
-    const faults: string[] = [];
-    page.on("pageerror", (error) => faults.push(error.message));
-    page.on("console", (said) => said.text().includes("Content Security Policy") && faults.push(said.text()));
+    const errors: string[] = [];
+    page.on("pageerror", (error) => errors.push(error.message));
+    page.on("console", (message) => message.text().includes("Content Security Policy") && errors.push(message.text()));
     await provide(page);
-    expect(faults).toEqual([]);
+    expect(errors).toEqual([]);
   },
 });

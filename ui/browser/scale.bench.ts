@@ -4,21 +4,21 @@
 import { readFileSync } from "node:fs";
 import { get } from "node:http";
 import { expect, type Page } from "@playwright/test";
-import { type Node, pushed, test } from "./nodes";
+import { type Node, pushResource, test } from "./nodes";
 
 const [RESOURCES, BROWSERS, BATCH] = [Number(process.env.RESOURCES ?? 100_000), 1000, 2000];
 const MINUTES = Number(process.env.MINUTES ?? 5);
 const OBSERVATIONS = "/api/v1/infrastructure/observations";
 const id = (n: number) => (n % 50 === 0 ? `host:h${n / 50}` : `pod:app${n % 200}:p${n}`);
 const wait = (millis: number) => new Promise((done) => setTimeout(done, millis));
-const at = (all: number[], share: number) =>
+const percentile = (all: number[], share: number) =>
   Math.round(all.toSorted((a, b) => a - b)[Math.ceil(share * all.length) - 1] ?? 0);
 
 async function fill(node: Node): Promise<void> {
   for (let first = 0; first < RESOURCES; first += BATCH) {
     const numbers = Array.from({ length: BATCH }, (_, n) => first + n);
     const declared = numbers.map((n) => ({
-      ...pushed(id(n)),
+      ...pushResource(id(n)),
       ...{
         id: id(n),
         region: `region-${Math.floor(n / 50) % 4}`,
@@ -28,9 +28,9 @@ async function fill(node: Node): Promise<void> {
         ? { type: "HOST" }
         : { type: "CONTAINER", namespace: `ns${n % 40}`, depends_on: [id(n - (n % 50))] }),
     }));
-    await node.ask("PUT", "/api/v1/infrastructure/resources", declared);
+    await node.request("PUT", "/api/v1/infrastructure/resources", declared);
     for (const half of [numbers.slice(0, BATCH / 2), numbers.slice(BATCH / 2)]) {
-      await node.ask(
+      await node.request(
         "POST",
         OBSERVATIONS,
         half.map((n) => ({ resource_id: id(n), outcome: "ok" })),
@@ -48,7 +48,7 @@ function churn(node: Node): () => Promise<void> {
         Array.from({ length: 50 }, (_, n) => ({ resource_id: id(1 + 50 * n + (turn % 40)), outcome, message: "slow" }));
       await Promise.all([
         wait(1000),
-        node.ask("POST", OBSERVATIONS, [...some(round + 1, "warning"), ...some(round, "ok")]),
+        node.request("POST", OBSERVATIONS, [...some(round + 1, "warning"), ...some(round, "ok")]),
       ]);
     }
   })();
@@ -78,14 +78,14 @@ async function browsers(node: Node): Promise<void> {
   let [bytes, open] = [0, 0];
   const streams = Array.from({ length: BROWSERS }, (_, n) => {
     const seen = new Set<string>();
-    return get(`${node.url}/api/v1/dashboard/situation/watch`, { agent: false }, (answer) => {
+    return get(`${node.url}/api/v1/dashboard/situation/watch`, { agent: false }, (response) => {
       open += 1;
-      answer.on("error", () => {});
+      response.on("error", () => {});
       // One client in a hundred never reads, to simulate stalled browsers.
       if (n % 100 === 0) return;
-      answer.on("data", (piece: Buffer) => {
-        bytes += piece.length;
-        const mark = piece.toString("latin1").match(/fault-[a-z]/)?.[0];
+      response.on("data", (chunk: Buffer) => {
+        bytes += chunk.length;
+        const mark = chunk.toString("latin1").match(/fault-[a-z]/)?.[0];
         if (mark && !seen.has(mark) && seen.add(mark)) waits.push(Date.now() - (sent.get(mark) ?? 0));
       });
     });
@@ -101,7 +101,7 @@ async function browsers(node: Node): Promise<void> {
   const seconds = (Date.now() - began) / 1000;
   console.log(`${BROWSERS} browsers: ${waits.length} of ${10 * (BROWSERS - BROWSERS / 100)} faults seen,`);
   console.log(
-    `  p50 ${at(waits, 0.5)} ms, p99 ${at(waits, 0.99)} ms, ${Math.round((bytes - before) / seconds / BROWSERS)} B/s each,`,
+    `  p50 ${percentile(waits, 0.5)} ms, p99 ${percentile(waits, 0.99)} ms, ${Math.round((bytes - before) / seconds / BROWSERS)} B/s each,`,
   );
   console.log(`  node: ${((cpuSeconds(node) - cpu) / seconds).toFixed(2)} cores`);
   for (const stream of streams) stream.destroy();
@@ -138,7 +138,9 @@ test("a large fleet", async ({ start, page, browser, context }) => {
       );
       await fresh.close();
     }
-    console.log(`first view of /ui/${path}, cold: median ${at(times, 0.5)} ms, worst ${at(times, 1)} ms`);
+    console.log(
+      `first view of /ui/${path}, cold: median ${percentile(times, 0.5)} ms, worst ${percentile(times, 1)} ms`,
+    );
   }
   await browsers(node);
 

@@ -10,7 +10,7 @@ export const MARKUP = `<img src=x onerror="document.title='run'"><b>&amp;`;
 
 export const test = withNodes.extend<{ shop: Node }>({
   shop: async ({ start }, provide, info) => {
-    const receiver = createServer((asked, answer) => asked.resume().on("end", () => answer.end())).listen(
+    const receiver = createServer((request, response) => request.resume().on("end", () => response.end())).listen(
       0,
       "127.0.0.1",
     );

@@ -2,8 +2,8 @@
 
 import { readdirSync, readFileSync } from "node:fs";
 import { expect, type Page } from "@playwright/test";
-import { filledIn } from "../src/api/promql";
-import { imported } from "../src/pages/dashboards/grafana";
+import { expandVariables } from "../src/api/promql";
+import { importDashboard } from "../src/pages/dashboards/grafana";
 import { TEMPLATES } from "../src/pages/dashboards/templates";
 import { test } from "./scene";
 
@@ -35,13 +35,13 @@ test("people sign in with a token, and are offered what their role may", async (
   await page.getByRole("link", { name: "Overview" }).click();
   await expect(page.getByRole("link", { name: "1 resource" })).toBeVisible();
 
-  const tokens = await node.ask("GET", "/api/v1/tokens");
-  await node.ask("DELETE", `/api/v1/tokens/${tokens.find(({ name }: { name: string }) => name === "shop").id}`);
+  const tokens = await node.request("GET", "/api/v1/tokens");
+  await node.request("DELETE", `/api/v1/tokens/${tokens.find(({ name }: { name: string }) => name === "shop").id}`);
   await expect(page).toHaveTitle("Sign in · Bellwether");
 });
 
 test("a threshold shows what it would have done, is saved and undone", async ({ shop, page }) => {
-  const thresholds = async () => (await shop.ask("GET", "/api/v1/infrastructure/resources/host:odd")).thresholds;
+  const thresholds = async () => (await shop.request("GET", "/api/v1/infrastructure/resources/host:odd")).thresholds;
   const before = await thresholds();
   await page.goto(`${shop.url}/ui/resources/host:odd`);
   await page.getByRole("button", { name: "Thresholds for cpu_usage_percent" }).click();
@@ -85,7 +85,7 @@ test("a template is changed and restored, and a dashboard of Grafana is imported
 });
 
 test("the node takes every query of the templates and of the dashboards for Grafana", async ({ shop }) => {
-  const files = readdirSync(GRAFANA).map((name) => imported(readFileSync(`${GRAFANA}/${name}`, "utf8")));
+  const files = readdirSync(GRAFANA).map((name) => importDashboard(readFileSync(`${GRAFANA}/${name}`, "utf8")));
   expect(files.flatMap(({ notes }) => notes.filter((note) => note.includes("was skipped")))).toEqual([]);
   const boards = [...Object.values(TEMPLATES), ...files.map(({ board }) => board)];
   expect(boards).toHaveLength(9);
@@ -97,13 +97,13 @@ test("the node takes every query of the templates and of the dashboards for Graf
     timeout: "1s",
     check: { http: { url: `${shop.url}/livez` } },
   };
-  await shop.ask("PUT", "/api/v1/infrastructure/resources/endpoint:self", checked);
-  await expect.poll(() => shop.ask("GET", "/metrics")).toContain("bellwether_checks_total");
-  const [own, to] = [await shop.ask("GET", "/metrics"), Date.now()];
+  await shop.request("PUT", "/api/v1/infrastructure/resources/endpoint:self", checked);
+  await expect.poll(() => shop.request("GET", "/metrics")).toContain("bellwether_checks_total");
+  const [own, to] = [await shop.request("GET", "/metrics"), Date.now()];
   for (const { expr } of boards.flatMap(({ panels }) => panels).flatMap(({ queries }) => queries)) {
-    const query = filledIn(expr, { from: to - 600_000, to }, 15);
+    const query = expandVariables(expr, { from: to - 600_000, to }, 15);
     const parameters = new URLSearchParams({ query, start: `${to / 1000 - 600}`, end: `${to / 1000}`, step: "15" });
-    expect((await shop.ask("GET", `/api/v1/query_range?${parameters}`)).status).toBe("success");
+    expect((await shop.request("GET", `/api/v1/query_range?${parameters}`)).status).toBe("success");
     for (const [name] of query.matchAll(/\b(?:bellwether_(?!resource_)|process_)\w+/g)) {
       expect(own).toContain(`# TYPE ${name.replace(/_(total|bucket)$/, "")} `);
     }

@@ -5,5 +5,5 @@ import "./styles/frame.css";
 import "./styles/parts.css";
 import "./styles/pages.css";
 
-const place = document.getElementById("app");
-if (place) createRoot(place).render(<App />);
+const container = document.getElementById("app");
+if (container) createRoot(container).render(<App />);

@@ -2,14 +2,14 @@
 
 import { send } from "./client";
 
-export interface Told {
+export interface ServerEvent {
   name: string;
   id?: string;
   data: string;
 }
 
 /** Splits a buffer into its complete events and the unparsed remainder. */
-export function split(text: string): [Told[], string] {
+export function parseEvents(text: string): [ServerEvent[], string] {
   const blocks = text.split("\n\n");
   const rest = blocks.pop() ?? "";
   const events = blocks.flatMap((block) => {
@@ -25,28 +25,33 @@ export function split(text: string): [Told[], string] {
 }
 
 /** Passes each event to the callback until the stream ends. Throws if the stream fails or stays idle for too long. */
-export async function listen(path: string, patience: number, stop: AbortSignal, take: (told: Told) => void) {
-  const over = new AbortController();
-  let timer = setTimeout(() => over.abort(), patience);
+export async function listen(
+  path: string,
+  idleTimeout: number,
+  stop: AbortSignal,
+  onEvent: (event: ServerEvent) => void,
+) {
+  const controller = new AbortController();
+  let timer = setTimeout(() => controller.abort(), idleTimeout);
   try {
-    const answer = await send(path, { signal: AbortSignal.any([stop, over.signal]) });
-    const reader = answer.body?.pipeThrough(new TextDecoderStream()).getReader();
+    const response = await send(path, { signal: AbortSignal.any([stop, controller.signal]) });
+    const reader = response.body?.pipeThrough(new TextDecoderStream()).getReader();
     let rest = "";
-    for (let piece = await reader?.read(); piece && !piece.done; piece = await reader?.read()) {
+    for (let chunk = await reader?.read(); chunk && !chunk.done; chunk = await reader?.read()) {
       clearTimeout(timer);
-      timer = setTimeout(() => over.abort(), patience);
-      const [events, more] = split(rest + piece.value);
+      timer = setTimeout(() => controller.abort(), idleTimeout);
+      const [events, more] = parseEvents(rest + chunk.value);
       rest = more;
-      events.forEach(take);
+      events.forEach(onEvent);
     }
   } finally {
     clearTimeout(timer);
-    over.abort();
+    controller.abort();
   }
 }
 
 /** Waits with exponential backoff. Jitter keeps browsers from all reconnecting at once. */
-export function pause(failures: number): Promise<void> {
-  const longest = Math.min(8000, 500 * 2 ** failures);
-  return new Promise((done) => setTimeout(done, longest * (0.5 + Math.random() / 2)));
+export function backoff(failures: number): Promise<void> {
+  const maxDelay = Math.min(8000, 500 * 2 ** failures);
+  return new Promise((done) => setTimeout(done, maxDelay * (0.5 + Math.random() / 2)));
 }

@@ -9,10 +9,10 @@ export type {
   HealthSpan as Span,
   Incident,
   InfrastructureResource as Resource,
-  Maintenance as Window,
+  Maintenance as MaintenanceWindow,
   SituationCause as Cause,
   SituationFacts as Situation,
-  SituationMark as Brief,
+  SituationMark as ResourceHealth,
   Threshold,
 } from "./schemas";
 
@@ -25,7 +25,7 @@ export type Timeline = Api.UptimeTimeline & Uptime;
 export type Summary = Omit<Api.UptimeSummary, "by_type"> & { by_type: Record<string, Uptime> };
 
 /** The fields of a resource that lists request with `fields=`. */
-export type Listed = Pick<
+export type ListedResource = Pick<
   Api.InfrastructureResource,
   | "resource_id"
   | "resource_type"
@@ -41,7 +41,8 @@ export type Listed = Pick<
 >;
 
 /** Ordered by severity, worst first. */
-export const HEALTHS = ["CRITICAL", "WARNING", "UNKNOWN", "MAINTENANCE", "HEALTHY"] as const satisfies Health[];
+export const HEALTH_STATUSES = ["CRITICAL", "WARNING", "UNKNOWN", "MAINTENANCE", "HEALTHY"] as const satisfies Health[];
 
-export const noCounts = (): Api.HealthCounts => ({ CRITICAL: 0, WARNING: 0, UNKNOWN: 0, MAINTENANCE: 0, HEALTHY: 0 });
-export const total = (counts: Api.HealthCounts): number => HEALTHS.reduce((sum, health) => sum + counts[health], 0);
+export const zeroCounts = (): Api.HealthCounts => ({ CRITICAL: 0, WARNING: 0, UNKNOWN: 0, MAINTENANCE: 0, HEALTHY: 0 });
+export const total = (counts: Api.HealthCounts): number =>
+  HEALTH_STATUSES.reduce((sum, health) => sum + counts[health], 0);

@@ -1,17 +1,17 @@
 import { Store } from "./store";
 
 /** Offset of the node's clock from the browser's, which may be wrong. */
-let ahead = 0;
+let offset = 0;
 
-export function setClock(there: number, here: number): void {
-  ahead = there - here;
+export function setClock(serverTime: number, localTime: number): void {
+  offset = serverTime - localTime;
 }
 
 /** Returns the node's current time in Unix milliseconds. */
 export function now(): number {
-  return Date.now() + ahead;
+  return Date.now() + offset;
 }
 
 /** Ticks every second to re-render relative times. */
-export const second = new Store(0);
-setInterval(() => second.set(Date.now()), 1000);
+export const clockTick = new Store(0);
+setInterval(() => clockTick.set(Date.now()), 1000);

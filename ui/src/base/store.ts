@@ -27,16 +27,16 @@ export function useStore<T>(store: Store<T>): T {
 }
 
 /** A string persisted in `localStorage` (all tabs) or `sessionStorage` (this tab), if the browser allows it. */
-export function setting(
+export function persistedStore(
   name: string,
-  usual: string,
-  place: "localStorage" | "sessionStorage" = "localStorage",
+  defaultValue: string,
+  storage: "localStorage" | "sessionStorage" = "localStorage",
 ): Store<string> {
-  const [key, store] = [`bellwether.${name}`, new Store(usual)];
+  const [key, store] = [`bellwether.${name}`, new Store(defaultValue)];
   try {
-    const read = () => store.set(window[place].getItem(key) ?? usual);
+    const read = () => store.set(window[storage].getItem(key) ?? defaultValue);
     read();
-    store.subscribe(() => window[place].setItem(key, store.get()));
+    store.subscribe(() => window[storage].setItem(key, store.get()));
     addEventListener("storage", (event) => event.key === key && read());
   } catch {
     // Storage is unavailable, so the value lasts only until the page is reloaded.

@@ -1,15 +1,15 @@
-import { Store, setting } from "./store";
+import { persistedStore, Store } from "./store";
 
 /** `system`, `light` or `dark`. */
-export const theme = setting("theme", "system");
+export const theme = persistedStore("theme", "system");
 /** Changes whenever the effective colour scheme may have changed. */
-export const shade = new Store("");
+export const colourScheme = new Store("");
 
 const dark = matchMedia("(prefers-color-scheme: dark)");
 
 function apply(): void {
   document.documentElement.dataset.theme = theme.get();
-  shade.set(`${theme.get()} ${dark.matches}`);
+  colourScheme.set(`${theme.get()} ${dark.matches}`);
 }
 
 theme.subscribe(apply);

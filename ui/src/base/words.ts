@@ -1,6 +1,6 @@
 // Formatting and parsing of numbers, times and names.
 
-const whole = new Intl.NumberFormat("en");
+const integerFormat = new Intl.NumberFormat("en");
 const rounded = new Intl.NumberFormat("en", { maximumSignificantDigits: 3 });
 const clock = new Intl.DateTimeFormat("en-GB", { hour: "2-digit", minute: "2-digit", timeZoneName: "short" });
 const exact = new Intl.DateTimeFormat("en-GB", {
@@ -8,13 +8,13 @@ const exact = new Intl.DateTimeFormat("en-GB", {
   ...{ hour: "2-digit", minute: "2-digit", second: "2-digit" },
 });
 
-export const number = (value: number): string => whole.format(value);
+export const number = (value: number): string => integerFormat.format(value);
 
 export function count(amount: number, one: string, many = `${one}s`): string {
   return `${number(amount)} ${amount === 1 ? one : many}`;
 }
 
-export const moment = (at: string | number): string => exact.format(new Date(at));
+export const formatTimestamp = (at: string | number): string => exact.format(new Date(at));
 
 /** Formats a timestamp as a time of day, and adds the date if it is 20 hours or more from now. */
 export function timeOfDay(at: string | number, now: number): string {
@@ -22,8 +22,8 @@ export function timeOfDay(at: string | number, now: number): string {
   return Math.abs(now - date.getTime()) < 20 * 3_600_000 ? clock.format(date) : exact.format(date);
 }
 
-export function duration(millis: number): string {
-  const seconds = Math.max(0, Math.floor(millis / 1000));
+export function formatDuration(parseDuration: number): string {
+  const seconds = Math.max(0, Math.floor(parseDuration / 1000));
   const [minutes, hours] = [Math.floor(seconds / 60), Math.floor(seconds / 3600)];
   if (seconds < 60) return `${seconds} s`;
   if (minutes < 60) return `${minutes} min`;
@@ -34,7 +34,7 @@ export function duration(millis: number): string {
 const UNITS: Record<string, number> = { ms: 1, s: 1e3, m: 6e4, h: 36e5, d: 864e5, w: 7 * 864e5, y: 365 * 864e5 };
 
 /** Parses a duration such as `1h30m` into milliseconds. Returns undefined if it is invalid. */
-export function millis(text: string): number | undefined {
+export function parseDuration(text: string): number | undefined {
   if (!/^(\d+(ms|s|m|h|d|w|y))+$/.test(text)) return undefined;
   const parts = [...text.matchAll(/(\d+)(ms|s|m|h|d|w|y)/g)];
   return parts.reduce((sum, [, amount, unit]) => sum + Number(amount) * (UNITS[unit ?? ""] ?? 0), 0);
@@ -54,13 +54,13 @@ function scaled(value: number, step: number, names: string[]): string {
 const BYTES = [" B", " KiB", " MiB", " GiB", " TiB", " PiB"];
 
 /** Formats a metric value. Units use Grafana's identifiers. */
-export function measure(value: number | null | undefined, unit = ""): string {
+export function formatValue(value: number | null | undefined, unit = ""): string {
   if (value === null || value === undefined || !Number.isFinite(value)) return "–";
   switch (unit) {
     case "percent":
       return `${rounded.format(value)} %`;
     case "percentunit":
-      return measure(value * 100, "percent");
+      return formatValue(value * 100, "percent");
     case "bytes":
     case "decbytes":
       return scaled(value, 1024, BYTES);
@@ -68,13 +68,13 @@ export function measure(value: number | null | undefined, unit = ""): string {
     case "binBps":
       return `${scaled(value, 1024, BYTES)}/s`;
     case "ms":
-      return measure(value / 1000, "s");
+      return formatValue(value / 1000, "s");
     case "s":
       if (Math.abs(value) < 1) return `${rounded.format(value * 1000)} ms`;
-      return value < 600 ? `${rounded.format(value)} s` : duration(value * 1000);
+      return value < 600 ? `${rounded.format(value)} s` : formatDuration(value * 1000);
     case "ops":
     case "reqps":
-      return `${measure(value)}/s`;
+      return `${formatValue(value)}/s`;
     default:
       if (Number.isInteger(value) && Math.abs(value) < 100_000) return number(value);
       return scaled(value, 1000, ["", " k", " M", " G", " T"]);
@@ -94,4 +94,4 @@ export function typeName(type: string, amount = 1): string {
   return amount === 1 ? name : `${name}s`;
 }
 
-export const capital = (text: string): string => text.charAt(0).toUpperCase() + text.slice(1).toLowerCase();
+export const capitalize = (text: string): string => text.charAt(0).toUpperCase() + text.slice(1).toLowerCase();

@@ -1,18 +1,18 @@
 import { Component, lazy, type ReactNode, Suspense, useEffect, useRef } from "react";
 import { Link, Route, Router, Switch, useLocation } from "wouter";
-import { isStranger, ROOT, why } from "../api/client";
+import { errorMessage, needsSignIn, ROOT } from "../api/client";
 import { CallerContext } from "../api/session";
 import type { Caller } from "../api/types";
-import { useAsk } from "../api/useAsk";
-import { useLetter } from "../base/keys";
+import { useQuery } from "../api/useAsk";
+import { useShortcut } from "../base/keys";
 import { useStore } from "../base/store";
 import { connect } from "../live/situation";
 import { Overview } from "../pages/overview/Overview";
-import { Heading, Quiet, Trouble } from "../parts/layout";
-import { Notices, undoLast } from "../parts/notices";
+import { Heading, Hint, Warning } from "../parts/layout";
+import { Toasts, undoLast } from "../parts/notices";
 import { NameDialog } from "../parts/paging";
 import { Header } from "./Header";
-import { Sight } from "./Sight";
+import { StatusBanner } from "./Sight";
 import { SignIn } from "./SignIn";
 
 // Only the overview is in the initial bundle.
@@ -32,11 +32,11 @@ const Cluster = lazy(() => import("../pages/cluster/Cluster"));
 connect();
 
 /** Contains a page's errors, so that the header with the overall status stays visible. */
-class Boundary extends Component<{ children: ReactNode }, { failure?: string }> {
+class ErrorBoundary extends Component<{ children: ReactNode }, { failure?: string }> {
   override state: { failure?: string } = {};
 
   static getDerivedStateFromError(error: unknown) {
-    return { failure: why(error) };
+    return { failure: errorMessage(error) };
   }
 
   override render() {
@@ -44,7 +44,7 @@ class Boundary extends Component<{ children: ReactNode }, { failure?: string }> 
     return (
       <>
         <Heading title="This page failed to load" />
-        <Trouble>The node may be unreachable or may have been upgraded. {this.state.failure}</Trouble>
+        <Warning>The node may be unreachable or may have been upgraded. {this.state.failure}</Warning>
         <a href={location.href}>Reload the page</a>
       </>
     );
@@ -52,7 +52,7 @@ class Boundary extends Component<{ children: ReactNode }, { failure?: string }> 
 }
 
 /** Decodes the reserved characters that the router leaves escaped. */
-function decoded(text: string): string {
+function decodeReserved(text: string): string {
   return text.replace(/%3A/gi, ":").replace(/%40/g, "@").replace(/%2F/gi, "/");
 }
 
@@ -66,49 +66,49 @@ function Pages() {
   }, [path]);
   return (
     <main id="page" ref={main} tabIndex={-1}>
-      <Sight />
-      <Boundary key={path}>
+      <StatusBanner />
+      <ErrorBoundary key={path}>
         <Suspense fallback={<p className="quiet loading">Loading…</p>}>
           <Switch>
             <Route path="/" component={Overview} />
             <Route path="/resources" component={Resources} />
-            <Route path="/resources/:id">{({ id }) => <Resource id={decoded(id)} />}</Route>
+            <Route path="/resources/:id">{({ id }) => <Resource id={decodeReserved(id)} />}</Route>
             <Route path="/topology" component={Topology} />
             <Route path="/alerts" component={Alerts} />
             <Route path="/incidents/:id">{({ id }) => <Incident id={id} />}</Route>
             <Route path="/uptime" component={Uptime} />
             <Route path="/explore" component={Explore} />
             <Route path="/dashboards" component={Dashboards} />
-            <Route path="/dashboards/:name">{({ name }) => <Dashboard name={decoded(name)} />}</Route>
-            <Route path="/kubernetes/:id?">{({ id }) => <Kubernetes cluster={id && decoded(id)} />}</Route>
+            <Route path="/dashboards/:name">{({ name }) => <Dashboard name={decodeReserved(name)} />}</Route>
+            <Route path="/kubernetes/:id?">{({ id }) => <Kubernetes cluster={id && decodeReserved(id)} />}</Route>
             <Route path="/cost" component={Cost} />
             <Route path="/cluster" component={Cluster} />
             <Route>
               <Heading title="Page not found" />
-              <Quiet>
+              <Hint>
                 <Link href="/">Go to the overview</Link>
-              </Quiet>
+              </Hint>
             </Route>
           </Switch>
         </Suspense>
-      </Boundary>
+      </ErrorBoundary>
     </main>
   );
 }
 
 function SignedIn() {
-  const caller = useAsk<Caller>("/api/v1/me", 300).data;
-  useLetter("u", undoLast);
+  const caller = useQuery<Caller>("/api/v1/me", 300).data;
+  useShortcut("u", undoLast);
   return (
     <CallerContext value={caller}>
       <Header />
       <Pages />
       <NameDialog />
-      <Notices />
+      <Toasts />
     </CallerContext>
   );
 }
 
 export function App() {
-  return <Router base={`${ROOT}/ui`}>{useStore(isStranger) ? <SignIn /> : <SignedIn />}</Router>;
+  return <Router base={`${ROOT}/ui`}>{useStore(needsSignIn) ? <SignIn /> : <SignedIn />}</Router>;
 }

@@ -1,18 +1,18 @@
 import { useEffect, useState } from "react";
 import { Link, useLocation } from "wouter";
-import { useRights } from "../api/session";
-import { useLetter } from "../base/keys";
-import { useVerdict } from "../live/situation";
-import { Mark } from "../parts/health";
-import { Palette } from "./Palette";
+import { usePermissions } from "../api/session";
+import { useShortcut } from "../base/keys";
+import { useOverallStatus } from "../live/situation";
+import { HealthIcon } from "../parts/health";
+import { CommandPalette } from "./Palette";
 import { Settings } from "./Settings";
 import { SECTIONS } from "./sections";
 
-function Pulse() {
-  const { health, headline } = useVerdict();
+function Brand() {
+  const { health, headline } = useOverallStatus();
   return (
     <Link href="/" className="brand" title={headline}>
-      <Mark health={health} />
+      <HealthIcon health={health} />
       Bellwether
       <span className="unseen" aria-live="polite">
         {headline}
@@ -22,10 +22,10 @@ function Pulse() {
 }
 
 export function Header() {
-  const [[path], { caller }] = [useLocation(), useRights()];
+  const [[path], { caller }] = [useLocation(), usePermissions()];
   const [open, setOpen] = useState<"menu" | "palette" | "settings">();
   const close = () => setOpen(undefined);
-  useLetter("?", () => setOpen("settings"));
+  useShortcut("?", () => setOpen("settings"));
   useEffect(() => {
     const pressed = (event: KeyboardEvent) => {
       if (event.key !== "k" || !(event.ctrlKey || event.metaKey)) return;
@@ -35,13 +35,13 @@ export function Header() {
     addEventListener("keydown", pressed);
     return () => removeEventListener("keydown", pressed);
   }, []);
-  const here = `/${path.split("/")[1]}`.replace("/incidents", "/alerts");
+  const currentSection = `/${path.split("/")[1]}`.replace("/incidents", "/alerts");
   return (
     <header className="top">
       <a className="skip" href="#page">
         Skip to main content
       </a>
-      <Pulse />
+      <Brand />
       <button
         type="button"
         className="plain menu"
@@ -51,8 +51,8 @@ export function Header() {
         Menu
       </button>
       <nav aria-label="Main" className={open === "menu" ? "open" : undefined}>
-        {SECTIONS.filter(({ isForPart }) => isForPart || !caller?.selector).map(({ path, name }) => (
-          <Link key={path} href={path} aria-current={path === here ? "page" : undefined} onClick={close}>
+        {SECTIONS.filter(({ allowsSelector }) => allowsSelector || !caller?.selector).map(({ path, name }) => (
+          <Link key={path} href={path} aria-current={path === currentSection ? "page" : undefined} onClick={close}>
             {name}
           </Link>
         ))}
@@ -63,7 +63,7 @@ export function Header() {
       <button type="button" className="plain who" onClick={() => setOpen("settings")}>
         {caller?.name || "Settings"}
       </button>
-      {open === "palette" && <Palette close={close} />}
+      {open === "palette" && <CommandPalette close={close} />}
       {open === "settings" && <Settings close={close} />}
     </header>
   );

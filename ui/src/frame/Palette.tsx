@@ -1,37 +1,37 @@
 import { type KeyboardEvent, useState } from "react";
 import { Link, useLocation } from "wouter";
 import type { Health } from "../api/types";
-import { address, resourcePage } from "../base/address";
+import { buildUrl, resourcePage } from "../base/address";
 import { useFleet } from "../live/fleet";
-import { Mark } from "../parts/health";
+import { HealthIcon } from "../parts/health";
 import { Dialog } from "../parts/layout";
 import { SECTIONS } from "./sections";
 
-const SHOWN = 10;
+const MAX_RESULTS = 10;
 
 /** Command palette for jumping to a page or a resource. */
-export function Palette({ close }: { close: () => void }) {
-  const [[typed, setTyped], [, navigate], { rows, trouble }] = [useState(""), useLocation(), useFleet()];
+export function CommandPalette({ close }: { close: () => void }) {
+  const [[typed, setTyped], [, navigate], { rows, staleReason }] = [useState(""), useLocation(), useFleet()];
   const words = typed.toLowerCase().split(/\s+/).filter(Boolean);
-  const fits = (text: string) => words.every((word) => text.includes(word));
-  const found: { path: string; name: string; health?: Health }[] = SECTIONS.filter(({ name }) =>
-    fits(name.toLowerCase()),
+  const matchesInput = (text: string) => words.every((word) => text.includes(word));
+  const results: { path: string; name: string; health?: Health }[] = SECTIONS.filter(({ name }) =>
+    matchesInput(name.toLowerCase()),
   );
   if (words.length > 0) {
-    const matches = rows.filter((row) => fits(row.text));
+    const matches = rows.filter((row) => matchesInput(row.text));
     // Rank shorter ids first, as they match the input most closely.
     const nearest = matches.slice(0, 2000).sort((a, b) => a.text.length - b.text.length);
-    for (const { resource_id: id, health_status: health } of nearest.slice(0, SHOWN)) {
-      found.push({ path: resourcePage(id), name: id, health: trouble ? undefined : health });
+    for (const { resource_id: id, health_status: health } of nearest.slice(0, MAX_RESULTS)) {
+      results.push({ path: resourcePage(id), name: id, health: staleReason ? undefined : health });
     }
-    found.push({ path: address("/resources", { q: typed }), name: `All resources matching “${typed}”` });
+    results.push({ path: buildUrl("/resources", { q: typed }), name: `All resources matching “${typed}”` });
   }
   const pressed = (event: KeyboardEvent<HTMLElement>) => {
-    const stops = [...(event.currentTarget.closest("dialog")?.querySelectorAll<HTMLElement>("input, li a") ?? [])];
+    const focusable = [...(event.currentTarget.closest("dialog")?.querySelectorAll<HTMLElement>("input, li a") ?? [])];
     const step = { ArrowDown: 1, ArrowUp: -1 }[event.key];
-    if (step) stops[stops.indexOf(event.currentTarget) + step]?.focus();
-    else if (event.key === "Enter" && event.currentTarget === stops[0] && found[0]) {
-      navigate(found[0].path);
+    if (step) focusable[focusable.indexOf(event.currentTarget) + step]?.focus();
+    else if (event.key === "Enter" && event.currentTarget === focusable[0] && results[0]) {
+      navigate(results[0].path);
       close();
     } else return;
     event.preventDefault();
@@ -47,10 +47,10 @@ export function Palette({ close }: { close: () => void }) {
         onKeyDown={pressed}
       />
       <ul className="found">
-        {found.map(({ path, name, health }) => (
+        {results.map(({ path, name, health }) => (
           <li key={path}>
             <Link href={path} className="named" onClick={close} onKeyDown={pressed}>
-              {health && <Mark health={health} />}
+              {health && <HealthIcon health={health} />}
               {name}
             </Link>
           </li>

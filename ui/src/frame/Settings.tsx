@@ -1,13 +1,13 @@
 import { ROOT } from "../api/client";
-import { ownName, useRights } from "../api/session";
-import { letterKeys } from "../base/keys";
+import { displayName, usePermissions } from "../api/session";
+import { shortcutsEnabled } from "../base/keys";
 import { useStore } from "../base/store";
 import { theme } from "../base/theme";
-import { Choice, Dialog, Facts } from "../parts/layout";
-import { act } from "../parts/notices";
+import { Dialog, Select, StatList } from "../parts/layout";
+import { runAction } from "../parts/notices";
 import { signOut } from "./SignIn";
 
-const KEYS = {
+const SHORTCUTS = {
   "Ctrl K": "Search pages and resources",
   "/": "Filter resources",
   "↑ ↓": "Move between resources",
@@ -18,41 +18,46 @@ const KEYS = {
 };
 
 export function Settings({ close }: { close: () => void }) {
-  const [{ caller }, colours, letters, name] = [useRights(), useStore(theme), useStore(letterKeys), useStore(ownName)];
+  const [{ caller }, colours, shortcuts, name] = [
+    usePermissions(),
+    useStore(theme),
+    useStore(shortcutsEnabled),
+    useStore(displayName),
+  ];
   return (
     <Dialog title="Settings" close={close}>
       <div className="form">
         {caller?.id ? (
           <>
-            <Facts
+            <StatList
               all={[["Signed in as", caller.name, `${caller.role} role for ${caller.selector || "all resources"}`]]}
             />
-            <button type="button" onClick={() => act(signOut)}>
+            <button type="button" onClick={() => runAction(signOut)}>
               Sign out
             </button>
           </>
         ) : (
           <label>
             Your name (shown on acknowledgements and silences)
-            <input value={name} maxLength={100} onChange={(event) => ownName.set(event.target.value)} />
+            <input value={name} maxLength={100} onChange={(event) => displayName.set(event.target.value)} />
           </label>
         )}
-        <Choice
+        <Select
           label="Theme"
           value={colours}
-          among={{ system: "System theme", light: "Light theme", dark: "Dark theme" }}
-          choose={theme.set}
+          options={{ system: "System theme", light: "Light theme", dark: "Dark theme" }}
+          onChange={theme.set}
         />
         <label className="named">
           <input
             type="checkbox"
-            checked={letters === "on"}
-            onChange={() => letterKeys.set(letters === "on" ? "off" : "on")}
+            checked={shortcuts === "on"}
+            onChange={() => shortcutsEnabled.set(shortcuts === "on" ? "off" : "on")}
           />
           Enable single-key shortcuts
         </label>
         <dl className="keys">
-          {Object.entries(KEYS).map(([key, meaning]) => (
+          {Object.entries(SHORTCUTS).map(([key, meaning]) => (
             <div key={key}>
               <dt>
                 <kbd>{key}</kbd>

@@ -5,21 +5,21 @@ import blind from "../icons/blind.svg";
 import critical from "../icons/critical.svg";
 import warning from "../icons/warning.svg";
 import well from "../icons/well.svg";
-import { heard, useVerdict } from "../live/situation";
+import { liveState, useOverallStatus } from "../live/situation";
 import { pageTitle } from "../parts/layout";
 
 const ICONS = { HEALTHY: well, WARNING: warning, CRITICAL: critical, UNKNOWN: blind, MAINTENANCE: blind };
 
 /** Keeps the tab's title and icon in sync with the overall status, and shows a banner while the data is stale. */
-export function Sight() {
-  const [{ health, headline, blind: cause }, title] = [useVerdict(), useStore(pageTitle)];
+export function StatusBanner() {
+  const [{ health, headline, staleReason: cause }, title] = [useOverallStatus(), useStore(pageTitle)];
   useEffect(() => {
     document.title = [headline, title, "Bellwether"].filter(Boolean).join(" · ");
     document.querySelector("link[rel=icon]")?.setAttribute("href", ICONS[health]);
     document.documentElement.classList.toggle("blind", cause !== undefined);
   }, [health, headline, cause, title]);
   if (cause === undefined) return null;
-  const { situation } = heard.get();
+  const { situation } = liveState.get();
   const isOther = (api: string) => /^https?:\/\//.test(api) && api !== location.origin;
   const others = situation?.nodes.filter(({ api }) => isOther(api) && situation.nodes.length > 1) ?? [];
   return (

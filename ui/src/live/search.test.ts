@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import type { Row } from "./fleet";
-import { choosing, inCommon, search, selector } from "./search";
+import { commonLabels, filterForLabel, parseSelector, search } from "./search";
 
 test("selectors read as the node reads them", () => {
   const labels = { team: "Shop & Web", tier: "api", "a.b/c": "" };
@@ -14,12 +14,12 @@ test("selectors read as the node reads them", () => {
     'team="Shop & Web"',
     "a.b/c=",
   ];
-  for (const text of yes) expect(selector(text)?.(labels), text).toBe(true);
+  for (const text of yes) expect(parseSelector(text)?.(labels), text).toBe(true);
   for (const text of ["!tier", "tier=web", "tier notin (api)", "constructor"])
-    expect(selector(text)?.(labels), text).toBe(false);
-  for (const text of ["a b", "=x", "tier in (api", ","]) expect(selector(text), text).toBeUndefined();
+    expect(parseSelector(text)?.(labels), text).toBe(false);
+  for (const text of ["a b", "=x", "tier in (api", ","]) expect(parseSelector(text), text).toBeUndefined();
   const odd = 'a "b", c\\=(d)';
-  expect(selector(choosing(`team=${odd}`).labels ?? "")?.({ team: odd })).toBe(true);
+  expect(parseSelector(filterForLabel(`team=${odd}`).labels ?? "")?.({ team: odd })).toBe(true);
 });
 
 const rows = Array.from({ length: 20 }, (_, n): Row => {
@@ -32,13 +32,13 @@ const rows = Array.from({ length: 20 }, (_, n): Row => {
 });
 
 test("the worst come first, and the counts are of every health", () => {
-  const found = search(rows, new URLSearchParams("q=H1&health_status=critical,warning"));
-  expect(found.rows.map((row) => row.name)).toEqual(["host:h11", "host:h15", "host:h19"]);
-  expect(found.counts).toMatchObject({ CRITICAL: 3, HEALTHY: 8 });
+  const result = search(rows, new URLSearchParams("q=H1&health_status=critical,warning"));
+  expect(result.rows.map((row) => row.name)).toEqual(["host:h11", "host:h15", "host:h19"]);
+  expect(result.counts).toMatchObject({ CRITICAL: 3, HEALTHY: 8 });
   expect(search(rows, new URLSearchParams()).rows[0]?.name).toBe("host:h3");
 });
 
 test("what sick resources share is what the others have not", () => {
-  const sick = search(rows, new URLSearchParams("q=power")).rows;
-  expect(inCommon(sick, rows).map(({ pair }) => pair)).toEqual(["rack=r3"]);
+  const unhealthy = search(rows, new URLSearchParams("q=power")).rows;
+  expect(commonLabels(unhealthy, rows).map(({ pair }) => pair)).toEqual(["rack=r3"]);
 });

@@ -1,29 +1,29 @@
-import { isStranger } from "../api/client";
-import { second, setClock } from "../base/clock";
+import { needsSignIn } from "../api/client";
+import { clockTick, setClock } from "../base/clock";
 import { Store, useStore } from "../base/store";
-import { follow, type News } from "./follow";
-import { judge, type Verdict } from "./verdict";
+import { type StreamUpdate, streamSituation } from "./follow";
+import { type OverallStatus, overallStatus } from "./verdict";
 
 /** The latest value of each field received from the stream. */
-export const heard = new Store<News>({});
-const opened = Date.now();
+export const liveState = new Store<StreamUpdate>({});
+const openedAt = Date.now();
 
-function take(news: News): void {
-  if (news.beat) setClock(news.beat.at, news.beat.here);
-  if (news.refusal?.status === 401) isStranger.set(true);
-  heard.set({ ...heard.get(), refusal: undefined, ...news });
+function applyUpdate(update: StreamUpdate): void {
+  if (update.heartbeat) setClock(update.heartbeat.at, update.heartbeat.receivedAt);
+  if (update.rejection?.status === 401) needsSignIn.set(true);
+  liveState.set({ ...liveState.get(), rejection: undefined, ...update });
 }
 
 /** Fallback without a shared worker: each tab opens its own stream while it is visible. */
-function alone(): void {
+function connectWithoutWorker(): void {
   let stream = new AbortController();
-  const look = () => {
+  const restart = () => {
     stream.abort();
     stream = new AbortController();
-    if (!document.hidden) void follow(stream.signal, take);
+    if (!document.hidden) void streamSituation(stream.signal, applyUpdate);
   };
-  document.addEventListener("visibilitychange", look);
-  look();
+  document.addEventListener("visibilitychange", restart);
+  restart();
 }
 
 /** Subscribes to the situation for the lifetime of the page. */
@@ -31,18 +31,18 @@ export function connect(): void {
   try {
     const worker = new SharedWorker(new URL("./worker.ts", import.meta.url), { type: "module" });
     const join = () => worker.port.postMessage("join");
-    worker.onerror = alone;
-    worker.port.onmessage = ({ data }) => take(data);
+    worker.onerror = connectWithoutWorker;
+    worker.port.onmessage = ({ data }) => applyUpdate(data);
     addEventListener("pagehide", () => worker.port.postMessage("leave"));
     addEventListener("pageshow", ({ persisted }) => persisted && join());
     join();
   } catch {
-    alone();
+    connectWithoutWorker();
   }
 }
 
 /** Returns the overall status. It is recomputed every second, because data goes stale without any event. */
-export function useVerdict(): Verdict {
-  useStore(second);
-  return judge(useStore(heard), Date.now(), opened);
+export function useOverallStatus(): OverallStatus {
+  useStore(clockTick);
+  return overallStatus(useStore(liveState), Date.now(), openedAt);
 }

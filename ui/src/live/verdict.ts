@@ -2,45 +2,54 @@
 
 import { type Health, total } from "../api/types";
 import { count, number, percent, timeOfDay } from "../base/words";
-import type { News } from "./follow";
+import type { StreamUpdate } from "./follow";
 
 /** Data older than this many milliseconds is stale. */
-const TOO_OLD = 10_000;
-const ENOUGH_CHECKS = 0.99;
+const MAX_DATA_AGE = 10_000;
+const MIN_COVERAGE = 0.99;
 
-export interface Verdict {
+export interface OverallStatus {
   health: Health;
   headline: string;
   /** The reason why the current status is unknown. Absent while the data is fresh. */
-  blind?: string;
+  staleReason?: string;
   /** Age of the data in milliseconds. */
   age?: number;
 }
 
 /** Both time arguments use the browser's clock. */
-export function judge({ situation, beat, refusal }: News, here: number, opened: number): Verdict {
-  if (!situation || !beat) {
-    if (!refusal && here - opened < 3000) return { health: "UNKNOWN", headline: "Connecting…" };
-    return { health: "UNKNOWN", headline: "Status unknown", blind: refusal?.message ?? "This node is not responding." };
+export function overallStatus(
+  { situation, heartbeat, rejection }: StreamUpdate,
+  localNow: number,
+  openedAt: number,
+): OverallStatus {
+  if (!situation || !heartbeat) {
+    if (!rejection && localNow - openedAt < 3000) return { health: "UNKNOWN", headline: "Connecting…" };
+    return {
+      health: "UNKNOWN",
+      headline: "Status unknown",
+      staleReason: rejection?.message ?? "This node is not responding.",
+    };
   }
   // Judge by the age of the data, not by the connection: a node without quorum still responds, with stale data.
-  const silence = Math.abs(here - beat.here);
-  const age = beat.age + silence;
-  if (age > TOO_OLD) {
-    const cause = silence > 3000 ? "This node is not responding." : "This node has lost quorum, or its disk is full.";
-    const headline = `Status unknown since ${timeOfDay(beat.at - beat.age, beat.at + silence)}`;
-    return { health: "UNKNOWN", headline, blind: refusal?.message ?? cause, age };
+  const sinceHeartbeat = Math.abs(localNow - heartbeat.receivedAt);
+  const age = heartbeat.age + sinceHeartbeat;
+  if (age > MAX_DATA_AGE) {
+    const cause =
+      sinceHeartbeat > 3000 ? "This node is not responding." : "This node has lost quorum, or its disk is full.";
+    const headline = `Status unknown since ${timeOfDay(heartbeat.at - heartbeat.age, heartbeat.at + sinceHeartbeat)}`;
+    return { health: "UNKNOWN", headline, staleReason: rejection?.message ?? cause, age };
   }
   const { problems, unowned, worst, alerts_known, counts, coverage } = situation;
   if (problems > 0) {
-    const some = problems === 1 ? "unacknowledged" : `${number(unowned)} unacknowledged`;
-    const owners = unowned > 0 ? some : problems === 1 ? "acknowledged" : "all acknowledged";
-    return { health: worst, headline: `${count(problems, "problem")}, ${owners}`, age };
+    const pending = problems === 1 ? "unacknowledged" : `${number(unowned)} unacknowledged`;
+    const acknowledgement = unowned > 0 ? pending : problems === 1 ? "acknowledged" : "all acknowledged";
+    return { health: worst, headline: `${count(problems, "problem")}, ${acknowledgement}`, age };
   }
   if (total(counts) === 0) return { health: "UNKNOWN", headline: "No resources are monitored yet", age };
   if (!alerts_known) return { health: "UNKNOWN", headline: "Status unknown: alerts are unavailable", age };
   if (coverage === null) return { health: "UNKNOWN", headline: "No problems so far; calculating check coverage…", age };
-  if (coverage < ENOUGH_CHECKS) {
+  if (coverage < MIN_COVERAGE) {
     return { health: "UNKNOWN", headline: `Status unknown: only ${percent(coverage * 100, 0)} of checks ran`, age };
   }
   return { health: "HEALTHY", headline: "All systems operational", age };

@@ -1,28 +1,28 @@
 import { useEffect, useEffectEvent, useMemo, useRef, useState } from "react";
 import Plot from "uplot";
 import "uplot/dist/uPlot.min.css";
-import type { Period } from "../api/promql";
-import { HEALTHS } from "../api/types";
+import type { TimeRange } from "../api/promql";
+import { HEALTH_STATUSES } from "../api/types";
 import { useStore } from "../base/store";
-import { shade } from "../base/theme";
-import { measure, moment, number } from "../base/words";
-import { aligned, type Line } from "./lines";
+import { colourScheme } from "../base/theme";
+import { formatTimestamp, formatValue, number } from "../base/words";
+import { alignLines, type Line } from "./lines";
 
 /** Series palette. It avoids the health colours, which are reserved for series named after a health status. */
 const COLOURS = ["#2f7ed8", "#d9730d", "#0f9bb3", "#c2509b", "#7c8a1e", "#7b6fe0", "#a8714f", "#7d8794"];
-const NAMED = 12;
+const MAX_LEGEND_ENTRIES = 12;
 const colour = (name: string, place: number) =>
-  HEALTHS.some((health) => health === name) ? `var(--${name})` : (COLOURS[place % COLOURS.length] ?? "");
+  HEALTH_STATUSES.some((health) => health === name) ? `var(--${name})` : (COLOURS[place % COLOURS.length] ?? "");
 
 interface Props {
   title: string;
   lines: Line[];
-  period: Period;
+  period: TimeRange;
   unit?: string;
   height?: number;
   /** Threshold lines by health status. */
   limits?: { WARNING?: number | null; CRITICAL?: number | null };
-  zoom?: (period: Period) => void;
+  zoom?: (period: TimeRange) => void;
 }
 
 const two = (value: number) => String(value).padStart(2, "0");
@@ -43,9 +43,9 @@ const times: Plot.Axis.Values = (plot, all, _, __, step) =>
 /** Time series chart. Dragging across it zooms in. */
 export function Chart({ title, lines, period, unit = "", height = 180, limits, zoom }: Props) {
   const [place, plot] = [useRef<HTMLDivElement>(null), useRef<Plot>(undefined)];
-  const [pointed, setPointed] = useState<number | null>(null);
-  const data = useMemo(() => aligned(lines), [lines]);
-  const scheme = useStore(shade);
+  const [hovered, setHovered] = useState<number | null>(null);
+  const data = useMemo(() => alignLines(lines), [lines]);
+  const scheme = useStore(colourScheme);
   const present = useEffectEvent(() => ({ period, zoom, limits: Object.entries(limits ?? {}) }));
   const amount = lines.length;
   const colours = lines.map(({ name }, n) => colour(name, n)).join(" ");
@@ -58,7 +58,10 @@ export function Chart({ title, lines, period, unit = "", height = 180, limits, z
       element.style.color = css;
       return getComputedStyle(element).color;
     };
-    const inks: Record<string, string> = { WARNING: paint("var(--WARNING)"), CRITICAL: paint("var(--CRITICAL)") };
+    const thresholdColours: Record<string, string> = {
+      WARNING: paint("var(--WARNING)"),
+      CRITICAL: paint("var(--CRITICAL)"),
+    };
     const axis = {
       stroke: paint("var(--quiet)"),
       grid: { stroke: paint("var(--line)"), width: 1 },
@@ -68,7 +71,7 @@ export function Chart({ title, lines, period, unit = "", height = 180, limits, z
     const drawLimits = ({ ctx, bbox, valToPos }: Plot) => {
       for (const [health, level] of present().limits) {
         if (level === null || level === undefined) continue;
-        ctx.fillStyle = inks[health] ?? "";
+        ctx.fillStyle = thresholdColours[health] ?? "";
         const y = Math.round(valToPos(level, "y", true));
         for (let x = 0; x < bbox.width - 6; x += 10) ctx.fillRect(bbox.left + x, y, 6, 1.5 * devicePixelRatio);
       }
@@ -88,49 +91,49 @@ export function Chart({ title, lines, period, unit = "", height = 180, limits, z
       scales: {
         x: { range: () => [present().period.from / 1000, present().period.to / 1000] },
         y: {
-          range: (_, least, most) => {
-            const [low, high] = [Math.min(0, least ?? 0, ...levels()), Math.max(0, most ?? 1, ...levels())];
+          range: (_, min, max) => {
+            const [low, high] = [Math.min(0, min ?? 0, ...levels()), Math.max(0, max ?? 1, ...levels())];
             return [low * 1.05, high > low ? high * 1.05 : 1];
           },
         },
       },
       axes: [
         { ...axis, size: 26, space: 70, values: times },
-        { ...axis, size: 72, values: (_, all) => all.map((value) => measure(value, unit)) },
+        { ...axis, size: 72, values: (_, all) => all.map((value) => formatValue(value, unit)) },
       ],
       series: [{}, ...colours.split(" ").map((css) => ({ stroke: paint(css), width: 1.5, points: { size: 3 } }))],
-      hooks: { draw: [drawLimits], setSelect: [zoomIn], setCursor: [({ cursor }) => setPointed(cursor.idx ?? null)] },
+      hooks: { draw: [drawLimits], setSelect: [zoomIn], setCursor: [({ cursor }) => setHovered(cursor.idx ?? null)] },
     };
-    const made = new Plot(options, data, element);
-    const resized = new ResizeObserver(() => made.setSize({ width: element.clientWidth, height }));
+    const instance = new Plot(options, data, element);
+    const resized = new ResizeObserver(() => instance.setSize({ width: element.clientWidth, height }));
     resized.observe(element);
-    plot.current = made;
+    plot.current = instance;
     return () => {
       resized.disconnect();
-      made.destroy();
+      instance.destroy();
     };
   }, [colours, height, unit, scheme]);
 
   // biome-ignore lint/correctness/useExhaustiveDependencies: the plot reads the time range and thresholds on redraw
   useEffect(() => plot.current?.setData(data), [data, period.from, period.to, limits?.WARNING, limits?.CRITICAL]);
 
-  const at = pointed === null ? undefined : data[0][pointed];
-  const last = ({ points, reach }: Line) =>
-    points.slice(-1).find(([time]) => period.to / 1000 - time <= 2 * reach)?.[1];
+  const at = hovered === null ? undefined : data[0][hovered];
+  const last = ({ points, maxGap }: Line) =>
+    points.slice(-1).find(([time]) => period.to / 1000 - time <= 2 * maxGap)?.[1];
   return (
     <figure className="chart">
       <div ref={place} role="img" aria-label={`${title} over time`} style={{ height }} />
-      {at !== undefined && <span className="pointed quiet">{moment(at * 1000)}</span>}
+      {at !== undefined && <span className="pointed quiet">{formatTimestamp(at * 1000)}</span>}
       <figcaption>
-        {lines.slice(0, NAMED).map((line, n) => (
+        {lines.slice(0, MAX_LEGEND_ENTRIES).map((line, n) => (
           // biome-ignore lint/suspicious/noArrayIndexKey: names can repeat, and the index determines the colour
           <span key={n}>
             <i style={{ background: colour(line.name, n) }} />
             <span title={line.name}>{line.name}</span>
-            <b>{measure(pointed === null ? last(line) : data[n + 1]?.[pointed], unit)}</b>
+            <b>{formatValue(hovered === null ? last(line) : data[n + 1]?.[hovered], unit)}</b>
           </span>
         ))}
-        {amount > NAMED && <span className="quiet">and {number(amount - NAMED)} more</span>}
+        {amount > MAX_LEGEND_ENTRIES && <span className="quiet">and {number(amount - MAX_LEGEND_ENTRIES)} more</span>}
       </figcaption>
     </figure>
   );

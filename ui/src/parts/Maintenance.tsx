@@ -1,22 +1,22 @@
 import { useState } from "react";
 import { INFRASTRUCTURE, write } from "../api/client";
-import { useRights } from "../api/session";
+import { usePermissions } from "../api/session";
 import { now } from "../base/clock";
-import { count, millis, timeOfDay } from "../base/words";
+import { count, parseDuration, timeOfDay } from "../base/words";
 import { Dialog } from "./layout";
-import { Form, say } from "./notices";
+import { Form, showToast } from "./notices";
 
 /** Starts a maintenance window for the given resources. Hidden from users without write access. */
 export function MaintenanceButton({ ids, done }: { ids: string[]; done?: () => void }) {
   const [name, setName] = useState<string>();
-  if (!useRights().mayChange) return null;
+  if (!usePermissions().canWrite) return null;
   const what = ids.length === 1 ? ids[0] : count(ids.length, "resource");
   const submit = async (field: (name: string) => string) => {
-    const lasts = millis(field("for").replaceAll(" ", "").toLowerCase());
+    const lasts = parseDuration(field("for").replaceAll(" ", "").toLowerCase());
     if (!lasts) throw new Error("Enter a duration such as 30m, 2h or 1d.");
     const [path, ends] = [`${INFRASTRUCTURE}/maintenance/${name}`, now() + lasts];
     await write("PUT", path, { resource_ids: ids, ends_at: new Date(ends), reason: field("reason") || undefined });
-    say({
+    showToast({
       text: `Maintenance started for ${what} until ${timeOfDay(ends, now())}.`,
       undo: () => write("DELETE", path),
     });

@@ -1,18 +1,18 @@
 import { INFRASTRUCTURE, write } from "../api/client";
-import { useRights } from "../api/session";
-import type { Window } from "../api/types";
-import { part } from "../base/address";
+import { usePermissions } from "../api/session";
+import type { MaintenanceWindow } from "../api/types";
+import { encodeSegment } from "../base/address";
 import { now } from "../base/clock";
-import { count, moment } from "../base/words";
+import { count, formatTimestamp } from "../base/words";
 import { Table } from "./layout";
-import { act } from "./notices";
+import { runAction } from "./notices";
 
-function end({ name, selector, resource_ids, starts_at, ends_at, reason, covers }: Window): void {
+function end({ name, selector, resource_ids, starts_at, ends_at, reason, covers }: MaintenanceWindow): void {
   const [path, again] = [
-    `${INFRASTRUCTURE}/maintenance/${part(name)}`,
+    `${INFRASTRUCTURE}/maintenance/${encodeSegment(name)}`,
     { selector, resource_ids, starts_at, ends_at, reason: reason || null },
   ];
-  act(async () => {
+  runAction(async () => {
     await write("DELETE", path);
     return {
       text: `Maintenance ended for ${count(covers, "resource")}.`,
@@ -21,11 +21,11 @@ function end({ name, selector, resource_ids, starts_at, ends_at, reason, covers 
   });
 }
 
-const hasBegun = (window: Window) => Date.parse(window.starts_at) <= now();
+const hasBegun = (window: MaintenanceWindow) => Date.parse(window.starts_at) <= now();
 
-export function Windows({ all }: { all: Window[] }) {
-  const { mayChange } = useRights();
-  const button = (window: Window) => (
+export function MaintenanceWindows({ all }: { all: MaintenanceWindow[] }) {
+  const { canWrite } = usePermissions();
+  const button = (window: MaintenanceWindow) => (
     <button type="button" onClick={() => end(window)}>
       {!hasBegun(window) ? "Cancel" : Date.parse(window.ends_at) > now() ? "End now" : "Remove"}
     </button>
@@ -35,13 +35,13 @@ export function Windows({ all }: { all: Window[] }) {
       <Table
         rows={all}
         id={({ name }) => name}
-        none="No maintenance windows."
+        emptyText="No maintenance windows."
         columns={[
           { name: "Reason", kind: "wide", cell: ({ name, reason }) => reason || name },
           { name: "Scope", cell: ({ covers }) => count(covers, "resource") },
-          { name: "Starts", cell: ({ starts_at }) => moment(starts_at) },
-          { name: "Ends", cell: ({ ends_at }) => moment(ends_at) },
-          ...(mayChange ? [{ name: "Actions", cell: button }] : []),
+          { name: "Starts", cell: ({ starts_at }) => formatTimestamp(starts_at) },
+          { name: "Ends", cell: ({ ends_at }) => formatTimestamp(ends_at) },
+          ...(canWrite ? [{ name: "Actions", cell: button }] : []),
         ]}
       />
       {all.some(hasBegun) && (

@@ -1,22 +1,22 @@
 // Health indicators. Each status has its own shape, so that none relies on colour alone.
 
 import { Link } from "wouter";
-import { type Brief, type Counts, HEALTHS, type Health, total } from "../api/types";
+import { type Counts, HEALTH_STATUSES, type Health, type ResourceHealth, total } from "../api/types";
 import { resourcePage } from "../base/address";
-import { now, second } from "../base/clock";
+import { clockTick, now } from "../base/clock";
 import { useStore } from "../base/store";
-import { capital, duration, moment, number } from "../base/words";
+import { capitalize, formatDuration, formatTimestamp, number } from "../base/words";
 
-export function Mark({ health }: { health: Health }) {
-  return <span className={`mark ${health}`} role="img" aria-label={capital(health)} title={capital(health)} />;
+export function HealthIcon({ health }: { health: Health }) {
+  return <span className={`mark ${health}`} role="img" aria-label={capitalize(health)} title={capitalize(health)} />;
 }
 
 /** A health icon with its label. */
-export function State({ health }: { health: Health }) {
+export function HealthLabel({ health }: { health: Health }) {
   return (
     <span className="state">
       <span className={`mark ${health}`} />
-      {capital(health)}
+      {capitalize(health)}
     </span>
   );
 }
@@ -24,7 +24,7 @@ export function State({ health }: { health: Health }) {
 export function ResourceLink({ id, health }: { id: string; health?: Health }) {
   return (
     <span className="named">
-      {health && <Mark health={health} />}
+      {health && <HealthIcon health={health} />}
       <Link href={resourcePage(id)}>{id}</Link>
     </span>
   );
@@ -32,25 +32,25 @@ export function ResourceLink({ id, health }: { id: string; health?: Health }) {
 
 /** Time elapsed since a timestamp, by the node's clock. */
 export function Age({ since }: { since: string }) {
-  useStore(second);
+  useStore(clockTick);
   return (
-    <time dateTime={since} title={moment(since)}>
-      {duration(now() - Date.parse(since))}
+    <time dateTime={since} title={formatTimestamp(since)}>
+      {formatDuration(now() - Date.parse(since))}
     </time>
   );
 }
 
-export function inWords(counts: Counts, show: (amount: number) => string = number): string {
-  const some = HEALTHS.filter((health) => counts[health] > 0);
+export function describeCounts(counts: Counts, show: (amount: number) => string = number): string {
+  const some = HEALTH_STATUSES.filter((health) => counts[health] > 0);
   return some.map((health) => `${show(counts[health])} ${health.toLowerCase()}`).join(", ");
 }
 
 /** Stacked bar of health counts. Segments have a minimum width, so that a few unhealthy resources stay visible. */
-export function Bar({ counts, show }: { counts: Counts; show?: (amount: number) => string }) {
-  const [words, all] = [inWords(counts, show) || "No data", total(counts)];
+export function HealthBar({ counts, show }: { counts: Counts; show?: (amount: number) => string }) {
+  const [words, all] = [describeCounts(counts, show) || "No data", total(counts)];
   return (
     <span className="bar" role="img" aria-label={words} title={words}>
-      {HEALTHS.filter((health) => counts[health] > 0).map((health) => (
+      {HEALTH_STATUSES.filter((health) => counts[health] > 0).map((health) => (
         <span key={health} className={`fill ${health}`} style={{ flexGrow: (1000 * counts[health]) / all }} />
       ))}
     </span>
@@ -58,11 +58,11 @@ export function Bar({ counts, show }: { counts: Counts; show?: (amount: number) 
 }
 
 /** One tile per resource, for pointer users only. Keyboard users follow the adjacent link to the resource list. */
-export function Tiles({ resources }: { resources: Brief[] }) {
+export function HealthTiles({ resources }: { resources: ResourceHealth[] }) {
   return (
     <span className="tiles" aria-hidden>
       {resources.map(({ resource_id: id, health_status: health }) => (
-        <Link key={id} href={resourcePage(id)} title={`${id}: ${capital(health)}`} tabIndex={-1}>
+        <Link key={id} href={resourcePage(id)} title={`${id}: ${capitalize(health)}`} tabIndex={-1}>
           <span className={`mark ${health}`} />
         </Link>
       ))}
@@ -71,12 +71,12 @@ export function Tiles({ resources }: { resources: Brief[] }) {
 }
 
 /** An icon and a count for each health status other than healthy. */
-export function Tally({ counts }: { counts: Counts }) {
+export function UnhealthyCounts({ counts }: { counts: Counts }) {
   return (
     <span className="tally">
-      {HEALTHS.filter((health) => health !== "HEALTHY" && counts[health] > 0).map((health) => (
+      {HEALTH_STATUSES.filter((health) => health !== "HEALTHY" && counts[health] > 0).map((health) => (
         <span key={health} className="named">
-          <Mark health={health} />
+          <HealthIcon health={health} />
           {number(counts[health])}
         </span>
       ))}

@@ -1,5 +1,5 @@
 import { type ReactNode, useEffect, useId, useRef } from "react";
-import type { Asked } from "../api/useAsk";
+import type { QueryState } from "../api/useAsk";
 import { Store } from "../base/store";
 
 /** The page's part of the tab title, shown after the overall status. */
@@ -35,7 +35,7 @@ export function Card({ title, tools, children }: { title: string; tools?: ReactN
   );
 }
 
-export function Trouble({ children }: { children: ReactNode }) {
+export function Warning({ children }: { children: ReactNode }) {
   return (
     <p className="trouble" role="status">
       {children}
@@ -43,18 +43,18 @@ export function Trouble({ children }: { children: ReactNode }) {
   );
 }
 
-export const Quiet = ({ children }: { children: ReactNode }) => <p className="quiet">{children}</p>;
+export const Hint = ({ children }: { children: ReactNode }) => <p className="quiet">{children}</p>;
 
 /** Renders a query's loading, error or data state. Missing data never looks like an empty result. */
-export function Answer<T>({ to, children }: { to: Asked<T>; children: (data: T) => ReactNode }) {
-  const { data, failure } = to;
+export function QueryView<T>({ query, children }: { query: QueryState<T>; children: (data: T) => ReactNode }) {
+  const { data, failure } = query;
   return (
     <>
       {failure && (
-        <Trouble>
+        <Warning>
           {data === undefined ? "" : "This data is out of date. "}
           {failure.message.replace(/^./, (first) => first.toUpperCase())}
-        </Trouble>
+        </Warning>
       )}
       {data === undefined ? !failure && <p className="quiet loading">Loading…</p> : children(data)}
     </>
@@ -62,7 +62,7 @@ export function Answer<T>({ to, children }: { to: Asked<T>; children: (data: T) 
 }
 
 /** Labelled values shown side by side. */
-export function Facts({ all }: { all: [string, ReactNode, ReactNode?][] }) {
+export function StatList({ all }: { all: [string, ReactNode, ReactNode?][] }) {
   return (
     <dl className="facts">
       {all.map(([name, value, note]) => (
@@ -88,12 +88,12 @@ interface TableProps<T> {
   columns: Column<T>[];
   id: (row: T) => string | number;
   /** Shown instead of an empty table. */
-  none: ReactNode;
+  emptyText: ReactNode;
 }
 
 /** A table for short lists. On narrow screens each row becomes a block. */
-export function Table<T>({ rows, columns, id, none }: TableProps<T>) {
-  if (rows.length === 0) return <Quiet>{none}</Quiet>;
+export function Table<T>({ rows, columns, id, emptyText }: TableProps<T>) {
+  if (rows.length === 0) return <Hint>{emptyText}</Hint>;
   return (
     <table className={columns.length > 3 ? "table stacks" : "table"}>
       <thead>
@@ -142,18 +142,18 @@ export function Dialog({ title, close, children }: { title: string; close: () =>
   );
 }
 
-interface ChoiceProps {
+interface SelectProps {
   label: string;
   value: string;
   /** Option labels by value. */
-  among: Record<string, string>;
-  choose: (value: string) => void;
+  options: Record<string, string>;
+  onChange: (value: string) => void;
 }
 
-export function Choice({ label, value, among, choose }: ChoiceProps) {
+export function Select({ label, value, options, onChange }: SelectProps) {
   return (
-    <select aria-label={label} value={value} onChange={(event) => choose(event.target.value)}>
-      {Object.entries(Object.hasOwn(among, value) ? among : { [value]: value, ...among }).map(([key, name]) => (
+    <select aria-label={label} value={value} onChange={(event) => onChange(event.target.value)}>
+      {Object.entries(Object.hasOwn(options, value) ? options : { [value]: value, ...options }).map(([key, name]) => (
         <option key={key} value={key}>
           {name}
         </option>

@@ -1,17 +1,17 @@
 import { expect, test } from "vitest";
-import { aligned } from "./lines";
+import { alignLines } from "./lines";
 
 test("no curve is drawn through time without data", () => {
   const one = {
     name: "a",
-    reach: 15,
+    maxGap: 15,
     points: [
       [0, 1],
       [10, 2],
       [100, 3],
     ] as [number, number][],
   };
-  expect(aligned([one, { ...one, points: [[5, Number.NaN]] }])).toEqual([
+  expect(alignLines([one, { ...one, points: [[5, Number.NaN]] }])).toEqual([
     [0, 5, 10, 25, 100],
     [1, undefined, 2, null, 3],
     [undefined, null, undefined, undefined, undefined],

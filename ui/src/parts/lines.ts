@@ -3,16 +3,16 @@ export interface Line {
   /** Pairs of Unix time in seconds and value. */
   points: [number, number][];
   /** Points more than this many seconds apart are not connected, because data is missing between them. */
-  reach: number;
+  maxGap: number;
 }
 
 /** Merges lines onto one time axis. A gap is null; a timestamp that only other lines have is undefined. */
-export function aligned(lines: Line[]): [number[], ...(number | null | undefined)[][]] {
-  const values = lines.map(({ points, reach }) => {
+export function alignLines(lines: Line[]): [number[], ...(number | null | undefined)[][]] {
+  const values = lines.map(({ points, maxGap }) => {
     const all = new Map<number, number | null>();
-    points.forEach(([at, value], place) => {
+    points.forEach(([at, value], index) => {
       all.set(at, Number.isFinite(value) ? value : null);
-      if ((points[place + 1]?.[0] ?? at) - at > reach) all.set(at + reach, null);
+      if ((points[index + 1]?.[0] ?? at) - at > maxGap) all.set(at + maxGap, null);
     });
     return all;
   });

@@ -1,49 +1,49 @@
 // Toasts that report the result of an action and offer ten seconds to undo it.
 
 import { type FormEvent, type ReactNode, useState } from "react";
-import { why } from "../api/client";
+import { errorMessage } from "../api/client";
 import { Store, useStore } from "../base/store";
-import { Trouble } from "./layout";
+import { Warning } from "./layout";
 
-interface Notice {
+interface Toast {
   text: string;
   undo?: () => Promise<unknown>;
-  isFailure?: boolean;
+  isError?: boolean;
 }
 
-const notice = new Store<Notice | undefined>(undefined);
+const toast = new Store<Toast | undefined>(undefined);
 
-export function say(said: Notice): void {
-  notice.set(said);
-  if (!said.isFailure) setTimeout(() => notice.get() === said && notice.set(undefined), 10_000);
+export function showToast(next: Toast): void {
+  toast.set(next);
+  if (!next.isError) setTimeout(() => toast.get() === next && toast.set(undefined), 10_000);
 }
 
 /** Runs an action and shows its result in a toast. Errors stay until they are dismissed. */
-export function act(action: () => Promise<Notice>): void {
-  action().then(say, (error) => say({ text: why(error), isFailure: true }));
+export function runAction(action: () => Promise<Toast>): void {
+  action().then(showToast, (error) => showToast({ text: errorMessage(error), isError: true }));
 }
 
 export function undoLast(): void {
-  const undo = notice.get()?.undo;
+  const undo = toast.get()?.undo;
   if (!undo) return;
-  notice.set(undefined);
-  act(() => undo().then(() => ({ text: "Undone." })));
+  toast.set(undefined);
+  runAction(() => undo().then(() => ({ text: "Undone." })));
 }
 
-export function Notices() {
-  const shown = useStore(notice);
+export function Toasts() {
+  const shown = useStore(toast);
   return (
     <div role="status" className="notices">
       {shown && (
-        <p className={shown.isFailure ? "failed" : undefined}>
+        <p className={shown.isError ? "failed" : undefined}>
           <span>{shown.text}</span>
           {shown.undo && (
             <button type="button" onClick={undoLast}>
               Undo
             </button>
           )}
-          {shown.isFailure && (
-            <button type="button" onClick={() => notice.set(undefined)}>
+          {shown.isError && (
+            <button type="button" onClick={() => toast.set(undefined)}>
               Dismiss
             </button>
           )}
@@ -70,13 +70,13 @@ export function Form({ action, submit, children }: FormProps) {
     setState({ isBusy: true });
     submit((name) => String(fields.get(name) ?? "").trim()).then(
       () => setState({}),
-      (error) => setState({ failure: why(error) }),
+      (error) => setState({ failure: errorMessage(error) }),
     );
   };
   return (
     <form className="form" onSubmit={send}>
       {children}
-      {state.failure && <Trouble>{state.failure}</Trouble>}
+      {state.failure && <Warning>{state.failure}</Warning>}
       <button type="submit" className="primary" aria-disabled={state.isBusy}>
         {action}
       </button>

@@ -1,15 +1,15 @@
 // Acknowledge and silence actions, shared by all pages that show incidents.
 
-import { type Failure, write } from "../api/client";
-import { ownName, useRights } from "../api/session";
+import { type ApiError, write } from "../api/client";
+import { displayName, usePermissions } from "../api/session";
 import type { Health, Incident } from "../api/types";
 import { now } from "../base/clock";
 import { Store, useStore } from "../base/store";
 import { Dialog } from "./layout";
-import { act, Form } from "./notices";
+import { Form, runAction } from "./notices";
 
 /** The action to run once the user has entered a name. */
-const unnamed = new Store<(() => void) | undefined>(undefined);
+const pendingAction = new Store<(() => void) | undefined>(undefined);
 
 export const healthOf = ({ severity, state }: Incident): Health =>
   state === "resolved"
@@ -21,9 +21,9 @@ export const healthOf = ({ severity, state }: Incident): Health =>
         : "WARNING";
 
 /** Sets or removes acknowledgements. In a batch, incidents that were resolved meanwhile (409) are skipped. */
-async function each(ids: number[], method: string, body?: object): Promise<void> {
+async function updateAcknowledgements(ids: number[], method: string, body?: object): Promise<void> {
   for (const id of ids) {
-    await write(method, `/api/v1/incidents/${id}/acknowledgement`, body).catch((error: Failure) => {
+    await write(method, `/api/v1/incidents/${id}/acknowledgement`, body).catch((error: ApiError) => {
       if (error.status !== 409 || ids.length === 1) throw error;
     });
   }
@@ -32,7 +32,7 @@ async function each(ids: number[], method: string, body?: object): Promise<void>
 /**
  * Creates a one-hour silence for one resource if given, or else for the labels that all the incident's alerts share.
  */
-async function silence({ alerts, id, firing }: Incident, createdBy: string, only?: string) {
+async function createSilence({ alerts, id, firing }: Incident, createdBy: string, only?: string) {
   if (!only && firing > alerts.length) {
     throw new Error(`Incident ${id} has too many alerts to silence here. Acknowledge it, or use amtool silence add.`);
   }
@@ -49,36 +49,42 @@ async function silence({ alerts, id, firing }: Incident, createdBy: string, only
 }
 
 /** Returns undefined if the user is not allowed to acknowledge or silence incidents. */
-export function usePaging() {
-  const { caller, mayChangeAll } = useRights();
-  if (!mayChangeAll) return undefined;
-  const name = () => caller?.name || ownName.get();
-  const named = (action: Parameters<typeof act>[0]) => (name() ? act(action) : unnamed.set(() => act(action)));
+export function useIncidentActions() {
+  const { caller, canWriteAll } = usePermissions();
+  if (!canWriteAll) return undefined;
+  const name = () => caller?.name || displayName.get();
+  const withName = (action: Parameters<typeof runAction>[0]) =>
+    name() ? runAction(action) : pendingAction.set(() => runAction(action));
   return {
-    take: (ids: number[]) =>
-      named(async () => {
-        await each(ids, "PUT", { by: name() });
+    acknowledge: (ids: number[]) =>
+      withName(async () => {
+        await updateAcknowledgements(ids, "PUT", { by: name() });
         return {
           text: "Acknowledged. Repeat notifications and escalation are paused.",
-          undo: () => each(ids, "DELETE"),
+          undo: () => updateAcknowledgements(ids, "DELETE"),
         };
       }),
-    release: (id: number) =>
-      act(() => each([id], "DELETE").then(() => ({ text: "Unacknowledged. Notifications resume." }))),
-    mute: (incident: Incident, only?: string) => named(() => silence(incident, name(), only)),
+    unacknowledge: (id: number) =>
+      runAction(() =>
+        updateAcknowledgements([id], "DELETE").then(() => ({ text: "Unacknowledged. Notifications resume." })),
+      ),
+    silence: (incident: Incident, only?: string) => withName(() => createSilence(incident, name(), only)),
   };
 }
 
 export function IncidentActions({ incident, only }: { incident: Incident; only?: string }) {
-  const paging = usePaging();
-  if (!paging || incident.state === "resolved") return null;
-  const isTaken = incident.acknowledged_by !== null;
+  const actions = useIncidentActions();
+  if (!actions || incident.state === "resolved") return null;
+  const isAcknowledged = incident.acknowledged_by !== null;
   return (
     <span className="tools">
-      <button type="button" onClick={() => (isTaken ? paging.release(incident.id) : paging.take([incident.id]))}>
-        {isTaken ? "Unacknowledge" : "Acknowledge"}
+      <button
+        type="button"
+        onClick={() => (isAcknowledged ? actions.unacknowledge(incident.id) : actions.acknowledge([incident.id]))}
+      >
+        {isAcknowledged ? "Unacknowledge" : "Acknowledge"}
       </button>
-      <button type="button" onClick={() => paging.mute(incident, only)}>
+      <button type="button" onClick={() => actions.silence(incident, only)}>
         Silence 1 h
       </button>
     </span>
@@ -87,15 +93,15 @@ export function IncidentActions({ incident, only }: { incident: Incident; only?:
 
 /** Prompts once for the user's name when the node has no authentication. */
 export function NameDialog() {
-  const waiting = useStore(unnamed);
+  const waiting = useStore(pendingAction);
   if (!waiting) return null;
   const submit = async (field: (name: string) => string) => {
-    ownName.set(field("name"));
-    unnamed.set(undefined);
+    displayName.set(field("name"));
+    pendingAction.set(undefined);
     waiting();
   };
   return (
-    <Dialog title="Enter your name" close={() => unnamed.set(undefined)}>
+    <Dialog title="Enter your name" close={() => pendingAction.set(undefined)}>
       <Form action="Continue" submit={submit}>
         <label>
           Your name (shown on acknowledgements and silences)

@@ -1,19 +1,19 @@
 import { Link } from "wouter";
 import { INFRASTRUCTURE, write } from "../../api/client";
 import type { Shift } from "../../api/schemas";
-import { useRights } from "../../api/session";
-import type { Incident, Labels, Window } from "../../api/types";
-import { useAsk } from "../../api/useAsk";
-import { useLetter } from "../../base/keys";
-import { count, duration, moment } from "../../base/words";
-import { Age, Mark } from "../../parts/health";
-import { Answer, Card, type Column, Heading, Quiet, Table } from "../../parts/layout";
-import { act } from "../../parts/notices";
-import { healthOf, IncidentActions, usePaging } from "../../parts/paging";
-import { useHold } from "../../parts/useHold";
-import { Windows } from "../../parts/Windows";
+import { usePermissions } from "../../api/session";
+import type { Incident, Labels, MaintenanceWindow } from "../../api/types";
+import { useQuery } from "../../api/useAsk";
+import { useShortcut } from "../../base/keys";
+import { count, formatDuration, formatTimestamp } from "../../base/words";
+import { Age, HealthIcon } from "../../parts/health";
+import { Card, type Column, Heading, Hint, QueryView, Table } from "../../parts/layout";
+import { runAction } from "../../parts/notices";
+import { healthOf, IncidentActions, useIncidentActions } from "../../parts/paging";
+import { useFreezeOnHover } from "../../parts/useHold";
+import { MaintenanceWindows } from "../../parts/Windows";
 
-const SHOWN = 100;
+const MAX_INCIDENTS = 100;
 
 interface Silence {
   id: string;
@@ -24,29 +24,32 @@ interface Silence {
   status: { state: string };
 }
 
-const WHAT: Column<Incident> = {
+const TITLE_COLUMN: Column<Incident> = {
   name: "Incident",
   kind: "wide",
   cell: (incident) => (
     <span className="named wraps">
-      <Mark health={healthOf(incident)} />
+      <HealthIcon health={healthOf(incident)} />
       <Link href={`/incidents/${incident.id}`}>{incident.title}</Link>
     </span>
   ),
 };
-const TOLD: Column<Incident> = { name: "Notified", cell: ({ notified }) => notified.join(", ") || "–" };
-const TAKEN: Column<Incident> = { name: "Acknowledged by", cell: ({ acknowledged_by }) => acknowledged_by ?? "–" };
+const NOTIFIED_COLUMN: Column<Incident> = { name: "Notified", cell: ({ notified }) => notified.join(", ") || "–" };
+const ACKNOWLEDGED_COLUMN: Column<Incident> = {
+  name: "Acknowledged by",
+  cell: ({ acknowledged_by }) => acknowledged_by ?? "–",
+};
 
-function Open({ all, muted }: { all: Incident[]; muted: (labels: Labels) => boolean }) {
-  const [paging, { shown, release, pointer }] = [usePaging(), useHold(all)];
+function OpenIncidents({ all, matchesSilence }: { all: Incident[]; matchesSilence: (labels: Labels) => boolean }) {
+  const [actions, { shown, release, pointer }] = [useIncidentActions(), useFreezeOnHover(all)];
   const present = (id: number) => all.find((one) => one.id === id);
   const focused = () => present(Number(document.activeElement?.closest("tr")?.dataset.id));
-  useLetter("a", () =>
-    [focused() ?? []].flat().map(({ id, acknowledged_by }) => acknowledged_by ?? paging?.take([id])),
+  useShortcut("a", () =>
+    [focused() ?? []].flat().map(({ id, acknowledged_by }) => acknowledged_by ?? actions?.acknowledge([id])),
   );
-  useLetter("m", () => [focused() ?? []].flat().map((incident) => paging?.mute(incident)));
-  const isMuted = ({ alerts, firing }: Incident) =>
-    alerts.length >= Math.max(1, firing) && alerts.every(({ labels }) => muted(labels));
+  useShortcut("m", () => [focused() ?? []].flat().map((incident) => actions?.silence(incident)));
+  const isSilenced = ({ alerts, firing }: Incident) =>
+    alerts.length >= Math.max(1, firing) && alerts.every(({ labels }) => matchesSilence(labels));
   return (
     <div {...pointer}>
       {`${shown.map(({ id }) => id)}` !== `${all.map(({ id }) => id)}` && (
@@ -57,31 +60,33 @@ function Open({ all, muted }: { all: Incident[]; muted: (labels: Labels) => bool
       <Table
         rows={shown.map((held) => present(held.id) ?? held)}
         id={({ id }) => id}
-        none="No open incidents."
+        emptyText="No open incidents."
         columns={[
-          WHAT,
+          TITLE_COLUMN,
           { name: "Duration", kind: "number", cell: ({ started_at }) => <Age since={started_at} /> },
-          { name: "Alerts", kind: "number", cell: (one) => `${one.firing}${isMuted(one) ? ", silenced" : ""}` },
-          TOLD,
-          TAKEN,
-          ...(paging ? [{ name: "Actions", cell: (one: Incident) => <IncidentActions incident={one} /> }] : []),
+          { name: "Alerts", kind: "number", cell: (one) => `${one.firing}${isSilenced(one) ? ", silenced" : ""}` },
+          NOTIFIED_COLUMN,
+          ACKNOWLEDGED_COLUMN,
+          ...(actions ? [{ name: "Actions", cell: (one: Incident) => <IncidentActions incident={one} /> }] : []),
         ]}
       />
-      {all.length >= SHOWN && (
-        <Quiet>Showing the latest {SHOWN} incidents. The overview groups all of them by root cause.</Quiet>
+      {all.length >= MAX_INCIDENTS && (
+        <Hint>Showing the latest {MAX_INCIDENTS} incidents. The overview groups all of them by root cause.</Hint>
       )}
     </div>
   );
 }
 
 function Silences({ all }: { all: Silence[] }) {
-  const { mayChangeAll } = useRights();
-  const sign = ({ isEqual = true, isRegex }: Silence["matchers"][0]) =>
+  const { canWriteAll } = usePermissions();
+  const operator = ({ isEqual = true, isRegex }: Silence["matchers"][0]) =>
     isRegex ? (isEqual ? "=~" : "!~") : isEqual ? "=" : "!=";
-  const end = ({ id }: Silence) => (
+  const expireButton = ({ id }: Silence) => (
     <button
       type="button"
-      onClick={() => act(() => write("DELETE", `/api/v2/silence/${id}`).then(() => ({ text: "Silence expired." })))}
+      onClick={() =>
+        runAction(() => write("DELETE", `/api/v2/silence/${id}`).then(() => ({ text: "Silence expired." })))
+      }
     >
       Expire
     </button>
@@ -90,35 +95,36 @@ function Silences({ all }: { all: Silence[] }) {
     <Table
       rows={all}
       id={({ id }) => id}
-      none="No active or pending silences."
+      emptyText="No active or pending silences."
       columns={[
         {
           name: "Matchers",
           kind: "wide",
-          cell: ({ matchers }) => matchers.map((one) => one.name + sign(one) + one.value).join(", "),
+          cell: ({ matchers }) => matchers.map((one) => one.name + operator(one) + one.value).join(", "),
         },
         { name: "Created by", cell: ({ createdBy, comment }) => `${createdBy}: ${comment}` },
-        { name: "Ends", cell: ({ endsAt }) => moment(endsAt) },
-        ...(mayChangeAll ? [{ name: "Actions", cell: end }] : []),
+        { name: "Ends", cell: ({ endsAt }) => formatTimestamp(endsAt) },
+        ...(canWriteAll ? [{ name: "Actions", cell: expireButton }] : []),
       ]}
     />
   );
 }
 
 export default function Alerts() {
-  const open = useAsk<Incident[]>(`/api/v1/incidents?open=true&limit=${SHOWN}`, 3);
-  const past = useAsk<Incident[]>(`/api/v1/incidents?limit=${SHOWN}`, 30, { news: open.data?.length });
-  const silences = useAsk<Silence[]>("/api/v2/silences", 15);
-  const windows = useAsk<Window[]>(`${INFRASTRUCTURE}/maintenance`, 30);
-  const shifts = useAsk<Shift[]>("/api/v1/on-call", 60).data ?? [];
+  const open = useQuery<Incident[]>(`/api/v1/incidents?open=true&limit=${MAX_INCIDENTS}`, 3);
+  const past = useQuery<Incident[]>(`/api/v1/incidents?limit=${MAX_INCIDENTS}`, 30, { refetchOn: open.data?.length });
+  const silences = useQuery<Silence[]>("/api/v2/silences", 15);
+  const windows = useQuery<MaintenanceWindow[]>(`${INFRASTRUCTURE}/maintenance`, 30);
+  const shifts = useQuery<Shift[]>("/api/v1/on-call", 60).data ?? [];
   const plain = silences.data?.filter(
     ({ status, matchers }) => status.state === "active" && matchers.every((one) => !one.isRegex),
   );
-  const muted = (labels: Labels) =>
+  const matchesSilence = (labels: Labels) =>
     plain?.some(({ matchers }) =>
       matchers.every(({ name, value, isEqual = true }) => ((labels[name] ?? "") === value) === isEqual),
     ) ?? false;
-  const lasted = ({ started_at, ended_at }: Incident) => duration(Date.parse(ended_at ?? "") - Date.parse(started_at));
+  const lasted = ({ started_at, ended_at }: Incident) =>
+    formatDuration(Date.parse(ended_at ?? "") - Date.parse(started_at));
   return (
     <>
       <Heading title="Alerts">
@@ -129,33 +135,33 @@ export default function Alerts() {
         ))}
       </Heading>
       <Card title={open.data?.length ? count(open.data.length, "open incident") : "Open incidents"}>
-        <Answer to={open}>{(all) => <Open all={all} muted={muted} />}</Answer>
+        <QueryView query={open}>{(all) => <OpenIncidents all={all} matchesSilence={matchesSilence} />}</QueryView>
       </Card>
       <Card title="Silences">
-        <Answer to={silences}>
+        <QueryView query={silences}>
           {(all) => <Silences all={all.filter(({ status }) => status.state !== "expired")} />}
-        </Answer>
+        </QueryView>
       </Card>
       <Card title="Maintenance windows">
-        <Answer to={windows}>{(all) => <Windows all={all} />}</Answer>
+        <QueryView query={windows}>{(all) => <MaintenanceWindows all={all} />}</QueryView>
       </Card>
       <Card title="Recently resolved">
-        <Answer to={past}>
+        <QueryView query={past}>
           {(all) => (
             <Table
               rows={all.filter(({ state }) => state === "resolved").slice(0, 30)}
               id={({ id }) => id}
-              none="No recently resolved incidents."
+              emptyText="No recently resolved incidents."
               columns={[
-                WHAT,
-                { name: "Started", cell: ({ started_at }) => moment(started_at) },
+                TITLE_COLUMN,
+                { name: "Started", cell: ({ started_at }) => formatTimestamp(started_at) },
                 { name: "Duration", kind: "number", cell: lasted },
-                TOLD,
-                TAKEN,
+                NOTIFIED_COLUMN,
+                ACKNOWLEDGED_COLUMN,
               ]}
             />
           )}
-        </Answer>
+        </QueryView>
       </Card>
     </>
   );

@@ -1,13 +1,13 @@
 import { Link } from "wouter";
 import { ROOT } from "../../api/client";
-import type { Incident as Found, Labels } from "../../api/types";
-import { useAsk } from "../../api/useAsk";
-import { part } from "../../base/address";
-import { useLetter } from "../../base/keys";
-import { capital, duration, moment, number } from "../../base/words";
-import { Age, Mark, ResourceLink } from "../../parts/health";
-import { Answer, Card, Facts, Heading, Table } from "../../parts/layout";
-import { healthOf, IncidentActions, usePaging } from "../../parts/paging";
+import type { Incident as IncidentData, Labels } from "../../api/types";
+import { useQuery } from "../../api/useAsk";
+import { encodeSegment } from "../../base/address";
+import { useShortcut } from "../../base/keys";
+import { capitalize, formatDuration, formatTimestamp, number } from "../../base/words";
+import { Age, HealthIcon, ResourceLink } from "../../parts/health";
+import { Card, Heading, QueryView, StatList, Table } from "../../parts/layout";
+import { healthOf, IncidentActions, useIncidentActions } from "../../parts/paging";
 
 function Chips({ labels }: { labels: Labels }) {
   const { resource_id: id, alertname, ...others } = labels;
@@ -23,22 +23,22 @@ function Chips({ labels }: { labels: Labels }) {
   );
 }
 
-function Details({ incident }: { incident: Found }) {
+function Details({ incident }: { incident: IncidentData }) {
   const { id, started_at: start, ended_at: end, runbook, impact, affected } = incident;
-  const paging = usePaging();
-  useLetter("a", () => end ?? incident.acknowledged_by ?? paging?.take([id]));
-  useLetter("m", () => end ?? paging?.mute(incident));
+  const actions = useIncidentActions();
+  useShortcut("a", () => end ?? incident.acknowledged_by ?? actions?.acknowledge([id]));
+  useShortcut("m", () => end ?? actions?.silence(incident));
   return (
     <>
       <p className="figure">{incident.title}</p>
       <section className="card" aria-label="Summary">
-        <Facts
+        <StatList
           all={[
-            ["Status", capital(incident.state), incident.severity && `severity ${incident.severity}`],
+            ["Status", capitalize(incident.state), incident.severity && `severity ${incident.severity}`],
             [
               "Duration",
-              end ? duration(Date.parse(end) - Date.parse(start)) : <Age key="" since={start} />,
-              `started ${moment(start)}`,
+              end ? formatDuration(Date.parse(end) - Date.parse(start)) : <Age key="" since={start} />,
+              `started ${formatTimestamp(start)}`,
             ],
             ["Notified", incident.notified.join(", ") || "No one"],
             ["Acknowledged by", incident.acknowledged_by ?? "No one"],
@@ -71,9 +71,9 @@ function Details({ incident }: { incident: Found }) {
         <Table
           rows={incident.timeline.map((line, place) => ({ ...line, place }))}
           id={({ place }) => place}
-          none="No events yet."
+          emptyText="No events yet."
           columns={[
-            { name: "Time", cell: ({ at }) => moment(at) },
+            { name: "Time", cell: ({ at }) => formatTimestamp(at) },
             { name: "Event", kind: "wide", cell: ({ text, times }) => (times > 1 ? `${text} (${times} times)` : text) },
           ]}
         />
@@ -82,9 +82,9 @@ function Details({ incident }: { incident: Found }) {
         <Table
           rows={incident.alerts}
           id={({ fingerprint }) => fingerprint}
-          none="No alerts."
+          emptyText="No alerts."
           columns={[
-            { name: "Fired at", cell: ({ fired_at }) => moment(fired_at) },
+            { name: "Fired at", cell: ({ fired_at }) => formatTimestamp(fired_at) },
             { name: "Alert", kind: "wide", cell: ({ labels }) => <Chips labels={labels} /> },
           ]}
         />
@@ -94,17 +94,17 @@ function Details({ incident }: { incident: Found }) {
 }
 
 export default function Incident({ id }: { id: string }) {
-  const path = `/api/v1/incidents/${part(id)}`;
-  const asked = useAsk<Found>(path, 3);
+  const path = `/api/v1/incidents/${encodeSegment(id)}`;
+  const query = useQuery<IncidentData>(path, 3);
   return (
     <>
-      <Heading title={`Incident ${id}`} mark={asked.data && <Mark health={healthOf(asked.data)} />}>
-        {asked.data && <IncidentActions incident={asked.data} />}
+      <Heading title={`Incident ${id}`} mark={query.data && <HealthIcon health={healthOf(query.data)} />}>
+        {query.data && <IncidentActions incident={query.data} />}
         <a href={`${ROOT}${path}/report`} download={`incident-${id}.md`}>
           Download report
         </a>
       </Heading>
-      <Answer to={asked}>{(incident) => <Details incident={incident} />}</Answer>
+      <QueryView query={query}>{(incident) => <Details incident={incident} />}</QueryView>
     </>
   );
 }

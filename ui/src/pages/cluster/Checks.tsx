@@ -1,44 +1,44 @@
 import { useState } from "react";
 import type { MissedChecks as Missed } from "../../api/schemas";
 import type { Coverage } from "../../api/types";
-import { useAsk } from "../../api/useAsk";
+import { useQuery } from "../../api/useAsk";
 import { count, number, percent } from "../../base/words";
 import { ResourceLink } from "../../parts/health";
-import { Answer, Card, Table } from "../../parts/layout";
+import { Card, QueryView, Table } from "../../parts/layout";
 
 /** Check coverage, with the resources that missed checks for each reason. */
-export function Checks() {
+export function CheckCoverage() {
   const [reason, setReason] = useState<string>();
-  const coverage = useAsk<Coverage>("/api/v1/coverage?since=1h", 60);
-  const missed = useAsk<Missed[]>(reason ? "/api/v1/coverage/missed?since=1h&limit=1000" : null, 60);
+  const coverage = useQuery<Coverage>("/api/v1/coverage?since=1h", 60);
+  const missed = useQuery<Missed[]>(reason ? "/api/v1/coverage/missed?since=1h&limit=1000" : null, 60);
   return (
     <Card title="Check coverage in the last hour">
-      <Answer to={coverage}>
+      <QueryView query={coverage}>
         {({ expected, uptime_ratio, missed }) => (
           <p className="tools">
             <span>
               <b>{percent(uptime_ratio * 100)}</b> of {count(expected, "scheduled check")} ran.
             </span>
-            {Object.entries(missed).map(([name, slots]) => (
+            {Object.entries(missed).map(([name, checks]) => (
               <button
                 key={name}
                 type="button"
                 aria-pressed={name === reason}
                 onClick={() => setReason(name === reason ? undefined : name)}
               >
-                {number(slots)} missed: {name.replaceAll("_", " ")}
+                {number(checks)} missed: {name.replaceAll("_", " ")}
               </button>
             ))}
           </p>
         )}
-      </Answer>
+      </QueryView>
       {reason && (
-        <Answer to={missed}>
+        <QueryView query={missed}>
           {(all) => (
             <Table
               rows={all.filter((one) => one.missed[reason]).slice(0, 50)}
               id={({ resource_id }) => resource_id}
-              none="The resources with the most missed checks have none with this reason."
+              emptyText="The resources with the most missed checks have none with this reason."
               columns={[
                 { name: "Resource", kind: "wide", cell: ({ resource_id }) => <ResourceLink id={resource_id} /> },
                 {
@@ -49,7 +49,7 @@ export function Checks() {
               ]}
             />
           )}
-        </Answer>
+        </QueryView>
       )}
     </Card>
   );

@@ -1,16 +1,16 @@
 import { INFRASTRUCTURE } from "../../api/client";
 import type { ClusterGroup as Group, Cluster as Members, ClusterNode as Node, Sink, Source } from "../../api/schemas";
-import { type Health, noCounts, total } from "../../api/types";
-import { useAsk } from "../../api/useAsk";
-import { count, measure, number } from "../../base/words";
-import { Mark, ResourceLink, Tally } from "../../parts/health";
-import { Answer, Card, Heading, Quiet, Table } from "../../parts/layout";
-import { Checks } from "./Checks";
+import { type Health, total, zeroCounts } from "../../api/types";
+import { useQuery } from "../../api/useAsk";
+import { count, formatValue, number } from "../../base/words";
+import { HealthIcon, ResourceLink, UnhealthyCounts } from "../../parts/health";
+import { Card, Heading, Hint, QueryView, Table } from "../../parts/layout";
+import { CheckCoverage } from "./Checks";
 
-function Named({ health, name }: { health: Health; name: string }) {
+function HealthName({ health, name }: { health: Health; name: string }) {
   return (
     <span className="named">
-      <Mark health={health} />
+      <HealthIcon health={health} />
       {name}
     </span>
   );
@@ -19,13 +19,13 @@ function Named({ health, name }: { health: Health; name: string }) {
 function Nodes({ members: { nodes, node_id: own, meta, shards, moves } }: { members: Members }) {
   const node = (id: number | null) => nodes.find((one) => one.node_id === id);
   const group = (name: string, { leader, voters }: Group, more = "") => {
-    const answering = voters.filter((id) => node(id)?.error === null).length;
-    const health = leader === null ? "CRITICAL" : answering < voters.length ? "WARNING" : "HEALTHY";
+    const reachable = voters.filter((id) => node(id)?.error === null).length;
+    const health = leader === null ? "CRITICAL" : reachable < voters.length ? "WARNING" : "HEALTHY";
     return (
       <li key={name} className={health}>
-        <Named health={health} name={name} />
+        <HealthName health={health} name={name} />
         <span className="quiet">{leader === null ? "no leader" : `leader: ${node(leader)?.name ?? leader}`}</span>
-        <span className="quiet">{`${answering} of ${count(voters.length, "voter")} up${more}`}</span>
+        <span className="quiet">{`${reachable} of ${count(voters.length, "voter")} up${more}`}</span>
       </li>
     );
   };
@@ -37,12 +37,12 @@ function Nodes({ members: { nodes, node_id: own, meta, shards, moves } }: { memb
         <Table
           rows={nodes}
           id={({ node_id }) => node_id}
-          none="No nodes."
+          emptyText="No nodes."
           columns={[
             {
               name: "Node",
               cell: (one) => (
-                <Named health={health(one)} name={one.node_id === own ? `${one.name} (this node)` : one.name} />
+                <HealthName health={health(one)} name={one.node_id === own ? `${one.name} (this node)` : one.name} />
               ),
             },
             {
@@ -56,8 +56,8 @@ function Nodes({ members: { nodes, node_id: own, meta, shards, moves } }: { memb
               kind: "number",
               cell: ({ leads, replicas }) => `${leads} of ${count(replicas, "shard")}`,
             },
-            { name: "Lag", kind: "number", cell: ({ lag }) => measure(lag) },
-            { name: "Disk free", kind: "number", cell: ({ disk_free }) => measure(disk_free, "bytes") },
+            { name: "Lag", kind: "number", cell: ({ lag }) => formatValue(lag) },
+            { name: "Disk free", kind: "number", cell: ({ disk_free }) => formatValue(disk_free, "bytes") },
             { name: "Version", cell: ({ version }) => version },
           ]}
         />
@@ -67,58 +67,58 @@ function Nodes({ members: { nodes, node_id: own, meta, shards, moves } }: { memb
           {group("meta", meta)}
           {shards.map((one) => group(`shard ${one.shard}`, one, `, ${count(one.resources, "resource")}`))}
         </ul>
-        {moves.length > 0 && <Quiet>Shard placement: {moves.join("; ")}</Quiet>}
+        {moves.length > 0 && <Hint>Shard placement: {moves.join("; ")}</Hint>}
       </Card>
     </>
   );
 }
 
 export default function Cluster() {
-  const members = useAsk<Members>("/api/v1/cluster", 3);
-  const sinks = useAsk<Sink[]>("/api/v1/sinks", 10);
-  const sources = useAsk<Source[]>(`${INFRASTRUCTURE}/sources?consistency=stale`, 15);
-  const found = ({ resources }: Source) => {
-    const counts = { ...noCounts(), ...resources };
+  const members = useQuery<Members>("/api/v1/cluster", 3);
+  const sinks = useQuery<Sink[]>("/api/v1/sinks", 10);
+  const sources = useQuery<Source[]>(`${INFRASTRUCTURE}/sources?consistency=stale`, 15);
+  const discovered = ({ resources }: Source) => {
+    const counts = { ...zeroCounts(), ...resources };
     return (
       <span className="named">
-        {count(total(counts), "resource")} <Tally counts={counts} />
+        {count(total(counts), "resource")} <UnhealthyCounts counts={counts} />
       </span>
     );
   };
   return (
     <>
       <Heading title={`Cluster ${members.data?.name ?? ""}`.trim()} />
-      <Answer to={members}>{(all) => <Nodes members={all} />}</Answer>
-      <Checks />
+      <QueryView query={members}>{(all) => <Nodes members={all} />}</QueryView>
+      <CheckCoverage />
       <Card title="Discovery sources">
-        <Answer to={sources}>
+        <QueryView query={sources}>
           {(all) => (
             <Table
               rows={all}
               id={({ resource_id }) => resource_id}
-              none="No Kubernetes or cloud sources are configured."
+              emptyText="No Kubernetes or cloud sources are configured."
               columns={[
                 { name: "Source", cell: (one) => <ResourceLink id={one.resource_id} health={one.health_status} /> },
                 { name: "Kind", cell: ({ kind }) => kind },
                 { name: "State", kind: "wide", cell: (one) => one.reason || one.health_status.toLowerCase() },
-                { name: "Discovered", cell: found },
+                { name: "Discovered", cell: discovered },
               ]}
             />
           )}
-        </Answer>
+        </QueryView>
       </Card>
       <Card title="Event sinks">
-        <Answer to={sinks}>
+        <QueryView query={sinks}>
           {(all) => (
             <Table
               rows={all}
               id={({ name }) => name}
-              none="No event sinks are configured."
+              emptyText="No event sinks are configured."
               columns={[
                 {
                   name: "Sink",
                   cell: ({ name, state }) => (
-                    <Named name={name} health={state === "ok" ? "HEALTHY" : state ? "WARNING" : "UNKNOWN"} />
+                    <HealthName name={name} health={state === "ok" ? "HEALTHY" : state ? "WARNING" : "UNKNOWN"} />
                   ),
                 },
                 { name: "State", cell: ({ state }) => state ?? "unknown" },
@@ -132,7 +132,7 @@ export default function Cluster() {
               ]}
             />
           )}
-        </Answer>
+        </QueryView>
       </Card>
     </>
   );

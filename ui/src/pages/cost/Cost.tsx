@@ -1,13 +1,13 @@
-import type { Amount, Cost as Spent, WasteList as Waste } from "../../api/schemas";
-import { useAsk } from "../../api/useAsk";
-import { address, useParameters } from "../../base/address";
+import type { Amount, Cost as CostReport, WasteList as Waste } from "../../api/schemas";
+import { useQuery } from "../../api/useAsk";
+import { buildUrl, useQueryParams } from "../../base/address";
 import { now } from "../../base/clock";
-import { capital, count } from "../../base/words";
+import { capitalize, count } from "../../base/words";
 import { ResourceLink } from "../../parts/health";
-import { Answer, Card, Choice, Facts, Heading, Quiet, Table, Trouble } from "../../parts/layout";
+import { Card, Heading, Hint, QueryView, Select, StatList, Table, Warning } from "../../parts/layout";
 
 const GROUPS = { owner: "By owner", service: "By service", account: "By account", resource: "By resource" };
-const SPANS = { "": "This month", 7: "Last 7 days", 30: "Last 30 days", 90: "Last 90 days" };
+const TIME_RANGES = { "": "This month", 7: "Last 7 days", 30: "Last 30 days", 90: "Last 90 days" };
 const cents = new Intl.NumberFormat("en", { minimumFractionDigits: 2, maximumFractionDigits: 2 });
 const money = (amount: number, currency: string) => `${cents.format(amount)} ${currency}`;
 /** Lists amounts separately, because different currencies cannot be summed. */
@@ -15,22 +15,22 @@ const sums = (all: [string, number][]) => all.map(([currency, amount]) => money(
 
 /** Returns the row's cost as a CSS percentage of the largest cost in the same currency. */
 function share(row: Amount, all: Amount[]): string {
-  const most = Math.max(...all.filter((one) => one.currency === row.currency).map((one) => one.effective_cost));
-  return `${most > 0 ? Math.max(0, (100 * row.effective_cost) / most) : 0}%`;
+  const max = Math.max(...all.filter((one) => one.currency === row.currency).map((one) => one.effective_cost));
+  return `${max > 0 ? Math.max(0, (100 * row.effective_cost) / max) : 0}%`;
 }
 
-const incomplete = (sources: Spent["sources"]) =>
+const incomplete = (sources: CostReport["sources"]) =>
   sources.map(
-    ({ name, error }) => error && <Trouble key={name}>{`Data from ${name} may be incomplete: ${error}`}</Trouble>,
+    ({ name, error }) => error && <Warning key={name}>{`Data from ${name} may be incomplete: ${error}`}</Warning>,
   );
 
-function Daily({ spent: { rows, totals } }: { spent: Spent }) {
+function Daily({ report: { rows, totals } }: { report: CostReport }) {
   return totals.map(({ currency }) => {
     const days = rows.filter((row) => row.currency === currency).sort((a, b) => `${a.key}`.localeCompare(`${b.key}`));
-    const most = `up to ${money(Math.max(0, ...days.map((day) => day.effective_cost)), currency)}`;
+    const max = `up to ${money(Math.max(0, ...days.map((day) => day.effective_cost)), currency)}`;
     return (
       <div key={currency}>
-        <div className="spark" role="img" aria-label={`${count(days.length, "day")}, ${most}`}>
+        <div className="spark" role="img" aria-label={`${count(days.length, "day")}, ${max}`}>
           {days.map((day) => (
             <span
               key={day.key}
@@ -41,7 +41,7 @@ function Daily({ spent: { rows, totals } }: { spent: Spent }) {
         </div>
         <div className="axis quiet">
           <span>{days[0]?.key}</span>
-          <span>{most}</span>
+          <span>{max}</span>
           <span>{days.at(-1)?.key}</span>
         </div>
       </div>
@@ -50,18 +50,21 @@ function Daily({ spent: { rows, totals } }: { spent: Spent }) {
 }
 
 export default function Cost() {
-  const [parameters, change] = useParameters();
+  const [parameters, change] = useQueryParams();
   const [by, days] = [parameters.get("by") ?? "owner", parameters.get("days") ?? ""];
   const back = Math.min(93, Number(days));
   const from = back > 0 ? new Date(now() - (back - 1) * 86_400_000).toISOString().slice(0, 10) : null;
-  const spent = useAsk<Spent>(address("/api/v1/cost", { by, from, partial: "allow" }), 600);
-  const daily = useAsk<Spent>(address("/api/v1/cost", { by: "day", from, limit: "1000", partial: "allow" }), 600);
-  const waste = useAsk<Waste>("/api/v1/cost/waste?partial=allow", 600);
-  const bills = ({ rows, totals, sources, ...period }: Spent) => (
+  const report = useQuery<CostReport>(buildUrl("/api/v1/cost", { by, from, partial: "allow" }), 600);
+  const daily = useQuery<CostReport>(
+    buildUrl("/api/v1/cost", { by: "day", from, limit: "1000", partial: "allow" }),
+    600,
+  );
+  const waste = useQuery<Waste>("/api/v1/cost/waste?partial=allow", 600);
+  const bills = ({ rows, totals, sources, ...period }: CostReport) => (
     <>
       {incomplete(sources)}
       <section className="card" aria-label="Summary">
-        <Facts
+        <StatList
           all={[
             [
               "Cost",
@@ -78,18 +81,18 @@ export default function Cost() {
         />
       </section>
       <Card title="Daily cost">
-        <Answer to={daily}>{(found) => <Daily spent={found} />}</Answer>
+        <QueryView query={daily}>{(data) => <Daily report={data} />}</QueryView>
       </Card>
       <Card
         title="Cost breakdown"
-        tools={<Choice label="Group by" value={by} among={GROUPS} choose={(by) => change({ by })} />}
+        tools={<Select label="Group by" value={by} options={GROUPS} onChange={(by) => change({ by })} />}
       >
         <Table
           rows={rows}
           id={({ key, currency }) => `${key} ${currency}`}
-          none="No costs in this time range."
+          emptyText="No costs in this time range."
           columns={[
-            { name: capital(by), cell: ({ key }) => key || `No ${by}` },
+            { name: capitalize(by), cell: ({ key }) => key || `No ${by}` },
             {
               name: "Share",
               kind: "wide",
@@ -98,33 +101,33 @@ export default function Cost() {
             { name: "Cost", kind: "number", cell: (row) => money(row.effective_cost, row.currency) },
           ]}
         />
-        {period.truncated && <Quiet>Showing only the largest items. The totals include all items.</Quiet>}
+        {period.truncated && <Hint>Showing only the largest items. The totals include all items.</Hint>}
       </Card>
     </>
   );
   return (
     <>
       <Heading title="Cost">
-        <Choice label="Time range" value={days} among={SPANS} choose={(days) => change({ days })} />
+        <Select label="Time range" value={days} options={TIME_RANGES} onChange={(days) => change({ days })} />
       </Heading>
-      <Answer to={spent}>
-        {(found) =>
-          found.sources.length > 0 ? (
-            bills(found)
+      <QueryView query={report}>
+        {(data) =>
+          data.sources.length > 0 ? (
+            bills(data)
           ) : (
-            <Quiet>No billing data. Add a billing export to a cloud source to see its costs here.</Quiet>
+            <Hint>No billing data. Add a billing export to a cloud source to see its costs here.</Hint>
           )
         }
-      </Answer>
+      </QueryView>
       <Card title="Waste">
-        <Answer to={waste}>
+        <QueryView query={waste}>
           {({ resources, sources }) => (
             <>
               {incomplete(sources)}
               <Table
                 rows={resources}
                 id={({ resource_id, finding }) => resource_id + finding}
-                none="No idle, unattached or oversized resources found."
+                emptyText="No idle, unattached or oversized resources found."
                 columns={[
                   { name: "Resource", cell: ({ resource_id }) => <ResourceLink id={resource_id} /> },
                   { name: "Finding", cell: ({ finding }) => finding },
@@ -138,7 +141,7 @@ export default function Cost() {
               />
             </>
           )}
-        </Answer>
+        </QueryView>
       </Card>
     </>
   );

@@ -1,27 +1,27 @@
 import { useState } from "react";
 import { Link, useLocation } from "wouter";
-import { why } from "../../api/client";
+import { errorMessage } from "../../api/client";
 import type { ListedDashboard } from "../../api/schemas";
-import { useRights } from "../../api/session";
-import { useAsk } from "../../api/useAsk";
-import { part } from "../../base/address";
+import { usePermissions } from "../../api/session";
+import { useQuery } from "../../api/useAsk";
+import { encodeSegment } from "../../base/address";
 import { count } from "../../base/words";
-import { Answer, Dialog, Heading, Quiet, Trouble } from "../../parts/layout";
+import { Dialog, Heading, Hint, QueryView, Warning } from "../../parts/layout";
 import { Form } from "../../parts/notices";
-import { type Board, freeName, save, UNSAVED } from "./board";
-import { decoded, imported } from "./grafana";
+import { type DashboardModel, save, UNSAVED_ETAG, uniqueSlug } from "./board";
+import { decodeText, importDashboard } from "./grafana";
 import { TEMPLATES } from "./templates";
 
-const LARGEST = 5 * 1024 * 1024;
+const MAX_FILE_SIZE = 5 * 1024 * 1024;
 
-function Import({ create }: { create: (board: Board) => Promise<void> }) {
-  const [read, setRead] = useState<Partial<ReturnType<typeof imported>> & { failure?: string }>({});
+function Import({ create }: { create: (board: DashboardModel) => Promise<void> }) {
+  const [read, setRead] = useState<Partial<ReturnType<typeof importDashboard>> & { failure?: string }>({});
   const choose = async (file?: File) => {
     try {
-      if (file && file.size > LARGEST) throw new Error("The file is larger than 5 MiB.");
-      setRead(file ? imported(decoded(new Uint8Array(await file.arrayBuffer()))) : {});
+      if (file && file.size > MAX_FILE_SIZE) throw new Error("The file is larger than 5 MiB.");
+      setRead(file ? importDashboard(decodeText(new Uint8Array(await file.arrayBuffer()))) : {});
     } catch (error) {
-      setRead({ failure: why(error) });
+      setRead({ failure: errorMessage(error) });
     }
   };
   const submit = () =>
@@ -32,10 +32,10 @@ function Import({ create }: { create: (board: Board) => Promise<void> }) {
         Dashboard JSON file (exported from Grafana or Bellwether)
         <input type="file" accept=".json,application/json" onChange={({ target }) => choose(target.files?.[0])} />
       </label>
-      {read.failure && <Trouble>{read.failure}</Trouble>}
+      {read.failure && <Warning>{read.failure}</Warning>}
       {read.board && <p role="status">{`“${read.board.title}” has ${count(read.board.panels.length, "panel")}.`}</p>}
       {[...new Set(read.notes)].map((note) => (
-        <Quiet key={note}>{note}</Quiet>
+        <Hint key={note}>{note}</Hint>
       ))}
     </Form>
   );
@@ -43,7 +43,7 @@ function Import({ create }: { create: (board: Board) => Promise<void> }) {
 
 function Tile({ name, title, about }: { name: string; title: string; about?: string }) {
   return (
-    <Link href={`/dashboards/${part(name)}`} className="card">
+    <Link href={`/dashboards/${encodeSegment(name)}`} className="card">
       <b>{title || name}</b>
       {about && <span className="quiet">{about}</span>}
     </Link>
@@ -51,17 +51,21 @@ function Tile({ name, title, about }: { name: string; title: string; about?: str
 }
 
 export default function Dashboards() {
-  const asked = useAsk<ListedDashboard[]>("/api/v1/dashboards", 30);
-  const [{ mayChangeAll }, [, navigate], [open, setOpen]] = [useRights(), useLocation(), useState<"new" | "import">()];
-  const create = async (board: Board) => {
-    const name = freeName(board.title, [...Object.keys(TEMPLATES), ...(asked.data ?? []).map((one) => one.name)]);
-    await save(name, board, UNSAVED);
+  const query = useQuery<ListedDashboard[]>("/api/v1/dashboards", 30);
+  const [{ canWriteAll }, [, navigate], [open, setOpen]] = [
+    usePermissions(),
+    useLocation(),
+    useState<"new" | "import">(),
+  ];
+  const create = async (board: DashboardModel) => {
+    const name = uniqueSlug(board.title, [...Object.keys(TEMPLATES), ...(query.data ?? []).map((one) => one.name)]);
+    await save(name, board, UNSAVED_ETAG);
     navigate(`/dashboards/${name}`);
   };
   return (
     <>
       <Heading title="Dashboards">
-        {mayChangeAll && (
+        {canWriteAll && (
           <>
             <button type="button" onClick={() => setOpen("import")}>
               Import…
@@ -74,17 +78,17 @@ export default function Dashboards() {
       </Heading>
       <div className="boards">
         {Object.entries(TEMPLATES).map(([name, { title, about }]) => {
-          const saved = asked.data?.find((one) => one.name === name);
+          const saved = query.data?.find((one) => one.name === name);
           return (
             <Tile key={name} name={name} title={saved?.title ?? title} about={saved ? "Modified template" : about} />
           );
         })}
       </div>
       <h2>Custom dashboards</h2>
-      <Answer to={asked}>
+      <QueryView query={query}>
         {(all) => {
           const own = all.filter(({ name }) => !Object.hasOwn(TEMPLATES, name));
-          if (own.length === 0) return <Quiet>No custom dashboards yet. Create one, or import one from Grafana.</Quiet>;
+          if (own.length === 0) return <Hint>No custom dashboards yet. Create one, or import one from Grafana.</Hint>;
           return (
             <div className="boards">
               {own.map((one) => (
@@ -93,7 +97,7 @@ export default function Dashboards() {
             </div>
           );
         }}
-      </Answer>
+      </QueryView>
       {open && (
         <Dialog title={open === "new" ? "New dashboard" : "Import dashboard"} close={() => setOpen(undefined)}>
           {open === "import" ? (

@@ -1,8 +1,8 @@
 import { useState } from "react";
 import { evaluate } from "../../api/promql";
-import { Choice, Dialog } from "../../parts/layout";
+import { Dialog, Select } from "../../parts/layout";
 import { Form } from "../../parts/notices";
-import { useTime } from "../../parts/period";
+import { useTimeRange } from "../../parts/period";
 import type { Panel } from "./board";
 
 const KINDS = { line: "Time series", stat: "Stat", table: "Table", text: "Text" };
@@ -18,18 +18,26 @@ const UNITS = {
   ops: "Per second",
 };
 
-export function PanelDialog({ panel, keep, close }: { panel: Panel; keep: (panel: Panel) => void; close: () => void }) {
-  const [[shape, setShape], time] = [useState(panel), useTime()];
+export function PanelDialog({
+  panel,
+  onApply,
+  close,
+}: {
+  panel: Panel;
+  onApply: (panel: Panel) => void;
+  close: () => void;
+}) {
+  const [[shape, setShape], time] = [useState(panel), useTimeRange()];
   const [amount, setAmount] = useState(Math.max(1, panel.queries.length));
-  const places = [...Array(amount).keys()];
+  const indexes = [...Array(amount).keys()];
   const isText = shape.kind === "text";
   const submit = async (field: (name: string) => string) => {
-    const queries = places
+    const queries = indexes
       .map((n) => ({ expr: field(`expr${n}`), legend: field(`legend${n}`) }))
       .filter(({ expr }) => expr);
     // Run the queries first, so that errors appear while the dialog is still open.
     await Promise.all(queries.map(({ expr }) => evaluate(expr, time.period(), 1)));
-    keep({ ...shape, title: field("title"), text: field("text"), queries });
+    onApply({ ...shape, title: field("title"), text: field("text"), queries });
     close();
   };
   return (
@@ -40,19 +48,24 @@ export function PanelDialog({ panel, keep, close }: { panel: Panel; keep: (panel
           <input name="title" defaultValue={panel.title} required maxLength={200} />
         </label>
         <div className="tools">
-          <Choice
+          <Select
             label="Visualization"
             value={shape.kind}
-            among={KINDS}
-            choose={(kind) => setShape({ ...shape, kind: kind as Panel["kind"] })}
+            options={KINDS}
+            onChange={(kind) => setShape({ ...shape, kind: kind as Panel["kind"] })}
           />
-          <Choice
+          <Select
             label="Width"
             value={`${shape.width}`}
-            among={WIDTHS}
-            choose={(width) => setShape({ ...shape, width: Number(width) })}
+            options={WIDTHS}
+            onChange={(width) => setShape({ ...shape, width: Number(width) })}
           />
-          <Choice label="Unit" value={shape.unit ?? ""} among={UNITS} choose={(unit) => setShape({ ...shape, unit })} />
+          <Select
+            label="Unit"
+            value={shape.unit ?? ""}
+            options={UNITS}
+            onChange={(unit) => setShape({ ...shape, unit })}
+          />
         </div>
         <fieldset className="form" hidden={!isText} disabled={!isText}>
           <label>
@@ -61,7 +74,7 @@ export function PanelDialog({ panel, keep, close }: { panel: Panel; keep: (panel
           </label>
         </fieldset>
         <fieldset className="form" hidden={isText} disabled={isText}>
-          {places.map((n) => (
+          {indexes.map((n) => (
             <div key={n} className="form">
               <label>
                 PromQL{amount > 1 && ` ${n + 1}`}

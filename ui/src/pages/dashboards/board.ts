@@ -1,5 +1,5 @@
 import { write } from "../../api/client";
-import { part } from "../../base/address";
+import { encodeSegment } from "../../base/address";
 
 export interface Panel {
   title: string;
@@ -11,27 +11,28 @@ export interface Panel {
   queries: { expr: string; legend?: string }[];
 }
 
-export interface Board {
+export interface DashboardModel {
   title: string;
   panels: Panel[];
 }
 
 /** The ETag of a dashboard that has never been saved. */
-export const UNSAVED = '"none"';
+export const UNSAVED_ETAG = '"none"';
 
-export const pathOf = (name: string): string => `/api/v1/dashboards/${part(name)}`;
+export const pathOf = (name: string): string => `/api/v1/dashboards/${encodeSegment(name)}`;
 
 /** Saves the dashboard only if the stored version still has this ETag. */
-export const save = (name: string, board: Board, tag: string) => write("PUT", pathOf(name), board, { "if-match": tag });
+export const save = (name: string, board: DashboardModel, tag: string) =>
+  write("PUT", pathOf(name), board, { "if-match": tag });
 
 /** Derives a URL slug from the title, adding a number if the slug is taken. */
-export function freeName(title: string, taken: string[]): string {
+export function uniqueSlug(title: string, taken: string[]): string {
   const words = title
     .normalize("NFKD")
     .replace(/\p{M}/gu, "")
     .toLowerCase()
     .match(/[a-z0-9]+/g);
   const name = words?.join("-").slice(0, 60) ?? "dashboard";
-  const candidates = [name, ...taken.map((_, place) => `${name}-${place + 2}`)];
+  const candidates = [name, ...taken.map((_, index) => `${name}-${index + 2}`)];
   return candidates.find((one) => !taken.includes(one)) ?? name;
 }

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { decoded, imported } from "./grafana";
+import { decodeText, importDashboard } from "./grafana";
 import { TEMPLATES } from "./templates";
 
 const file = {
@@ -27,7 +27,7 @@ const file = {
 };
 
 test("common panels are kept, and the rest is named", () => {
-  const { board, notes } = imported(JSON.stringify({ dashboard: file }));
+  const { board, notes } = importDashboard(JSON.stringify({ dashboard: file }));
   const expr = 'rate(read{job="node",host=~".*",disk!~"(sda|sdb)"}[$__rate_interval])';
   expect(board.panels).toMatchObject([
     { kind: "line", width: 4, unit: "Bps", queries: [{ expr, legend: "" }] },
@@ -38,7 +38,7 @@ test("common panels are kept, and the rest is named", () => {
 
 test("what is exported here is imported as it was", () => {
   for (const { title, panels } of Object.values(TEMPLATES)) {
-    expect(imported(JSON.stringify({ title, panels })).board).toMatchObject({ title, panels });
+    expect(importDashboard(JSON.stringify({ title, panels })).board).toMatchObject({ title, panels });
   }
 });
 
@@ -52,8 +52,8 @@ test("a file is read as editors save it, or the message says why not", () => {
     wide.subarray(2),
     Buffer.from(wide).swap16(),
   ];
-  for (const bytes of saved) expect(imported(decoded(bytes)).board.title).toBe("Küche");
-  expect(() => imported("title: x")).toThrow("The file is not valid JSON");
+  for (const bytes of saved) expect(importDashboard(decodeText(bytes)).board.title).toBe("Küche");
+  expect(() => importDashboard("title: x")).toThrow("The file is not valid JSON");
   for (const other of ["null", "[]", '{"spec": {"elements": {}}}'])
-    expect(() => imported(other)).toThrow("classic model");
+    expect(() => importDashboard(other)).toThrow("classic model");
 });

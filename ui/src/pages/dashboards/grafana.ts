@@ -1,6 +1,6 @@
 // Imports dashboard JSON, either Grafana's (common panel types only) or Bellwether's own export.
 
-import type { Board, Panel } from "./board";
+import type { DashboardModel, Panel } from "./board";
 
 const KINDS = new Map<unknown, Panel["kind"]>([
   ...["timeseries", "graph", "line"].map((type) => [type, "line"] as const),
@@ -8,16 +8,17 @@ const KINDS = new Map<unknown, Panel["kind"]>([
   ...["table", "table-old", "bargauge", "piechart"].map((type) => [type, "table"] as const),
   ["text", "text"],
 ]);
-const [MOST_PANELS, MOST_QUERIES] = [100, 20];
+const [MAX_PANELS, MAX_QUERIES] = [100, 20];
 
-type Loose = Record<string, unknown>;
-const object = (value: unknown): Loose => (typeof value === "object" && value !== null ? (value as Loose) : {});
-const objects = (value: unknown): Loose[] => (Array.isArray(value) ? value.map(object) : []);
-const text = (value: unknown, most: number): string =>
-  typeof value === "string" ? [...value].slice(0, most).join("") : "";
+type JsonObject = Record<string, unknown>;
+const object = (value: unknown): JsonObject =>
+  typeof value === "object" && value !== null ? (value as JsonObject) : {};
+const objects = (value: unknown): JsonObject[] => (Array.isArray(value) ? value.map(object) : []);
+const text = (value: unknown, maxLength: number): string =>
+  typeof value === "string" ? [...value].slice(0, maxLength).join("") : "";
 
 /** Decodes UTF-8, or UTF-16 with or without a byte order mark, and falls back to Windows-1252. */
-export function decoded(bytes: Uint8Array): string {
+export function decodeText(bytes: Uint8Array): string {
   const [first, second] = bytes;
   if ((first === 0xff && second === 0xfe) || (first !== 0 && second === 0))
     return new TextDecoder("utf-16le").decode(bytes);
@@ -30,7 +31,7 @@ export function decoded(bytes: Uint8Array): string {
 }
 
 /** Returns the current values of each template variable, or undefined for "All" and for unset variables. */
-function variables(file: Loose): Map<string, string[] | undefined> {
+function variables(file: JsonObject): Map<string, string[] | undefined> {
   const all = objects(object(file.templating).list).filter(({ type }) => type !== "datasource");
   return new Map(
     all.map((one) => {
@@ -43,23 +44,23 @@ function variables(file: Loose): Map<string, string[] | undefined> {
 
 const VARIABLE = /\$(\w+)|\$\{(\w+)(?::\w+)?\}|\[\[(\w+)\]\]/g;
 
-function resolved(expr: string, known: Map<string, string[] | undefined>): string {
-  const isOpen = (value: string) =>
+function substituteVariables(expr: string, known: Map<string, string[] | undefined>): string {
+  const isMultiValue = (value: string) =>
     [...value.matchAll(VARIABLE)].some(
       ([, a, b, c]) => known.has(a ?? b ?? c ?? "") && known.get(a ?? b ?? c ?? "")?.length !== 1,
     );
   // A multi-value variable needs a regex matcher.
-  const patterns = expr.replace(/(!?)="([^"]*)"/g, (found, not, value) =>
-    isOpen(value) ? `${not ? "!~" : "=~"}"${value}"` : found,
+  const patterns = expr.replace(/(!?)="([^"]*)"/g, (match, not, value) =>
+    isMultiValue(value) ? `${not ? "!~" : "=~"}"${value}"` : match,
   );
-  return patterns.replace(VARIABLE, (found, a, b, c) => {
-    if (!known.has(a ?? b ?? c)) return found;
+  return patterns.replace(VARIABLE, (match, a, b, c) => {
+    if (!known.has(a ?? b ?? c)) return match;
     const values = known.get(a ?? b ?? c);
     return !values ? ".*" : values.length === 1 ? (values[0] ?? "") : `(${values.join("|")})`;
   });
 }
 
-function parsed(json: string): Loose {
+function parseModel(json: string): JsonObject {
   try {
     const file = object(JSON.parse(json));
     // Grafana's HTTP API wraps the model in a `dashboard` field.
@@ -72,23 +73,22 @@ function parsed(json: string): Loose {
 }
 
 /** Returns the dashboard, and notes on everything that was skipped or changed. */
-export function imported(json: string): { board: Board; notes: string[] } {
-  const file = parsed(json);
+export function importDashboard(json: string): { board: DashboardModel; notes: string[] } {
+  const file = parseModel(json);
   const [known, notes, panels] = [variables(file), [] as string[], [] as Panel[]];
-  const all = [...objects(file.panels), ...objects(file.rows).map((row) => ({ ...row, type: "row" }) as Loose)];
+  const all = [...objects(file.panels), ...objects(file.rows).map((row) => ({ ...row, type: "row" }) as JsonObject)];
   for (const given of all.flatMap((one) => (one.type === "row" ? objects(one.panels) : [one]))) {
     const [title, kind] = [text(given.title, 200), KINDS.get(given.type ?? given.kind)];
     const queries = objects(given.targets ?? given.queries)
       .filter(({ expr, hide }) => text(expr, 1) && hide !== true)
       .map(({ expr, legendFormat, legend }) => ({
-        expr: resolved(text(expr, 8000), known),
+        expr: substituteVariables(text(expr, 8000), known),
         legend: text(legendFormat ?? legend, 200).replace("__auto", ""),
       }));
     if (!kind) notes.push(`“${title}” was skipped: the panel type ${text(given.type, 40)} is not supported.`);
     else if (kind !== "text" && queries.length === 0) notes.push(`“${title}” was skipped: it has no PromQL query.`);
     else {
-      if (queries.length > MOST_QUERIES)
-        notes.push(`Only the first ${MOST_QUERIES} queries of “${title}” are imported.`);
+      if (queries.length > MAX_QUERIES) notes.push(`Only the first ${MAX_QUERIES} queries of “${title}” are imported.`);
       const width = Math.round(Number(object(given.gridPos).w) / 2 || Number(given.span ?? given.width) || 6);
       const unit =
         object(object(given.fieldConfig).defaults).unit ??
@@ -98,15 +98,15 @@ export function imported(json: string): { board: Board; notes: string[] } {
       panels.push({
         ...{ title, kind, width: Math.min(12, Math.max(2, width)), unit: text(unit, 40) },
         text: text(object(given.options).content ?? given.content ?? given.text, 8000),
-        queries: queries.slice(0, MOST_QUERIES),
+        queries: queries.slice(0, MAX_QUERIES),
       });
     }
   }
   if (panels.length === 0 && (notes.length > 0 || !Array.isArray(file.panels))) {
     throw new Error(`The file has no supported panels. ${notes[0] ?? "Export it from Grafana in the classic model."}`);
   }
-  if (panels.length > MOST_PANELS) notes.push(`Only the first ${MOST_PANELS} of ${panels.length} panels are imported.`);
+  if (panels.length > MAX_PANELS) notes.push(`Only the first ${MAX_PANELS} of ${panels.length} panels are imported.`);
   for (const [name, values] of known)
     notes.push(`The variable ${name} is replaced with ${values?.join(", ") ?? "all values"}.`);
-  return { board: { title: text(file.title, 200) || "Imported", panels: panels.slice(0, MOST_PANELS) }, notes };
+  return { board: { title: text(file.title, 200) || "Imported", panels: panels.slice(0, MAX_PANELS) }, notes };
 }

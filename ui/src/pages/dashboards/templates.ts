@@ -1,15 +1,15 @@
 // Built-in dashboards. A dashboard saved under the same name overrides its template.
 
-import type { Board, Panel } from "./board";
+import type { DashboardModel, Panel } from "./board";
 
 const of = (metric: string) => `bellwether_resource_${metric}`;
 const HEALTH = of("health");
 const APPLICATIONS = 'resource_type=~"SERVICE|ENDPOINT|DATABASE|LOAD_BALANCER"';
 const having = (health: string, more = "") => `count(${HEALTH}{health_status="${health}"${more && `,${more}`}})`;
 /** Returns 0 if resources exist but none matches, and no data if there are no resources at all. */
-const counted = (health: string, more = "") => `${having(health, more)} or 0 * count(${HEALTH})`;
+const countOrZero = (health: string, more = "") => `${having(health, more)} or 0 * count(${HEALTH})`;
 /** Selects the top eight over the whole time range. Plain `topk` would pick different series at each step. */
-const highest = (metric: string) => {
+const topSeries = (metric: string) => {
   const plain = `${of(metric)}{item=""}`;
   return `max by (resource_id) (${plain}) and on (resource_id) topk(8, max by (resource_id) (max_over_time(${plain}[$__range] @ end())))`;
 };
@@ -26,13 +26,13 @@ function panel(kind: Panel["kind"], width: number) {
 const [stat, line, table] = [panel("stat", 3), panel("line", 6), panel("table", 6)];
 
 const states = (more = "") => [
-  stat("Healthy", counted("HEALTHY", more)),
-  stat("Warning", counted("WARNING", more)),
-  stat("Critical", counted("CRITICAL", more)),
-  stat("Unknown", counted("UNKNOWN", more)),
+  stat("Healthy", countOrZero("HEALTHY", more)),
+  stat("Warning", countOrZero("WARNING", more)),
+  stat("Critical", countOrZero("CRITICAL", more)),
+  stat("Unknown", countOrZero("UNKNOWN", more)),
 ];
 
-export const TEMPLATES: Record<string, Board & { about: string }> = {
+export const TEMPLATES: Record<string, DashboardModel & { about: string }> = {
   "system-overview": {
     title: "System overview",
     about: "Resources by health and type, with average CPU and memory usage",
@@ -61,12 +61,12 @@ export const TEMPLATES: Record<string, Board & { about: string }> = {
       ...states(APPLICATIONS),
       line(
         "Healthy resources (%)",
-        `100 * (${counted("HEALTHY", APPLICATIONS)}) / count(${HEALTH}{${APPLICATIONS}})`,
+        `100 * (${countOrZero("HEALTHY", APPLICATIONS)}) / count(${HEALTH}{${APPLICATIONS}})`,
         "percent",
         "healthy",
       ),
       line("Ready replicas", `sum by (namespace) (${of("ready_replicas")})`, "", "{{namespace}}"),
-      line("Highest response times", highest("duration_ms"), "ms"),
+      line("Highest response times", topSeries("duration_ms"), "ms"),
       table("Currently unhealthy", `count by (resource_id) (${HEALTH}{health_status!="HEALTHY",${APPLICATIONS}})`),
     ],
   },
@@ -74,10 +74,10 @@ export const TEMPLATES: Record<string, Board & { about: string }> = {
     title: "Resource utilization",
     about: "Top resources by CPU, memory, disk and network usage",
     panels: [
-      line("CPU usage", highest("cpu_usage_percent"), "percent"),
-      line("Memory usage", highest("memory_usage_percent"), "percent"),
-      line("Disk usage", highest("disk_usage_percent"), "percent"),
-      line("Network I/O", highest("network_io_bytes_per_sec"), "Bps"),
+      line("CPU usage", topSeries("cpu_usage_percent"), "percent"),
+      line("Memory usage", topSeries("memory_usage_percent"), "percent"),
+      line("Disk usage", topSeries("disk_usage_percent"), "percent"),
+      line("Network I/O", topSeries("network_io_bytes_per_sec"), "Bps"),
       table(
         "Predicted disk usage in 7 days (24-hour trend)",
         `topk(8, predict_linear(${of("disk_usage_percent")}{item=""}[1d], 7 * 86400))`,
@@ -94,17 +94,17 @@ export const TEMPLATES: Record<string, Board & { about: string }> = {
       stat("Response time (p99)", `quantile(0.99, ${of("duration_ms")})`, "ms"),
       stat("Connect time (p50)", `quantile(0.5, ${of("connect_ms")})`, "ms"),
       stat("Round-trip time (p50)", `quantile(0.5, ${of("rtt_avg_ms")})`, "ms"),
-      line("Time to first byte", highest("first_byte_ms"), "ms"),
-      line("Connect time", highest("connect_ms"), "ms"),
-      line("Round-trip time", highest("rtt_avg_ms"), "ms"),
-      line("Load average (1 min)", highest("load1")),
+      line("Time to first byte", topSeries("first_byte_ms"), "ms"),
+      line("Connect time", topSeries("connect_ms"), "ms"),
+      line("Round-trip time", topSeries("rtt_avg_ms"), "ms"),
+      line("Load average (1 min)", topSeries("load1")),
     ],
   },
   "error-rates": {
     title: "Error rates",
     about: "Failing resources, HTTP errors and packet loss",
     panels: [
-      line("Critical resources (%)", `100 * (${counted("CRITICAL")}) / count(${HEALTH})`, "percent", "critical"),
+      line("Critical resources (%)", `100 * (${countOrZero("CRITICAL")}) / count(${HEALTH})`, "percent", "critical"),
       line(
         "Warning or critical, by type",
         `count by (resource_type) (${HEALTH}{health_status=~"WARNING|CRITICAL"})`,
@@ -112,7 +112,7 @@ export const TEMPLATES: Record<string, Board & { about: string }> = {
         "{{resource_type}}",
       ),
       line("HTTP error rate (4xx and 5xx)", `100 * avg(${of("status_code")} >= bool 400)`, "percent", "errors"),
-      line("Packet loss", highest("loss_percent"), "percent"),
+      line("Packet loss", topSeries("loss_percent"), "percent"),
     ],
   },
 };

@@ -1,30 +1,30 @@
 import { type KeyboardEvent, useEffect, useRef, useState } from "react";
 import { Link } from "wouter";
 import { evaluate } from "../../api/promql";
-import { useAsk } from "../../api/useAsk";
-import { address, useParameters } from "../../base/address";
+import { useQuery } from "../../api/useAsk";
+import { buildUrl, useQueryParams } from "../../base/address";
 import { unitOf } from "../../base/words";
 import { ResourceLink } from "../../parts/health";
-import { Answer, Card, Heading } from "../../parts/layout";
-import { TimeChoice, useTime } from "../../parts/period";
-import { Curves, LastValues, Remarks, type Results } from "../../parts/Result";
-import { Strip, useTimeline } from "../../parts/Strip";
+import { Card, Heading, QueryView } from "../../parts/layout";
+import { TimeRangePicker, useTimeRange } from "../../parts/period";
+import { LastValues, QueryWarnings, ResultChart, type Results } from "../../parts/Result";
+import { HealthTimeline, useTimeline } from "../../parts/Strip";
 
 const EXAMPLES = {
   "Resources by health": "count by (health_status) (bellwether_resource_health)",
   "Highest CPU usage": "topk(5, bellwether_resource_cpu_usage_percent)",
   "Slowest checks": "topk(5, bellwether_resource_duration_ms)",
 };
-const STRIPS = 6;
+const MAX_TIMELINES = 6;
 
 function Editor({ expr, run }: { expr: string; run: (expr: string) => void }) {
   const [text, setText] = useState(expr);
   const [caret, setCaret] = useState(0);
   useEffect(() => setText(expr), [expr]);
   const field = useRef<HTMLTextAreaElement>(null);
-  const metrics = useAsk<{ data: string[] }>("/api/v1/label/__name__/values?limit=10000", 300).data?.data ?? [];
+  const metrics = useQuery<{ data: string[] }>("/api/v1/label/__name__/values?limit=10000", 300).data?.data ?? [];
   const word = text.slice(0, caret).match(/[\w:]{2,}$/)?.[0];
-  const offered = word ? metrics.filter((name) => name.includes(word) && name !== word).slice(0, 8) : [];
+  const suggestions = word ? metrics.filter((name) => name.includes(word) && name !== word).slice(0, 8) : [];
   const complete = (name: string) => {
     setText(text.slice(0, caret - (word?.length ?? 0)) + name + text.slice(caret));
     setCaret(0);
@@ -49,9 +49,9 @@ function Editor({ expr, run }: { expr: string; run: (expr: string) => void }) {
           Run query
         </button>
       </div>
-      {offered.length > 0 && (
+      {suggestions.length > 0 && (
         <p className="tools">
-          {offered.map((name) => (
+          {suggestions.map((name) => (
             <button key={name} type="button" className="chip" onClick={() => complete(name)}>
               {name}
             </button>
@@ -64,46 +64,46 @@ function Editor({ expr, run }: { expr: string; run: (expr: string) => void }) {
 
 /** A resource's health timeline, shown below the graph. */
 function Health({ id }: { id: string }) {
-  const { data } = useTimeline(id, useTime());
+  const { data } = useTimeline(id, useTimeRange());
   return (
     data && (
       <div className="under">
         <ResourceLink id={id} />
-        <Strip {...data} />
+        <HealthTimeline {...data} />
       </div>
     )
   );
 }
 
 export default function Explore() {
-  const [[parameters, change], time, [runs, setRuns]] = [useParameters(), useTime(), useState(0)];
+  const [[parameters, change], time, [runs, setRuns]] = [useQueryParams(), useTimeRange(), useState(0)];
   const expr = parameters.get("expr") ?? "";
   const load = async (signal: AbortSignal): Promise<Results> => [await evaluate(expr, time.period(), 400, signal)];
-  const asked = useAsk(expr ? `${expr} ${time.key}` : null, time.every, { load, news: runs });
+  const query = useQuery(expr ? `${expr} ${time.key}` : null, time.refreshSeconds, { load, refetchOn: runs });
   const run = (text: string) => {
     change({ expr: text.trim() }, true);
     setRuns(runs + 1);
   };
-  const series = asked.data?.[0]?.series ?? [];
-  const ids = [...new Set(series.flatMap(({ labels }) => labels.resource_id ?? []))].slice(0, STRIPS);
+  const series = query.data?.[0]?.series ?? [];
+  const ids = [...new Set(series.flatMap(({ labels }) => labels.resource_id ?? []))].slice(0, MAX_TIMELINES);
   const units = new Set(series.map(({ labels }) => unitOf(labels.__name__ ?? "")));
   const unit = units.size === 1 ? [...units][0] : "";
   return (
     <>
       <Heading title="Explore">
-        <TimeChoice />
+        <TimeRangePicker />
       </Heading>
       <Editor expr={expr} run={run} />
       {expr ? (
-        <Answer to={asked}>
+        <QueryView query={query}>
           {(results) => (
             <>
               <Card title="Graph">
-                <Curves title="Query result" results={results} unit={unit} height={300} />
+                <ResultChart title="Query result" results={results} unit={unit} height={300} />
                 {ids.map((id) => (
                   <Health key={id} id={id} />
                 ))}
-                <Remarks results={results} />
+                <QueryWarnings results={results} />
               </Card>
               {series.length > 0 && (
                 <Card title="Latest values">
@@ -112,12 +112,12 @@ export default function Explore() {
               )}
             </>
           )}
-        </Answer>
+        </QueryView>
       ) : (
         <Card title="Example queries">
           {Object.entries(EXAMPLES).map(([name, example]) => (
             <p key={name} className="tools">
-              <Link href={address("/explore", { expr: example })}>{name}</Link>
+              <Link href={buildUrl("/explore", { expr: example })}>{name}</Link>
               <code>{example}</code>
             </p>
           ))}

@@ -1,26 +1,26 @@
 import { useMemo } from "react";
 import { Link } from "wouter";
-import { HEALTHS, noCounts } from "../../api/types";
-import { address, part, resourcePage } from "../../base/address";
+import { HEALTH_STATUSES, zeroCounts } from "../../api/types";
+import { buildUrl, encodeSegment, resourcePage } from "../../base/address";
 import { count, number } from "../../base/words";
 import { type Row, useFleet } from "../../live/fleet";
-import { Bar, Mark, State, Tally, Tiles } from "../../parts/health";
-import { Card, Facts, Heading, Quiet, Trouble } from "../../parts/layout";
+import { HealthBar, HealthIcon, HealthLabel, HealthTiles, UnhealthyCounts } from "../../parts/health";
+import { Card, Heading, Hint, StatList, Warning } from "../../parts/layout";
 import { ResourceList } from "../resources/ResourceList";
 
 /**
  * Above the pod limit, bars replace the per-pod tiles. Above the group limit, only the least healthy nodes and
  * namespaces are shown.
  */
-const [MARKED, GROUPS] = [2000, 60];
+const [MAX_POD_TILES, MAX_GROUPS] = [2000, 60];
 
-function counted(rows: Row[]) {
-  const counts = noCounts();
+function countByHealth(rows: Row[]) {
+  const counts = zeroCounts();
   for (const row of rows) counts[row.health_status] += 1;
   return counts;
 }
 
-function grouped(rows: Row[], keys: (row: Row) => string[]): Map<string, Row[]> {
+function groupBy(rows: Row[], keys: (row: Row) => string[]): Map<string, Row[]> {
   const groups = new Map<string, Row[]>();
   for (const row of rows) for (const key of keys(row)) groups.get(key)?.push(row) ?? groups.set(key, [row]);
   return groups;
@@ -30,29 +30,36 @@ function Maps({ cluster, all }: { cluster: string; all: Row[] }) {
   const ofType = (type: string) => all.filter((row) => row.resource_type === type);
   const [pods, nodes, own] = [ofType("KUBERNETES_POD"), ofType("KUBERNETES_NODE"), ofType("KUBERNETES_CLUSTER")[0]];
   const others = all.filter((row) => row.namespace && !["KUBERNETES_POD", "NAMESPACE"].includes(row.resource_type));
-  const onNode = grouped(pods, (row) => row.depends_on);
-  const spaces = [...grouped(all, (row) => (row.namespace ? [row.namespace] : []))].map(([name, rows]) => ({
+  const onNode = groupBy(pods, (row) => row.depends_on);
+  const namespaces = [...groupBy(all, (row) => (row.namespace ? [row.namespace] : []))].map(([name, rows]) => ({
     name,
     rows,
-    counts: counted(rows),
+    counts: countByHealth(rows),
   }));
-  spaces.sort(
+  namespaces.sort(
     (a, b) => b.rows.length - b.counts.HEALTHY - (a.rows.length - a.counts.HEALTHY) || a.name.localeCompare(b.name),
   );
-  const worst = nodes.toSorted((a, b) => HEALTHS.indexOf(a.health_status) - HEALTHS.indexOf(b.health_status));
+  const worst = nodes.toSorted(
+    (a, b) => HEALTH_STATUSES.indexOf(a.health_status) - HEALTH_STATUSES.indexOf(b.health_status),
+  );
   const share = (name: string, rows: Row[]): [string, string, React.ReactNode] => {
-    const counts = counted(rows);
-    return [`Healthy ${name}`, `${number(counts.HEALTHY)} of ${number(rows.length)}`, <Tally key="" counts={counts} />];
+    const counts = countByHealth(rows);
+    return [
+      `Healthy ${name}`,
+      `${number(counts.HEALTHY)} of ${number(rows.length)}`,
+      <UnhealthyCounts key="" counts={counts} />,
+    ];
   };
-  const marks = (rows: Row[]) => (pods.length > MARKED ? <Bar counts={counted(rows)} /> : <Tiles resources={rows} />);
+  const marks = (rows: Row[]) =>
+    pods.length > MAX_POD_TILES ? <HealthBar counts={countByHealth(rows)} /> : <HealthTiles resources={rows} />;
   const more = (amount: number) =>
-    amount > GROUPS && <Quiet>and {number(amount - GROUPS)} more, in the list below</Quiet>;
+    amount > MAX_GROUPS && <Hint>and {number(amount - MAX_GROUPS)} more, in the list below</Hint>;
   return (
     <>
       <section className="card" aria-label="Summary">
-        <Facts
+        <StatList
           all={[
-            ["Cluster", own ? <State key="" health={own.health_status} /> : "–", own?.reason],
+            ["Cluster", own ? <HealthLabel key="" health={own.health_status} /> : "–", own?.reason],
             share("nodes", nodes),
             share("pods", pods),
             share("other resources", others),
@@ -61,22 +68,22 @@ function Maps({ cluster, all }: { cluster: string; all: Row[] }) {
       </section>
       <Card title="Namespaces">
         <ul className="map">
-          {spaces.slice(0, GROUPS).map(({ name, rows, counts }) => (
+          {namespaces.slice(0, MAX_GROUPS).map(({ name, rows, counts }) => (
             <li key={name}>
-              <Link href={address("/resources", { cluster_id: cluster, namespace: name })}>{name}</Link>
+              <Link href={buildUrl("/resources", { cluster_id: cluster, namespace: name })}>{name}</Link>
               {marks(rows)}
-              <Tally counts={counts} />
+              <UnhealthyCounts counts={counts} />
             </li>
           ))}
         </ul>
-        {more(spaces.length)}
+        {more(namespaces.length)}
       </Card>
       <Card title="Pods by node">
         <ul className="machines">
-          {worst.slice(0, GROUPS).map(({ resource_id: id, name, health_status: health }) => (
+          {worst.slice(0, MAX_GROUPS).map(({ resource_id: id, name, health_status: health }) => (
             <li key={id} className={health}>
               <span className="named">
-                <Mark health={health} />
+                <HealthIcon health={health} />
                 <Link href={resourcePage(id)}>{name}</Link>
               </span>
               {onNode.has(id) && marks(onNode.get(id) ?? [])}
@@ -90,21 +97,22 @@ function Maps({ cluster, all }: { cluster: string; all: Row[] }) {
 }
 
 export default function Kubernetes({ cluster: wanted }: { cluster?: string }) {
-  const { rows, isWhole, trouble } = useFleet();
+  const { rows, isComplete, staleReason } = useFleet();
   const clusters = useMemo(() => {
-    const all = grouped(rows, (row) => (row.cluster_id ? [row.cluster_id] : []));
+    const all = groupBy(rows, (row) => (row.cluster_id ? [row.cluster_id] : []));
     return [...all].filter(([, parts]) => parts.some((row) => row.resource_type.startsWith("KUBERNETES_")));
   }, [rows]);
-  const [cluster, all] = clusters.find(([id]) => id === wanted || (!wanted && isWhole && clusters.length === 1)) ?? [];
-  const doubt = trouble && <Trouble>This data may be out of date. {trouble}</Trouble>;
+  const [cluster, all] =
+    clusters.find(([id]) => id === wanted || (!wanted && isComplete && clusters.length === 1)) ?? [];
+  const staleWarning = staleReason && <Warning>This data may be out of date. {staleReason}</Warning>;
   if (cluster && all) {
     return (
       <>
         <Heading title={`Kubernetes: ${cluster}`}>
-          {!isWhole && <span className="quiet loading">Still loading…</span>}
+          {!isComplete && <span className="quiet loading">Still loading…</span>}
           {clusters.length > 1 && <Link href="/kubernetes">All clusters</Link>}
         </Heading>
-        {doubt}
+        {staleWarning}
         <Maps cluster={cluster} all={all} />
         <ResourceList cluster={cluster} />
       </>
@@ -113,21 +121,21 @@ export default function Kubernetes({ cluster: wanted }: { cluster?: string }) {
   return (
     <>
       <Heading title="Kubernetes" />
-      {doubt}
-      {!isWhole && <p className="quiet loading">Loading…</p>}
-      {isWhole && (wanted || clusters.length === 0) && (
-        <Quiet>
+      {staleWarning}
+      {!isComplete && <p className="quiet loading">Loading…</p>}
+      {isComplete && (wanted || clusters.length === 0) && (
+        <Hint>
           {wanted ? `Cluster ${wanted} was not found.` : "No Kubernetes clusters are monitored."} To monitor one, add{" "}
           <code>{"sources: [{ kubernetes: { name: prod } }]"}</code> to the configuration.
-        </Quiet>
+        </Hint>
       )}
       <div className="boards">
         {clusters.map(([id, parts]) => (
-          <Link key={id} href={`/kubernetes/${part(id)}`} className="card">
+          <Link key={id} href={`/kubernetes/${encodeSegment(id)}`} className="card">
             <b>{id}</b>
             <span className="quiet">{count(parts.length, "resource")}</span>
-            <Bar counts={counted(parts)} />
-            <Tally counts={counted(parts)} />
+            <HealthBar counts={countByHealth(parts)} />
+            <UnhealthyCounts counts={countByHealth(parts)} />
           </Link>
         ))}
       </div>

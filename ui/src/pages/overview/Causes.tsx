@@ -1,12 +1,12 @@
 import { Link } from "wouter";
 import type { Cause, Situation } from "../../api/types";
-import { address, resourcePage } from "../../base/address";
-import { useLetter } from "../../base/keys";
+import { buildUrl, resourcePage } from "../../base/address";
+import { useShortcut } from "../../base/keys";
 import { count, number, typeName } from "../../base/words";
-import { choosing, pageOfPair } from "../../live/search";
-import { Age, Mark } from "../../parts/health";
-import { usePaging } from "../../parts/paging";
-import { useHold } from "../../parts/useHold";
+import { filterForLabel, labelFilterUrl } from "../../live/search";
+import { Age, HealthIcon } from "../../parts/health";
+import { useIncidentActions } from "../../parts/paging";
+import { useFreezeOnHover } from "../../parts/useHold";
 
 const key = (cause: Cause) => `${cause.resource_type ?? cause.incidents[0]} ${cause.subject}`;
 
@@ -15,41 +15,45 @@ function Subject({ cause }: { cause: Cause }) {
   if (resource_type === null) return <Link href={`/incidents/${cause.incidents[0]}`}>{subject}</Link>;
   if (resources === 1) return <Link href={resourcePage(subject)}>{subject}</Link>;
   return (
-    <Link href={address("/resources", { health_status, resource_type, ...(place ? choosing(place) : {}) })}>
+    <Link href={buildUrl("/resources", { health_status, resource_type, ...(place ? filterForLabel(place) : {}) })}>
       {number(resources)} {typeName(resource_type, resources)}
     </Link>
   );
 }
 
-function Owner({ cause: { acknowledged_by: owner, notified, team, incidents } }: { cause: Cause }) {
-  const told = notified.length > 0 ? `Notified ${notified.join(", ")}` : "No one notified";
-  const words = owner ? `Acknowledged by ${owner}` : team && notified.length === 0 ? `${told}; team ${team}` : told;
-  if (incidents.length === 0) return words;
-  return <Link href={incidents.length === 1 ? `/incidents/${incidents[0]}` : "/alerts"}>{words}</Link>;
+function NotificationStatus({ cause: { acknowledged_by: owner, notified, team, incidents } }: { cause: Cause }) {
+  const notification = notified.length > 0 ? `Notified ${notified.join(", ")}` : "No one notified";
+  const text = owner
+    ? `Acknowledged by ${owner}`
+    : team && notified.length === 0
+      ? `${notification}; team ${team}`
+      : notification;
+  if (incidents.length === 0) return text;
+  return <Link href={incidents.length === 1 ? `/incidents/${incidents[0]}` : "/alerts"}>{text}</Link>;
 }
 
-function Line({ cause, isOver }: { cause: Cause; isOver: boolean }) {
+function CauseRow({ cause, isOver }: { cause: Cause; isOver: boolean }) {
   const { place, followers, incidents, acknowledged_by: owner } = cause;
-  const paging = usePaging();
+  const actions = useIncidentActions();
   const root = cause.resources === 1 ? cause.subject : null;
-  const follow = `${number(followers)} more affected`;
+  const affected = `${number(followers)} more affected`;
   return (
     <li className={owner || isOver ? "taken" : undefined} data-cause={key(cause)}>
       <span className="named what">
-        {!isOver && <Mark health={cause.health_status} />}
+        {!isOver && <HealthIcon health={cause.health_status} />}
         <Subject cause={cause} />
       </span>
       <span className="why">
         <span title={cause.reason}>{isOver ? "Resolved or changed." : cause.reason}</span>
         {followers > 0 && (
-          <Link href={incidents.length === 1 ? `/incidents/${incidents[0]}` : address("/topology", { root })}>
-            {follow}
+          <Link href={incidents.length === 1 ? `/incidents/${incidents[0]}` : buildUrl("/topology", { root })}>
+            {affected}
           </Link>
         )}
       </span>
       <span className="where">
         {place && (
-          <Link href={pageOfPair(place)} title={place}>
+          <Link href={labelFilterUrl(place)} title={place}>
             {place
               .replace(/^[^=]*\//, "")
               .replace("=", " ")
@@ -61,11 +65,15 @@ function Line({ cause, isOver }: { cause: Cause; isOver: boolean }) {
         <Age since={cause.since} />
       </span>
       <span className="who">
-        <Owner cause={cause} />
+        <NotificationStatus cause={cause} />
       </span>
       <span className="take">
-        {paging && !owner && !isOver && incidents.length > 0 && (
-          <button type="button" aria-label={`Acknowledge ${cause.subject}`} onClick={() => paging.take(incidents)}>
+        {actions && !owner && !isOver && incidents.length > 0 && (
+          <button
+            type="button"
+            aria-label={`Acknowledge ${cause.subject}`}
+            onClick={() => actions.acknowledge(incidents)}
+          >
             Acknowledge
           </button>
         )}
@@ -76,19 +84,19 @@ function Line({ cause, isOver }: { cause: Cause; isOver: boolean }) {
 
 /** Current problems, one row per root cause, unacknowledged ones first. */
 export function Causes({ situation: { causes, problems } }: { situation: Situation }) {
-  const [{ shown, release, pointer }, paging] = [useHold(causes), usePaging()];
+  const [{ shown, release, pointer }, actions] = [useFreezeOnHover(causes), useIncidentActions()];
   const present = new Map(causes.map((cause) => [key(cause), cause]));
   const waiting = causes.filter((cause) => !shown.some((other) => key(other) === key(cause))).length;
-  useLetter("a", () => {
+  useShortcut("a", () => {
     const cause = present.get(document.activeElement?.closest<HTMLElement>("[data-cause]")?.dataset.cause ?? "");
-    if (cause?.incidents.length && !cause.acknowledged_by) paging?.take(cause.incidents);
+    if (cause?.incidents.length && !cause.acknowledged_by) actions?.acknowledge(cause.incidents);
   });
   if (shown.length === 0 && waiting === 0) return null;
   return (
     <section className="card causes" aria-label="Problems" {...pointer}>
       <ul>
         {shown.map((cause) => (
-          <Line key={key(cause)} cause={present.get(key(cause)) ?? cause} isOver={!present.has(key(cause))} />
+          <CauseRow key={key(cause)} cause={present.get(key(cause)) ?? cause} isOver={!present.has(key(cause))} />
         ))}
       </ul>
       {waiting > 0 && (
@@ -97,7 +105,7 @@ export function Causes({ situation: { causes, problems } }: { situation: Situati
         </button>
       )}
       {problems > causes.length && (
-        <Link href={address("/resources", { health_status: "CRITICAL,WARNING,UNKNOWN" })} className="more">
+        <Link href={buildUrl("/resources", { health_status: "CRITICAL,WARNING,UNKNOWN" })} className="more">
           and {count(problems - causes.length, "more problem")}
         </Link>
       )}

@@ -1,20 +1,20 @@
 import { Link } from "wouter";
 import { type Situation, total } from "../../api/types";
-import { address } from "../../base/address";
+import { buildUrl } from "../../base/address";
 import { number, typeName } from "../../base/words";
-import { Bar, Tally, Tiles } from "../../parts/health";
-import { Card, Quiet } from "../../parts/layout";
+import { HealthBar, HealthTiles, UnhealthyCounts } from "../../parts/health";
+import { Card, Hint } from "../../parts/layout";
 
 /** All resources by region and type: one tile per resource in a small fleet, stacked bars in a large one. */
 export function FleetMap({ cells }: Pick<Situation, "cells">) {
-  const isUnwell = ({ counts }: (typeof cells)[0]) => counts.CRITICAL + counts.WARNING + counts.UNKNOWN > 0;
-  const regions = [...new Set([...cells.filter(isUnwell), ...cells].map((cell) => cell.region))];
+  const isUnhealthy = ({ counts }: (typeof cells)[0]) => counts.CRITICAL + counts.WARNING + counts.UNKNOWN > 0;
+  const regions = [...new Set([...cells.filter(isUnhealthy), ...cells].map((cell) => cell.region))];
   return (
     <Card title="Resources by region">
       {cells.length === 0 && (
-        <Quiet>
+        <Hint>
           Run <code>bellwether config init</code> to generate a configuration for the services listening on this host.
-        </Quiet>
+        </Hint>
       )}
       {regions.map((region) => (
         <div key={region} className="region">
@@ -24,11 +24,11 @@ export function FleetMap({ cells }: Pick<Situation, "cells">) {
               .filter((cell) => cell.region === region)
               .map(({ resource_type, counts, resources }) => (
                 <li key={resource_type}>
-                  <Link href={address("/resources", { region, resource_type })}>
+                  <Link href={buildUrl("/resources", { region, resource_type })}>
                     {number(total(counts))} {typeName(resource_type, total(counts))}
                   </Link>
-                  {resources.length > 0 ? <Tiles resources={resources} /> : <Bar counts={counts} />}
-                  <Tally counts={counts} />
+                  {resources.length > 0 ? <HealthTiles resources={resources} /> : <HealthBar counts={counts} />}
+                  <UnhealthyCounts counts={counts} />
                 </li>
               ))}
           </ul>

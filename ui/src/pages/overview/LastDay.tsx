@@ -1,60 +1,56 @@
 import { Link } from "wouter";
 import { evaluate } from "../../api/promql";
-import { useRights } from "../../api/session";
-import { useAsk } from "../../api/useAsk";
-import { address } from "../../base/address";
+import { usePermissions } from "../../api/session";
+import { useQuery } from "../../api/useAsk";
+import { buildUrl } from "../../base/address";
 import { now } from "../../base/clock";
-import { count, moment } from "../../base/words";
-import { Answer, Card } from "../../parts/layout";
+import { count, formatTimestamp } from "../../base/words";
+import { Card, QueryView } from "../../parts/layout";
 
 const BARS = 48;
 const HALF_HOUR = 1_800_000;
-const UNWELL = 'bellwether_resource_health{health_status=~"WARNING|CRITICAL"}';
-const expr = `count(count by (resource_id) (last_over_time(${UNWELL}[30m])))`;
+const UNHEALTHY = 'bellwether_resource_health{health_status=~"WARNING|CRITICAL"}';
+const expr = `count(count by (resource_id) (last_over_time(${UNHEALTHY}[30m])))`;
 
 /** Unhealthy resources per half hour over the last day, to show whether the current count is unusual. */
 export function LastDay() {
-  const { seesAll } = useRights();
+  const { canReadAll } = usePermissions();
   const load = (signal: AbortSignal) => {
     const to = Math.ceil(now() / HALF_HOUR) * HALF_HOUR;
     return evaluate(expr, { from: to - BARS * HALF_HOUR, to }, BARS, signal);
   };
-  const asked = useAsk(seesAll ? "last day" : null, 120, { load });
-  if (!seesAll) return null;
+  const query = useQuery(canReadAll ? "last day" : null, 120, { load });
+  if (!canReadAll) return null;
   return (
     <Card
       title="Unhealthy in the last 24 hours"
-      tools={<Link href={address("/explore", { expr, t: "1d" })}>Explore</Link>}
+      tools={<Link href={buildUrl("/explore", { expr, t: "1d" })}>Explore</Link>}
     >
-      <Answer to={asked}>
+      <QueryView query={query}>
         {({ series, period }) => {
-          const found = new Map(series[0]?.points);
+          const counts = new Map(series[0]?.points);
           const ends = Array.from({ length: BARS }, (_, n) => period.from + (n + 1) * HALF_HOUR);
-          const most = Math.max(0, ...found.values());
+          const max = Math.max(0, ...counts.values());
           return (
             <>
-              <div
-                className="spark"
-                role="img"
-                aria-label={`Up to ${count(most, "unhealthy resource")} per 30 minutes`}
-              >
+              <div className="spark" role="img" aria-label={`Up to ${count(max, "unhealthy resource")} per 30 minutes`}>
                 {ends.map((end) => (
                   <span
                     key={end}
-                    title={`${count(found.get(end / 1000) ?? 0, "unhealthy resource")} in the 30 minutes from ${moment(end - HALF_HOUR)}`}
-                    style={{ height: `${(100 * (found.get(end / 1000) ?? 0)) / Math.max(most, 3)}%` }}
+                    title={`${count(counts.get(end / 1000) ?? 0, "unhealthy resource")} in the 30 minutes from ${formatTimestamp(end - HALF_HOUR)}`}
+                    style={{ height: `${(100 * (counts.get(end / 1000) ?? 0)) / Math.max(max, 3)}%` }}
                   />
                 ))}
               </div>
               <div className="axis quiet">
                 <span>24 h ago</span>
-                <span>{most ? `up to ${count(most, "resource")}` : "none recorded"}</span>
+                <span>{max ? `up to ${count(max, "resource")}` : "none recorded"}</span>
                 <span>now</span>
               </div>
             </>
           );
         }}
-      </Answer>
+      </QueryView>
     </Card>
   );
 }

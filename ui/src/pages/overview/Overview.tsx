@@ -1,26 +1,26 @@
 import { memo } from "react";
 import { Link } from "wouter";
 import { type Situation, total } from "../../api/types";
-import { address } from "../../base/address";
+import { buildUrl } from "../../base/address";
 import { now } from "../../base/clock";
 import { useStore } from "../../base/store";
-import { count, duration, number, percent, timeOfDay } from "../../base/words";
-import { heard, useVerdict } from "../../live/situation";
-import { Age, Mark, ResourceLink } from "../../parts/health";
-import { Card, Quiet, useTitle } from "../../parts/layout";
+import { count, formatDuration, number, percent, timeOfDay } from "../../base/words";
+import { liveState, useOverallStatus } from "../../live/situation";
+import { Age, HealthIcon, ResourceLink } from "../../parts/health";
+import { Card, Hint, useTitle } from "../../parts/layout";
 import { Causes } from "./Causes";
 import { FleetMap } from "./FleetMap";
 import { LastDay } from "./LastDay";
 
 function Headline({ situation }: { situation?: Situation }) {
-  const { health, headline, blind } = useVerdict();
+  const { health, headline, staleReason } = useOverallStatus();
   const worst = situation?.causes.filter((cause) => cause.health_status === health).map((cause) => cause.since);
-  const since = blind ? undefined : worst?.sort()[0];
-  const inWork = situation?.counts.MAINTENANCE ?? 0;
+  const since = staleReason ? undefined : worst?.sort()[0];
+  const inMaintenance = situation?.counts.MAINTENANCE ?? 0;
   return (
     <div className={`headline ${health}`}>
       <h1>
-        <Mark health={health} />
+        <HealthIcon health={health} />
         <span>{headline}</span>
       </h1>
       <p>
@@ -30,8 +30,10 @@ function Headline({ situation }: { situation?: Situation }) {
           </span>
         )}
         {situation && <Link href="/resources">{count(total(situation.counts), "resource")}</Link>}
-        {inWork > 0 && (
-          <Link href={address("/resources", { health_status: "MAINTENANCE" })}>{number(inWork)} in maintenance</Link>
+        {inMaintenance > 0 && (
+          <Link href={buildUrl("/resources", { health_status: "MAINTENANCE" })}>
+            {number(inMaintenance)} in maintenance
+          </Link>
         )}
       </p>
     </div>
@@ -39,9 +41,9 @@ function Headline({ situation }: { situation?: Situation }) {
 }
 
 /** The monitor's own status: check coverage, reachable nodes and data freshness. */
-function Eyesight({ situation: { coverage, nodes, cluster } }: { situation: Situation }) {
-  const { age = 0, blind } = useVerdict();
-  const answering = nodes.filter((node) => node.answers !== false).length;
+function MonitorStatus({ situation: { coverage, nodes, cluster } }: { situation: Situation }) {
+  const { age = 0, staleReason } = useOverallStatus();
+  const reachable = nodes.filter((node) => node.answers !== false).length;
   return (
     <p className="eyesight">
       <span>
@@ -51,17 +53,17 @@ function Eyesight({ situation: { coverage, nodes, cluster } }: { situation: Situ
       </span>
       {nodes.length > 0 && (
         <Link href="/cluster" className="named">
-          {answering < nodes.length && <Mark health="WARNING" />}
-          {answering} of {count(nodes.length, "node")} up in cluster {cluster}
+          {reachable < nodes.length && <HealthIcon health="WARNING" />}
+          {reachable} of {count(nodes.length, "node")} up in cluster {cluster}
         </Link>
       )}
-      <span>{blind || age > 3000 ? `Updated ${duration(age)} ago` : "Live"}</span>
+      <span>{staleReason || age > 3000 ? `Updated ${formatDuration(age)} ago` : "Live"}</span>
     </p>
   );
 }
 
 export function Overview() {
-  const { situation } = useStore(heard);
+  const { situation } = useStore(liveState);
   useTitle("");
   return (
     <>
@@ -74,13 +76,13 @@ export function Overview() {
 const Details = memo(({ situation }: { situation: Situation }) => (
   <>
     <Causes situation={situation} />
-    <Eyesight situation={situation} />
+    <MonitorStatus situation={situation} />
     <div className="beside">
       <FleetMap cells={situation.cells} />
       <div className="stack">
         <LastDay />
         <Card title="Recent changes">
-          {situation.changes.length === 0 && <Quiet>No recent changes.</Quiet>}
+          {situation.changes.length === 0 && <Hint>No recent changes.</Hint>}
           <ul className="changes">
             {situation.changes.map(({ at, resource_id: id, health_status: health, reason }) => (
               <li key={`${id} ${at} ${health}`} title={reason}>

@@ -2,32 +2,37 @@ import { useState } from "react";
 import { get, INFRASTRUCTURE } from "../../api/client";
 import type { Event } from "../../api/schemas";
 import type { Resource } from "../../api/types";
-import { useAsk } from "../../api/useAsk";
-import { part } from "../../base/address";
-import { capital, moment } from "../../base/words";
-import { State } from "../../parts/health";
-import { Answer, Card, Dialog, Facts, Table } from "../../parts/layout";
+import { useQuery } from "../../api/useAsk";
+import { encodeSegment } from "../../base/address";
+import { capitalize, formatTimestamp } from "../../base/words";
+import { HealthLabel } from "../../parts/health";
+import { Card, Dialog, QueryView, StatList, Table } from "../../parts/layout";
 
 /** The OpenAPI document leaves `decided_from` untyped, because its shape changes with the health rules. */
-type Happened = Event & { data: { decided_from?: { generation: number; input: { kind: string }; prior: object } } };
+type ResourceEvent = Event & {
+  data: { decided_from?: { generation: number; input: { kind: string }; prior: object } };
+};
 
-const SHOWN = 20;
+const MAX_EVENTS = 20;
 
-function what({ type, data: { infrastructure_status: status } }: Happened): string {
+function describe({ type, data: { infrastructure_status: status } }: ResourceEvent): string {
   if (type.endsWith("declared.v1")) return "Resource created.";
   if (type.endsWith("changed.v1")) return "Configuration changed.";
   return status.reason || (status.previous_status ? `Previously ${status.previous_status.toLowerCase()}.` : "");
 }
 
 /** Shows the input and the previous state that led to a health transition. */
-function Why({ event, resource, close }: { event: Happened; resource: Resource; close: () => void }) {
+function TransitionDialog({ event, resource, close }: { event: ResourceEvent; resource: Resource; close: () => void }) {
   const { infrastructure_status: status, decided_from: from } = event.data;
   return (
-    <Dialog title={`Transition to ${status.health_status.toLowerCase()} at ${moment(event.time)}`} close={close}>
+    <Dialog
+      title={`Transition to ${status.health_status.toLowerCase()} at ${formatTimestamp(event.time)}`}
+      close={close}
+    >
       <div className="form">
-        <Facts
+        <StatList
           all={[
-            ["Previous health", capital(status.previous_status ?? "none")],
+            ["Previous health", capitalize(status.previous_status ?? "none")],
             ["Trigger", from?.input.kind.replaceAll("_", " "), status.reason],
             ["Configuration", from?.generation === resource.generation ? "Current version" : "Earlier version"],
           ]}
@@ -44,15 +49,15 @@ function Why({ event, resource, close }: { event: Happened; resource: Resource; 
 }
 
 export function Events({ resource }: { resource: Resource }) {
-  const [open, setOpen] = useState<Happened>();
-  const path = `${INFRASTRUCTURE}/resources/${part(resource.resource_id)}/events?decided_from=true&consistency=stale`;
-  const asked = useAsk<Happened[]>(path, 60, {
-    news: resource.sequence,
-    load: (signal) => get(`${path}&after=${Math.max(0, resource.sequence - SHOWN)}`, signal),
+  const [open, setOpen] = useState<ResourceEvent>();
+  const path = `${INFRASTRUCTURE}/resources/${encodeSegment(resource.resource_id)}/events?decided_from=true&consistency=stale`;
+  const query = useQuery<ResourceEvent[]>(path, 60, {
+    refetchOn: resource.sequence,
+    load: (signal) => get(`${path}&after=${Math.max(0, resource.sequence - MAX_EVENTS)}`, signal),
   });
-  const told = (event: Happened) => (
+  const eventCell = (event: ResourceEvent) => (
     <>
-      {what(event)}{" "}
+      {describe(event)}{" "}
       {event.data.decided_from && (
         <button type="button" className="plain" onClick={() => setOpen(event)}>
           Details
@@ -62,21 +67,21 @@ export function Events({ resource }: { resource: Resource }) {
   );
   return (
     <Card title="Recent events">
-      <Answer to={asked}>
+      <QueryView query={query}>
         {(events) => (
           <Table
             rows={events.toReversed()}
             id={({ id }) => id}
-            none="No stored events."
+            emptyText="No stored events."
             columns={[
-              { name: "Time", cell: ({ time }) => moment(time) },
-              { name: "Health", cell: ({ data }) => <State health={data.infrastructure_status.health_status} /> },
-              { name: "Event", kind: "wide", cell: told },
+              { name: "Time", cell: ({ time }) => formatTimestamp(time) },
+              { name: "Health", cell: ({ data }) => <HealthLabel health={data.infrastructure_status.health_status} /> },
+              { name: "Event", kind: "wide", cell: eventCell },
             ]}
           />
         )}
-      </Answer>
-      {open && <Why event={open} resource={resource} close={() => setOpen(undefined)} />}
+      </QueryView>
+      {open && <TransitionDialog event={open} resource={resource} close={() => setOpen(undefined)} />}
     </Card>
   );
 }

@@ -1,34 +1,37 @@
 import { useMemo, useState } from "react";
 import { get } from "../../api/client";
-import type { Period } from "../../api/promql";
-import { useRights } from "../../api/session";
+import type { TimeRange } from "../../api/promql";
+import { usePermissions } from "../../api/session";
 import type { Resource, Threshold } from "../../api/types";
-import { useAsk } from "../../api/useAsk";
-import { address, part } from "../../base/address";
-import { duration, millis, percent, unitOf } from "../../base/words";
+import { useQuery } from "../../api/useAsk";
+import { buildUrl, encodeSegment } from "../../base/address";
+import { formatDuration, parseDuration, percent, unitOf } from "../../base/words";
 import { Chart } from "../../parts/Chart";
-import { inWords } from "../../parts/health";
-import { Answer, Card } from "../../parts/layout";
+import { describeCounts } from "../../parts/health";
+import { Card, QueryView } from "../../parts/layout";
 import type { Line } from "../../parts/lines";
-import { useTime } from "../../parts/period";
-import { Axis, Strip, useTimeline } from "../../parts/Strip";
+import { useTimeRange } from "../../parts/period";
+import { Axis, HealthTimeline, useTimeline } from "../../parts/Strip";
 import { ThresholdDialog } from "./ThresholdDialog";
 
 /** Number of charts shown until the user expands the list. */
-const FIRST = 6;
-const MAIN = /^((cpu|memory|disk)_usage_percent|network_io_bytes_per_sec|load1|duration_ms)$/;
+const INITIAL_CHARTS = 6;
+const PRIMARY_METRICS = /^((cpu|memory|disk)_usage_percent|network_io_bytes_per_sec|load1|duration_ms)$/;
 
-interface Measured {
+interface MetricHistory {
   series: Record<string, [number, number][]>;
-  period: Period;
+  period: TimeRange;
   step: number;
 }
 
-function Metric({ name, resource, measured }: { name: string; resource: Resource; measured: Measured }) {
-  const [time, { mayChange }, [isOpen, setOpen]] = [useTime(), useRights(), useState(false)];
+function Metric({ name, resource, measured }: { name: string; resource: Resource; measured: MetricHistory }) {
+  const [time, { canWrite }, [isOpen, setOpen]] = [useTimeRange(), usePermissions(), useState(false)];
   // An unchanged value is stored only every three minutes, so shorter intervals are not gaps.
-  const reach = Math.max(200, (3 * (millis(resource.interval) ?? 0)) / 1000, 1.5 * measured.step);
-  const lines: Line[] = useMemo(() => [{ name, points: measured.series[name] ?? [], reach }], [name, measured, reach]);
+  const maxGap = Math.max(200, (3 * (parseDuration(resource.interval) ?? 0)) / 1000, 1.5 * measured.step);
+  const lines: Line[] = useMemo(
+    () => [{ name, points: measured.series[name] ?? [], maxGap }],
+    [name, measured, maxGap],
+  );
   const limit: Threshold = resource.thresholds[name] ?? {};
   const chart = { title: name, lines, period: measured.period, unit: unitOf(name) };
   const button = (
@@ -37,8 +40,13 @@ function Metric({ name, resource, measured }: { name: string; resource: Resource
     </button>
   );
   return (
-    <Card title={name} tools={mayChange && button}>
-      <Chart {...chart} height={130} limits={{ WARNING: limit.warning, CRITICAL: limit.critical }} zoom={time.fix} />
+    <Card title={name} tools={canWrite && button}>
+      <Chart
+        {...chart}
+        height={130}
+        limits={{ WARNING: limit.warning, CRITICAL: limit.critical }}
+        zoom={time.setAbsolute}
+      />
       {isOpen && <ThresholdDialog resource={resource} chart={chart} close={() => setOpen(false)} />}
     </Card>
   );
@@ -46,53 +54,55 @@ function Metric({ name, resource, measured }: { name: string; resource: Resource
 
 /** Health timeline and metric charts for the same time range. */
 export function History({ resource }: { resource: Resource }) {
-  const [id, time, [showsAll, setShowsAll]] = [resource.resource_id, useTime(), useState(false)];
+  const [id, time, [showsAll, setShowsAll]] = [resource.resource_id, useTimeRange(), useState(false)];
   const timeline = useTimeline(id, time, resource.sequence);
-  const metrics = useAsk<Measured>(`metrics ${id} ${time.key}`, time.every, {
+  const metrics = useQuery<MetricHistory>(`metrics ${id} ${time.key}`, time.refreshSeconds, {
     load: async (signal) => {
       const period = time.period();
       const [from, to] = [Math.floor(period.from / 1000), Math.ceil(period.to / 1000)];
       const step = to - from > 7200 ? Math.ceil((to - from) / 720) : 0;
-      const path = address(`/api/v1/dashboard/metrics/${part(id)}`, {
+      const path = buildUrl(`/api/v1/dashboard/metrics/${encodeSegment(id)}`, {
         from: `${from}`,
         to: `${to}`,
         step: step ? `${step}` : null,
       });
-      return { ...(await get<Measured>(path, signal)), period, step };
+      return { ...(await get<MetricHistory>(path, signal)), period, step };
     },
   });
   const weight = (name: string) =>
-    name in resource.thresholds || MAIN.test(name) ? 0 : name.includes(":") ? 3 : unitOf(name) ? 1 : 2;
+    name in resource.thresholds || PRIMARY_METRICS.test(name) ? 0 : name.includes(":") ? 3 : unitOf(name) ? 1 : 2;
   return (
     <>
       <Card title="Health history">
-        <Answer to={timeline}>
-          {(found) => (
+        <QueryView query={timeline}>
+          {(data) => (
             <>
-              <Strip {...found} />
-              <Axis period={found.period} />
-              {!time.isFixed && (
+              <HealthTimeline {...data} />
+              <Axis period={data.period} />
+              {!time.isAbsolute && (
                 <p>
-                  Uptime <b>{percent(found.uptime_percent)}</b>{" "}
-                  <span className="quiet">({inWords(found.seconds, (seconds) => duration(seconds * 1000))})</span>
+                  Uptime <b>{percent(data.uptime_percent)}</b>{" "}
+                  <span className="quiet">
+                    ({describeCounts(data.seconds, (seconds) => formatDuration(seconds * 1000))})
+                  </span>
                 </p>
               )}
             </>
           )}
-        </Answer>
+        </QueryView>
       </Card>
-      <Answer to={metrics}>
+      <QueryView query={metrics}>
         {(measured) => {
           const names = Object.keys(measured.series).sort((a, b) => weight(a) - weight(b));
           if (names.length === 0) return null;
           return (
             <>
               <div className="charts">
-                {names.slice(0, showsAll ? undefined : FIRST).map((name) => (
+                {names.slice(0, showsAll ? undefined : INITIAL_CHARTS).map((name) => (
                   <Metric key={name} name={name} resource={resource} measured={measured} />
                 ))}
               </div>
-              {names.length > FIRST && (
+              {names.length > INITIAL_CHARTS && (
                 <button type="button" className="own" onClick={() => setShowsAll(!showsAll)}>
                   {showsAll ? "Show fewer metrics" : `Show all ${names.length} metrics`}
                 </button>
@@ -100,7 +110,7 @@ export function History({ resource }: { resource: Resource }) {
             </>
           );
         }}
-      </Answer>
+      </QueryView>
     </>
   );
 }

@@ -1,14 +1,14 @@
 import { Link } from "wouter";
 import { graphql } from "../../api/client";
 import type { Health, Resource } from "../../api/types";
-import { useAsk } from "../../api/useAsk";
-import { address } from "../../base/address";
+import { useQuery } from "../../api/useAsk";
+import { buildUrl } from "../../base/address";
 import { number } from "../../base/words";
 import { ResourceLink } from "../../parts/health";
-import { Answer, Card } from "../../parts/layout";
+import { Card, QueryView } from "../../parts/layout";
 
 type Related = { id: string; healthStatus: Health }[];
-interface Found {
+interface RelationsResponse {
   resource: { dependsOn: Related; dependents: Related; dependentCount: number } | null;
 }
 
@@ -22,13 +22,13 @@ function Links({ all }: { all: Related }) {
 }
 
 export function Relations({ resource: { resource_id: id, sequence } }: { resource: Resource }) {
-  const asked = useAsk(`relations ${id}`, 5, {
-    news: sequence,
-    load: (signal) => graphql<Found>(QUERY, { id }, signal),
+  const query = useQuery(`relations ${id}`, 5, {
+    refetchOn: sequence,
+    load: (signal) => graphql<RelationsResponse>(QUERY, { id }, signal),
   });
   return (
-    <Card title="Dependencies" tools={<Link href={address("/topology", { root: id })}>Topology</Link>}>
-      <Answer to={asked}>
+    <Card title="Dependencies" tools={<Link href={buildUrl("/topology", { root: id })}>Topology</Link>}>
+      <QueryView query={query}>
         {({ resource }) =>
           resource && (
             <dl className="relations">
@@ -40,7 +40,7 @@ export function Relations({ resource: { resource_id: id, sequence } }: { resourc
               <dd>
                 <Links all={resource.dependents} />
                 {resource.dependentCount > resource.dependents.length && (
-                  <Link href={address("/resources", { depends_on: id })}>
+                  <Link href={buildUrl("/resources", { depends_on: id })}>
                     View all {number(resource.dependentCount)}
                   </Link>
                 )}
@@ -48,7 +48,7 @@ export function Relations({ resource: { resource_id: id, sequence } }: { resourc
             </dl>
           )
         }
-      </Answer>
+      </QueryView>
     </Card>
   );
 }

@@ -1,37 +1,40 @@
 import { Link } from "wouter";
 import { INFRASTRUCTURE } from "../../api/client";
 import type { WhyNot } from "../../api/schemas";
-import { useRights } from "../../api/session";
-import type { Coverage, Resource as Found, Window } from "../../api/types";
-import { useAsk } from "../../api/useAsk";
-import { address, part } from "../../base/address";
+import { usePermissions } from "../../api/session";
+import type { Coverage, MaintenanceWindow, Resource as ResourceData } from "../../api/types";
+import { useQuery } from "../../api/useAsk";
+import { buildUrl, encodeSegment } from "../../base/address";
 import { now } from "../../base/clock";
-import { capital, count, number, percent, timeOfDay, typeName } from "../../base/words";
-import { pageOfPair, selector } from "../../live/search";
-import { Age, Mark, ResourceLink, State } from "../../parts/health";
-import { Answer, Card, Facts, Heading, Quiet, Trouble } from "../../parts/layout";
+import { capitalize, count, number, percent, timeOfDay, typeName } from "../../base/words";
+import { labelFilterUrl, parseSelector } from "../../live/search";
+import { Age, HealthIcon, HealthLabel, ResourceLink } from "../../parts/health";
+import { Card, Heading, Hint, QueryView, StatList, Warning } from "../../parts/layout";
 import { MaintenanceButton } from "../../parts/Maintenance";
 import { IncidentActions } from "../../parts/paging";
-import { TimeChoice } from "../../parts/period";
-import { Windows } from "../../parts/Windows";
+import { TimeRangePicker } from "../../parts/period";
+import { MaintenanceWindows } from "../../parts/Windows";
 import { Events } from "./Events";
 import { History } from "./History";
 import { Relations } from "./Relations";
 
-function Checked({ resource }: { resource: Found }) {
-  const path = address("/api/v1/coverage", { since: "1h", resource_id: resource.resource_id });
-  const { data, failure } = useAsk<Coverage>(path, 30);
+function CoverageNote({ resource }: { resource: ResourceData }) {
+  const path = buildUrl("/api/v1/coverage", { since: "1h", resource_id: resource.resource_id });
+  const { data, failure } = useQuery<Coverage>(path, 30);
   if (!data) return failure ? "check coverage is unavailable" : "…";
   if (data.expected === 0) return "no checks were scheduled in the last hour";
   const missed = Object.entries(data.missed).map(
-    ([reason, slots]) => `; ${number(slots)} missed: ${reason.replaceAll("_", " ")}`,
+    ([reason, checks]) => `; ${number(checks)} missed: ${reason.replaceAll("_", " ")}`,
   );
   return `${percent(data.uptime_ratio * 100)} of ${count(data.expected, "check")} ran in the last hour${missed.join("")}`;
 }
 
 /** Shows the discovery source's health, because the resource's data is only as reliable as its source. */
 function Source({ id }: { id: string }) {
-  const { data, failure } = useAsk<Found>(`${INFRASTRUCTURE}/resources/${part(id)}?consistency=stale`, 5);
+  const { data, failure } = useQuery<ResourceData>(
+    `${INFRASTRUCTURE}/resources/${encodeSegment(id)}?consistency=stale`,
+    5,
+  );
   return (
     <span className="named">
       monitored by <ResourceLink id={id} health={failure ? undefined : data?.health_status} />
@@ -39,26 +42,30 @@ function Source({ id }: { id: string }) {
   );
 }
 
-function Summary({ resource }: { resource: Found }) {
+function Summary({ resource }: { resource: ResourceData }) {
   const { resource_id: id, health_status: health, health_since: since, suppressed_by: cause } = resource;
-  const { seesAll } = useRights();
+  const { canReadAll } = usePermissions();
   // Notifications for a root cause also cover the resources it affects, so look up the cause.
   const about = (health !== "HEALTHY" && cause?.resource_id) || id;
-  const { data: told, failure } = useAsk<WhyNot>(seesAll ? `/api/v1/why-not/${part(about)}` : null, 5, {
-    news: health,
-  });
-  const incident = told?.incidents.find(({ state }) => state !== "resolved");
+  const { data: alerting, failure } = useQuery<WhyNot>(
+    canReadAll ? `/api/v1/why-not/${encodeSegment(about)}` : null,
+    5,
+    {
+      refetchOn: health,
+    },
+  );
+  const incident = alerting?.incidents.find(({ state }) => state !== "resolved");
   const receivers = incident?.notified.length ? `Notified ${incident.notified.join(", ")}` : "No one notified";
-  const who = incident?.acknowledged_by ? `Acknowledged by ${incident.acknowledged_by}` : receivers;
-  const isWatched = "source" in resource.check;
-  const reasons = [...new Set(told?.alerts.flatMap((alert) => alert.reasons))];
+  const notificationStatus = incident?.acknowledged_by ? `Acknowledged by ${incident.acknowledged_by}` : receivers;
+  const isDiscovered = "source" in resource.check;
+  const reasons = [...new Set(alerting?.alerts.flatMap((alert) => alert.reasons))];
   return (
     <section className="card" aria-label="Summary">
-      <Facts
+      <StatList
         all={[
           [
             "Health",
-            <State key="" health={health} />,
+            <HealthLabel key="" health={health} />,
             <>
               {resource.reason}
               {about !== id && (
@@ -70,15 +77,15 @@ function Summary({ resource }: { resource: Found }) {
           ],
           ["Duration", <Age key="" since={since} />, `since ${timeOfDay(since, now())}`],
           [
-            isWatched ? "Last updated" : `Last checked (${Object.keys(resource.check)[0]})`,
+            isDiscovered ? "Last updated" : `Last checked (${Object.keys(resource.check)[0]})`,
             <>
               <Age since={resource.last_updated} /> ago
             </>,
-            isWatched ? <Source key="" id={resource.managed_by} /> : <Checked key="" resource={resource} />,
+            isDiscovered ? <Source key="" id={resource.managed_by} /> : <CoverageNote key="" resource={resource} />,
           ],
           [
             "Notifications",
-            !told || failure ? "–" : incident || health !== "HEALTHY" ? who : "None needed",
+            !alerting || failure ? "–" : incident || health !== "HEALTHY" ? notificationStatus : "None needed",
             incident ? (
               <span key="" className="tools">
                 <Link href={`/incidents/${incident.id}`}>Incident {incident.id}</Link>
@@ -100,49 +107,49 @@ function Summary({ resource }: { resource: Found }) {
   );
 }
 
-function Details({ resource }: { resource: Found }) {
+function Details({ resource }: { resource: ResourceData }) {
   const { resource_id: id, name, namespace, region, cluster_id, labels, description } = resource;
   const pairs = Object.entries({
     ...labels,
     ...Object.fromEntries(Object.entries({ namespace, region, cluster_id }).filter(([, value]) => value)),
   });
-  const windows = useAsk<Window[]>(
+  const windows = useQuery<MaintenanceWindow[]>(
     resource.health_status === "MAINTENANCE" ? `${INFRASTRUCTURE}/maintenance` : null,
     30,
   );
   const covering = windows.data?.filter(
     (one) =>
       Date.parse(one.starts_at) <= now() &&
-      (one.resource_ids.includes(id) || (one.selector !== null && selector(one.selector)?.(labels))),
+      (one.resource_ids.includes(id) || (one.selector !== null && parseSelector(one.selector)?.(labels))),
   );
   return (
     <>
       <p className="tools">
         <span className="quiet">
-          {capital(typeName(resource.resource_type))} “{name}”, managed by {resource.managed_by}
+          {capitalize(typeName(resource.resource_type))} “{name}”, managed by {resource.managed_by}
         </span>
         {pairs.map(([key, value]) => (
-          <Link key={key} className="chip" href={pageOfPair(`${key}=${value}`)}>
+          <Link key={key} className="chip" href={labelFilterUrl(`${key}=${value}`)}>
             {key}={value}
           </Link>
         ))}
       </p>
-      {description && <Quiet>{description}</Quiet>}
+      {description && <Hint>{description}</Hint>}
       {resource.stale_since && (
-        <Trouble>
+        <Warning>
           This data is stale: the resource's shard has not processed updates since{" "}
           {timeOfDay(resource.stale_since, now())}.
-        </Trouble>
+        </Warning>
       )}
       {resource.problems.map(({ pointer, detail }) => (
-        <Trouble key={pointer + detail}>
+        <Warning key={pointer + detail}>
           {pointer}: {detail}
-        </Trouble>
+        </Warning>
       ))}
       <Summary resource={resource} />
       {covering && covering.length > 0 && (
         <Card title="Maintenance windows">
-          <Windows all={covering} />
+          <MaintenanceWindows all={covering} />
         </Card>
       )}
       <Relations resource={resource} />
@@ -153,15 +160,15 @@ function Details({ resource }: { resource: Found }) {
 }
 
 export default function Resource({ id }: { id: string }) {
-  const asked = useAsk<Found>(`${INFRASTRUCTURE}/resources/${part(id)}?consistency=stale`, 2);
-  const health = asked.failure ? undefined : asked.data?.health_status;
+  const query = useQuery<ResourceData>(`${INFRASTRUCTURE}/resources/${encodeSegment(id)}?consistency=stale`, 2);
+  const health = query.failure ? undefined : query.data?.health_status;
   return (
     <>
-      <Heading title={id} mark={health && <Mark health={health} />}>
-        {asked.data && <MaintenanceButton ids={[id]} />}
-        <TimeChoice />
+      <Heading title={id} mark={health && <HealthIcon health={health} />}>
+        {query.data && <MaintenanceButton ids={[id]} />}
+        <TimeRangePicker />
       </Heading>
-      <Answer to={asked}>{(resource) => <Details resource={resource} />}</Answer>
+      <QueryView query={query}>{(resource) => <Details resource={resource} />}</QueryView>
     </>
   );
 }

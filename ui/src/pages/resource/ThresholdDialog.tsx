@@ -1,12 +1,12 @@
 import { type ComponentProps, useState } from "react";
 import { INFRASTRUCTURE, write } from "../../api/client";
 import type { Resource, Threshold } from "../../api/types";
-import { part } from "../../base/address";
-import { capital, count } from "../../base/words";
+import { encodeSegment } from "../../base/address";
+import { capitalize, count } from "../../base/words";
 import { Chart } from "../../parts/Chart";
-import { Choice, Dialog, Quiet } from "../../parts/layout";
-import { Form, say } from "../../parts/notices";
-import { alarms } from "./alarms";
+import { Dialog, Hint, Select } from "../../parts/layout";
+import { Form, showToast } from "../../parts/notices";
+import { countFirings } from "./alarms";
 
 interface Props {
   resource: Resource;
@@ -22,7 +22,7 @@ export function ThresholdDialog({ resource: present, chart, close }: Props) {
   const before: Threshold = resource.thresholds[metric] ?? {};
   const [limit, setLimit] = useState(before);
   const highest = points.reduce(
-    (most, [, value]) => Math.max(most, value),
+    (max, [, value]) => Math.max(max, value),
     Math.max(before.warning ?? 0, before.critical ?? 0),
   );
   const top = chart.unit === "percent" && highest <= 100 ? 100 : Number((1.5 * highest || 1).toPrecision(2));
@@ -30,11 +30,11 @@ export function ThresholdDialog({ resource: present, chart, close }: Props) {
     const { [metric]: _, ...others } = resource.thresholds;
     const isSet = [limit.warning, limit.critical].some((level) => typeof level === "number");
     const thresholds = isSet ? { ...others, [metric]: limit } : others;
-    const path = `${INFRASTRUCTURE}/resources/${part(resource.resource_id)}`;
+    const path = `${INFRASTRUCTURE}/resources/${encodeSegment(resource.resource_id)}`;
     const tag = `"g${resource.generation}.r${resource.revision}"`;
     const saved = await write("PUT", path, { ...resource, thresholds }, { "if-match": tag });
     const undo = () => write("PUT", path, resource, { "if-match": saved.headers.get("etag") });
-    say({ text: `Thresholds for ${metric} saved.`, undo });
+    showToast({ text: `Thresholds for ${metric} saved.`, undo });
     close();
   };
   const levels = (["warning", "critical"] as const).map((name) => {
@@ -43,7 +43,7 @@ export function ThresholdDialog({ resource: present, chart, close }: Props) {
     return (
       <div key={name} className="level">
         <label>
-          {capital(name)}
+          {capitalize(name)}
           <input
             type="number"
             step="any"
@@ -59,8 +59,8 @@ export function ThresholdDialog({ resource: present, chart, close }: Props) {
           onChange={({ target }) => set(target.value)}
         />
         <output>
-          Would have fired {count(alarms(points, limit[name], limit), "time")} in this time range (currently{" "}
-          {alarms(points, before[name], before)})
+          Would have fired {count(countFirings(points, limit[name], limit), "time")} in this time range (currently{" "}
+          {countFirings(points, before[name], before)})
         </output>
       </div>
     );
@@ -68,11 +68,11 @@ export function ThresholdDialog({ resource: present, chart, close }: Props) {
   const fields = (
     <>
       <Chart {...chart} height={160} limits={{ WARNING: limit.warning, CRITICAL: limit.critical }} />
-      <Choice
+      <Select
         label="Direction"
         value={limit.direction ?? "above"}
-        among={{ above: "Alert when above the threshold", below: "Alert when below the threshold" }}
-        choose={(side) => setLimit({ ...limit, direction: side === "below" ? "below" : "above" })}
+        options={{ above: "Alert when above the threshold", below: "Alert when below the threshold" }}
+        onChange={(side) => setLimit({ ...limit, direction: side === "below" ? "below" : "above" })}
       />
       {levels}
     </>
@@ -86,7 +86,7 @@ export function ThresholdDialog({ resource: present, chart, close }: Props) {
       ) : (
         <div className="form">
           {fields}
-          <Quiet>This resource is managed by {resource.managed_by}. Change its thresholds there:</Quiet>
+          <Hint>This resource is managed by {resource.managed_by}. Change its thresholds there:</Hint>
           <pre>{`thresholds:\n  ${JSON.stringify(metric)}: ${JSON.stringify(limit, null, 1).replace(/\s+/g, " ")}`}</pre>
         </div>
       )}

@@ -1,31 +1,31 @@
 import { useDeferredValue, useMemo, useRef, useState } from "react";
 import { Link } from "wouter";
-import { useRights } from "../../api/session";
-import { HEALTHS, type Health } from "../../api/types";
-import { useParameters } from "../../base/address";
-import { useLetter } from "../../base/keys";
+import { usePermissions } from "../../api/session";
+import { HEALTH_STATUSES, type Health } from "../../api/types";
+import { useQueryParams } from "../../base/address";
+import { useShortcut } from "../../base/keys";
 import { count, number, percent, typeName } from "../../base/words";
 import { type Row, useFleet } from "../../live/fleet";
-import { FILTERS, inCommon, namesIn, pageOfPair, search, selector } from "../../live/search";
-import { State } from "../../parts/health";
-import { Choice, Dialog, Table, Trouble } from "../../parts/layout";
+import { commonLabels, enumValues, FILTERS, labelFilterUrl, parseSelector, search } from "../../live/search";
+import { HealthLabel } from "../../parts/health";
+import { Dialog, Select, Table, Warning } from "../../parts/layout";
 import { MaintenanceButton } from "../../parts/Maintenance";
 import { Rows } from "./Rows";
 
-function InCommon({ some, all, close }: { some: Row[]; all: Row[]; close: () => void }) {
-  const [found] = useState(() => inCommon(some, all));
+function CommonLabelsDialog({ some, all, close }: { some: Row[]; all: Row[]; close: () => void }) {
+  const [labels] = useState(() => commonLabels(some, all));
   return (
     <Dialog title={`Common labels of ${count(some.length, "resource")}`} close={close}>
       <Table
-        rows={found}
+        rows={labels}
         id={({ pair }) => pair}
-        none="No label distinguishes these resources from others of the same type."
+        emptyText="No label distinguishes these resources from others of the same type."
         columns={[
           {
             name: "Label",
             kind: "wide",
             cell: ({ pair }) => (
-              <Link href={pageOfPair(pair)} onClick={close}>
+              <Link href={labelFilterUrl(pair)} onClick={close}>
                 {pair}
               </Link>
             ),
@@ -40,21 +40,21 @@ function InCommon({ some, all, close }: { some: Row[]; all: Row[]; close: () => 
 
 /** Lists all resources, or those of one cluster. Filters are stored in the URL. */
 export function ResourceList({ cluster }: { cluster?: string }) {
-  const [fleet, [parameters, change], { mayChange }] = [useFleet(), useParameters(), useRights()];
-  const [chosen, setChosen] = useState<ReadonlySet<string>>(new Set());
+  const [fleet, [parameters, change], { canWrite }] = [useFleet(), useQueryParams(), usePermissions()];
+  const [selected, setSelected] = useState<ReadonlySet<string>>(new Set());
   const [isComparing, setComparing] = useState(false);
   const field = useRef<HTMLInputElement>(null);
-  useLetter("/", () => field.current?.focus());
-  const question = useDeferredValue(`${parameters}${cluster ? `&cluster_id=${encodeURIComponent(cluster)}` : ""}`);
-  const { rows, counts } = useMemo(() => search(fleet.rows, new URLSearchParams(question)), [fleet, question]);
+  useShortcut("/", () => field.current?.focus());
+  const queryKey = useDeferredValue(`${parameters}${cluster ? `&cluster_id=${encodeURIComponent(cluster)}` : ""}`);
+  const { rows, counts } = useMemo(() => search(fleet.rows, new URLSearchParams(queryKey)), [fleet, queryKey]);
   const types = useMemo(() => {
     const all = new Set<string>();
     for (const row of fleet.rows) if (!cluster || row.cluster_id === cluster) all.add(row.resource_type);
     return Object.fromEntries([...all].sort().map((type) => [type, typeName(type, 2)]));
   }, [fleet, cluster]);
-  const healths = namesIn(parameters, "health_status");
+  const healths = enumValues(parameters, "health_status");
   const toggle = (health: Health) => {
-    const wanted = HEALTHS.filter((one) => healths.includes(one) !== (one === health));
+    const wanted = HEALTH_STATUSES.filter((one) => healths.includes(one) !== (one === health));
     change({ health_status: wanted.join(",") });
   };
   const labels = parameters.get("labels");
@@ -70,23 +70,23 @@ export function ResourceList({ cluster }: { cluster?: string }) {
           value={parameters.get("q") ?? ""}
           onChange={(event) => change({ q: event.target.value })}
         />
-        <Choice
+        <Select
           label="Type"
-          value={namesIn(parameters, "resource_type").join(",")}
-          among={{ "": "All types", ...types }}
-          choose={(resource_type) => change({ resource_type })}
+          value={enumValues(parameters, "resource_type").join(",")}
+          options={{ "": "All types", ...types }}
+          onChange={(resource_type) => change({ resource_type })}
         />
-        {HEALTHS.map((health) => (
+        {HEALTH_STATUSES.map((health) => (
           <button key={health} type="button" aria-pressed={healths.includes(health)} onClick={() => toggle(health)}>
-            <State health={health} /> <span className="quiet">{number(counts[health])}</span>
+            <HealthLabel health={health} /> <span className="quiet">{number(counts[health])}</span>
           </button>
         ))}
       </div>
       <div className="tools">
         <span role="status">
           {count(rows.length, "resource")}
-          {!fleet.isWhole && <span className="loading"> loaded so far…</span>}
-          {chosen.size > 0 && `, ${number(chosen.size)} selected`}
+          {!fleet.isComplete && <span className="loading"> loaded so far…</span>}
+          {selected.size > 0 && `, ${number(selected.size)} selected`}
         </span>
         {FILTERS.filter((name) => name !== "resource_type" && parameters.has(name)).map((name) => (
           <button
@@ -100,25 +100,27 @@ export function ResourceList({ cluster }: { cluster?: string }) {
           </button>
         ))}
         <span className="grows" />
-        {chosen.size > 0 && <MaintenanceButton ids={[...chosen]} done={() => setChosen(new Set())} />}
-        {(chosen.size > 0 || (rows.length > 0 && rows.length < fleet.rows.length)) && (
+        {selected.size > 0 && <MaintenanceButton ids={[...selected]} done={() => setSelected(new Set())} />}
+        {(selected.size > 0 || (rows.length > 0 && rows.length < fleet.rows.length)) && (
           <button type="button" onClick={() => setComparing(true)}>
             Common labels
           </button>
         )}
       </div>
-      {fleet.trouble && <Trouble>This list may be out of date. {fleet.trouble}</Trouble>}
-      {labels && !selector(labels) && <Trouble>Invalid label selector. Example: team=shop,tier in (web,api)</Trouble>}
+      {fleet.staleReason && <Warning>This list may be out of date. {fleet.staleReason}</Warning>}
+      {labels && !parseSelector(labels) && (
+        <Warning>Invalid label selector. Example: team=shop,tier in (web,api)</Warning>
+      )}
       <Rows
         rows={rows}
         byId={fleet.byId}
-        question={question}
-        chosen={chosen}
-        choose={mayChange ? setChosen : undefined}
+        queryKey={queryKey}
+        selected={selected}
+        onSelect={canWrite ? setSelected : undefined}
       />
       {isComparing && (
-        <InCommon
-          some={chosen.size > 0 ? fleet.rows.filter((row) => chosen.has(row.resource_id)) : rows}
+        <CommonLabelsDialog
+          some={selected.size > 0 ? fleet.rows.filter((row) => selected.has(row.resource_id)) : rows}
           all={fleet.rows}
           close={() => setComparing(false)}
         />

@@ -3,19 +3,19 @@ import { type KeyboardEvent, useEffect, useRef } from "react";
 import { number, typeName } from "../../base/words";
 import type { Row } from "../../live/fleet";
 import { Age, ResourceLink } from "../../parts/health";
-import { useHold } from "../../parts/useHold";
+import { useFreezeOnHover } from "../../parts/useHold";
 
 /** Maximum number of resource ids in one maintenance window. */
-const MOST_CHOSEN = 10_000;
+const MAX_SELECTED = 10_000;
 
 interface Props {
   rows: Row[];
   byId: ReadonlyMap<string, Row>;
   /** Changes whenever the filters change. */
-  question: string;
-  chosen: ReadonlySet<string>;
+  queryKey: string;
+  selected: ReadonlySet<string>;
   /** Absent if the user has no bulk actions. */
-  choose?: (ids: ReadonlySet<string>) => void;
+  onSelect?: (ids: ReadonlySet<string>) => void;
 }
 
 /** Moves the focus between rows with the arrow keys. */
@@ -28,8 +28,8 @@ function move(event: KeyboardEvent): void {
 }
 
 /** A virtualized table that renders only the visible rows. */
-export function Rows({ rows: fresh, byId, question, chosen, choose }: Props) {
-  const { shown: rows, release, pointer } = useHold(fresh, question);
+export function Rows({ rows: fresh, byId, queryKey, selected, onSelect }: Props) {
+  const { shown: rows, release, pointer } = useFreezeOnHover(fresh, queryKey);
   const scroller = useRef<HTMLDivElement>(null);
   const virtual = useVirtualizer({
     count: rows.length,
@@ -38,11 +38,11 @@ export function Rows({ rows: fresh, byId, question, chosen, choose }: Props) {
     overscan: 8,
   });
   // biome-ignore lint/correctness/useExhaustiveDependencies: a filter change scrolls back to the top
-  useEffect(() => void scroller.current?.scrollTo(0, 0), [question]);
+  useEffect(() => void scroller.current?.scrollTo(0, 0), [queryKey]);
   const items = virtual.getVirtualItems();
-  const flip = (id: string) =>
-    choose?.(new Set(chosen.has(id) ? [...chosen].filter((one) => one !== id) : [...chosen, id]));
-  const isAll = chosen.size > 0;
+  const toggle = (id: string) =>
+    onSelect?.(new Set(selected.has(id) ? [...selected].filter((one) => one !== id) : [...selected, id]));
+  const isAll = selected.size > 0;
   return (
     <div className="card rows" {...pointer}>
       {rows !== fresh && (
@@ -51,18 +51,18 @@ export function Rows({ rows: fresh, byId, question, chosen, choose }: Props) {
         </button>
       )}
       <div ref={scroller} className="scroller">
-        <table aria-rowcount={rows.length + 1} className={choose ? "choosable" : undefined}>
+        <table aria-rowcount={rows.length + 1} className={onSelect ? "choosable" : undefined}>
           <thead>
             <tr aria-rowindex={1}>
-              {choose && (
+              {onSelect && (
                 <th scope="col">
                   <label>
-                    <span className="unseen">Select all (up to {number(MOST_CHOSEN)})</span>
+                    <span className="unseen">Select all (up to {number(MAX_SELECTED)})</span>
                     <input
                       type="checkbox"
                       checked={isAll}
                       onChange={() =>
-                        choose(new Set(isAll ? [] : rows.slice(0, MOST_CHOSEN).map((row) => row.resource_id)))
+                        onSelect(new Set(isAll ? [] : rows.slice(0, MAX_SELECTED).map((row) => row.resource_id)))
                       }
                     />
                   </label>
@@ -92,13 +92,13 @@ export function Rows({ rows: fresh, byId, question, chosen, choose }: Props) {
               const [id, row] = [held.resource_id, byId.get(held.resource_id)];
               return (
                 <tr key={id} ref={virtual.measureElement} data-index={index} aria-rowindex={index + 2}>
-                  {choose && (
+                  {onSelect && (
                     <td>
                       <input
                         type="checkbox"
                         aria-label={`Select ${id}`}
-                        checked={chosen.has(id)}
-                        onChange={() => flip(id)}
+                        checked={selected.has(id)}
+                        onChange={() => toggle(id)}
                       />
                     </td>
                   )}

@@ -1,8 +1,8 @@
 import { Link } from "wouter";
-import { address, resourcePage } from "../../base/address";
+import { buildUrl, resourcePage } from "../../base/address";
 import { number, typeName } from "../../base/words";
-import { Mark } from "../../parts/health";
-import { type Box, reached } from "./graph";
+import { HealthIcon } from "../../parts/health";
+import { type Box, reachable } from "./graph";
 
 const [WIDTH, GAP, INDENT, HEIGHT, PITCH] = [340, 56, 20, 30, 38];
 
@@ -11,16 +11,16 @@ interface Props {
   root: string | null;
   /** Layout for narrow screens: each box is indented below its parent. */
   isOutline: boolean;
-  pointed?: string;
-  point: (key?: string) => void;
+  hovered?: string;
+  onHover: (key?: string) => void;
   opened: ReadonlySet<string>;
   open: (key: string) => void;
 }
 
 /** Boxes are links and buttons, so that keyboards and screen readers can reach them. Only the edges are SVG. */
-export function Drawing({ all, root, isOutline, pointed, point, opened, open }: Props) {
+export function GraphView({ all, root, isOutline, hovered, onHover, opened, open }: Props) {
   const byKey = new Map(all.map((box) => [box.key, box]));
-  const lit = reached(pointed ? [pointed] : [], (key) =>
+  const highlighted = reachable(hovered ? [hovered] : [], (key) =>
     all.filter((box) => box.parents.includes(key)).map((box) => box.key),
   );
   const left = (box: Box) => box.column * (isOutline ? INDENT : WIDTH + GAP);
@@ -32,25 +32,27 @@ export function Drawing({ all, root, isOutline, pointed, point, opened, open }: 
   };
   const draw = (box: Box) => {
     const { key, siblings, type, health, parents } = box;
-    const [on, off] = [() => point(key), () => point(undefined)];
+    const [on, off] = [() => onHover(key), () => onHover(undefined)];
     const some = siblings && `${number(siblings)} ${opened.has(key) ? "more " : ""}${typeName(type, siblings)}`;
     const shared = {
-      className: ["box", some && "many", lit.has(key) && "lit", key === root && "root"].filter(Boolean).join(" "),
+      className: ["box", some && "many", highlighted.has(key) && "lit", key === root && "root"]
+        .filter(Boolean)
+        .join(" "),
       style: { left: left(box), top: top(box), height: HEIGHT, ...(isOutline ? { right: 0 } : { width: WIDTH }) },
       ...{ onPointerEnter: on, onFocus: on, onPointerLeave: off, onBlur: off },
       children: (
         <>
-          <Mark health={health} />
-          <span>{box.hidesTrouble ? `${some} with unhealthy dependents` : some || key}</span>
+          <HealthIcon health={health} />
+          <span>{box.hasUnhealthyDependents ? `${some} with unhealthy dependents` : some || key}</span>
         </>
       ),
     };
     if (!some) {
-      const href = key === root ? resourcePage(key) : address("/topology", { root: key });
+      const href = key === root ? resourcePage(key) : buildUrl("/topology", { root: key });
       return <Link key={key} href={href} title={[key, ...parents].join("\ndepends on ")} {...shared} />;
     }
     if (!opened.has(key)) return <button key={key} type="button" onClick={() => open(key)} {...shared} />;
-    const href = address("/resources", { depends_on: parents[0], resource_type: type, health_status: health });
+    const href = buildUrl("/resources", { depends_on: parents[0], resource_type: type, health_status: health });
     return <Link key={key} href={href} {...shared} />;
   };
   const size = {
@@ -66,7 +68,7 @@ export function Drawing({ all, root, isOutline, pointed, point, opened, open }: 
               <path
                 key={`${key} ${box.key}`}
                 d={line(byKey.get(key) ?? box, box)}
-                className={lit.has(key) ? "lit" : undefined}
+                className={highlighted.has(key) ? "lit" : undefined}
               />
             )),
           )}

@@ -1,27 +1,27 @@
 import { useDeferredValue, useMemo, useState } from "react";
 import { Link } from "wouter";
-import { resourcePage, useParameters } from "../../base/address";
+import { resourcePage, useQueryParams } from "../../base/address";
 import { count } from "../../base/words";
 import { useFleet } from "../../live/fleet";
-import { Heading, Quiet, Trouble } from "../../parts/layout";
-import { Drawing } from "./Drawing";
-import { boxes, childrenOf, MOST, reached } from "./graph";
+import { Heading, Hint, Warning } from "../../parts/layout";
+import { GraphView } from "./Drawing";
+import { childrenOf, layoutGraph, MAX_BOXES, reachable } from "./graph";
 
 export default function Topology() {
-  const [present, root] = [useFleet(), useParameters()[0].get("root")];
+  const [present, root] = [useFleet(), useQueryParams()[0].get("root")];
   // Render the page first, and defer the layout, which is slow for a large fleet.
-  const fleet = useDeferredValue(present, { rows: [], byId: new Map(), isWhole: false });
+  const fleet = useDeferredValue(present, { rows: [], byId: new Map(), isComplete: false });
   const [opened, setOpened] = useState<ReadonlySet<string>>(new Set());
-  const [pointed, setPointed] = useState<string>();
+  const [hovered, setHovered] = useState<string>();
   const isOutline = innerWidth < 1000;
   const children = useMemo(() => childrenOf(fleet.rows), [fleet]);
   const all = useMemo(
-    () => boxes({ ...fleet, children }, root, opened, isOutline),
+    () => layoutGraph({ ...fleet, children }, root, opened, isOutline),
     [fleet, children, root, opened, isOutline],
   );
-  const about = pointed && fleet.byId.has(pointed) ? pointed : root;
-  const falling = useMemo(
-    () => (about ? reached([about], (id) => children.get(id)?.map((row) => row.resource_id) ?? []).size - 1 : 0),
+  const about = hovered && fleet.byId.has(hovered) ? hovered : root;
+  const dependentCount = useMemo(
+    () => (about ? reachable([about], (id) => children.get(id)?.map((row) => row.resource_id) ?? []).size - 1 : 0),
     [about, children],
   );
   return (
@@ -32,27 +32,27 @@ export default function Topology() {
       </Heading>
       <p className="quiet caption" role="status">
         {about
-          ? `${about} has ${count(falling, "direct or indirect dependent")}.`
+          ? `${about} has ${count(dependentCount, "direct or indirect dependent")}.`
           : "Each resource depends on those to its left. Hover over one to highlight its dependents."}
       </p>
-      {fleet.trouble && <Trouble>This data may be out of date. {fleet.trouble}</Trouble>}
-      {!fleet.isWhole && <p className="quiet loading">Loading…</p>}
-      {all.length >= MOST && (
-        <Trouble>
-          The graph is limited to {MOST} boxes. Select a resource to see its dependencies and dependents.
-        </Trouble>
+      {fleet.staleReason && <Warning>This data may be out of date. {fleet.staleReason}</Warning>}
+      {!fleet.isComplete && <p className="quiet loading">Loading…</p>}
+      {all.length >= MAX_BOXES && (
+        <Warning>
+          The graph is limited to {MAX_BOXES} boxes. Select a resource to see its dependencies and dependents.
+        </Warning>
       )}
-      {fleet.isWhole && all.length === 0 && (
-        <Quiet>
+      {fleet.isComplete && all.length === 0 && (
+        <Hint>
           {root
             ? `Resource ${root} was not found.`
             : "No dependencies are defined. Add depends_on to a resource to see them here."}
-        </Quiet>
+        </Hint>
       )}
       {all.length > 0 && (
-        <Drawing
-          {...{ all, root, isOutline, pointed, opened }}
-          point={setPointed}
+        <GraphView
+          {...{ all, root, isOutline, hovered, opened }}
+          onHover={setHovered}
           open={(key) => setOpened(new Set([...opened, key]))}
         />
       )}

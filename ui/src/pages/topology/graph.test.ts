@@ -1,13 +1,13 @@
 import { expect, test } from "vitest";
-import type { Health, Listed } from "../../api/types";
-import { boxes, childrenOf } from "./graph";
+import type { Health, ListedResource } from "../../api/types";
+import { childrenOf, layoutGraph } from "./graph";
 
 const row = (resource_id: string, depends_on: string[], health_status: Health = "HEALTHY") =>
-  ({ resource_id, resource_type: resource_id.split(":")[0], depends_on, health_status }) as Listed;
+  ({ resource_id, resource_type: resource_id.split(":")[0], depends_on, health_status }) as ListedResource;
 
-function drawn(rows: Listed[], root: string | null) {
+function drawn(rows: ListedResource[], root: string | null) {
   const fleet = { rows, byId: new Map(rows.map((one) => [one.resource_id, one])), children: childrenOf(rows) };
-  return boxes(fleet, root, new Set()).map(
+  return layoutGraph(fleet, root, new Set()).map(
     (box) => `${box.column} ${box.siblings ? `${box.siblings} ${box.type}` : box.key}`,
   );
 }

@@ -1,16 +1,16 @@
 // Selects and lays out the boxes of the topology graph. Similar siblings collapse into one box, so that a fleet of any
 // size fits on screen.
 
-import { HEALTHS, type Health, type Listed } from "../../api/types";
+import { HEALTH_STATUSES, type Health, type ListedResource } from "../../api/types";
 
 /**
  * Larger groups of siblings with the same type and health collapse into one box. The second limit applies if they or
  * their dependents are unhealthy.
  */
-const [ALIKE, ALIKE_IN_TROUBLE] = [3, 8];
+const [MAX_SIBLINGS, MAX_UNHEALTHY_SIBLINGS] = [3, 8];
 /** Maximum number of resources shown for an expanded group. */
-const OPENED = 60;
-export const MOST = 400;
+const MAX_EXPANDED = 60;
+export const MAX_BOXES = 400;
 
 export interface Box {
   /** A resource id, or the key of a collapsed group. */
@@ -20,15 +20,15 @@ export interface Box {
   /** Size of the collapsed group. Absent for a single resource. */
   siblings?: number;
   /** True if the group is healthy but has unhealthy dependents. */
-  hidesTrouble?: boolean;
+  hasUnhealthyDependents?: boolean;
   parents: string[];
   column: number;
   line: number;
 }
 
-export type Children = Map<string, Listed[]>;
+export type Children = Map<string, ListedResource[]>;
 
-export function childrenOf(rows: Listed[]): Children {
+export function childrenOf(rows: ListedResource[]): Children {
   const children: Children = new Map();
   for (const row of rows) {
     for (const parent of row.depends_on) children.get(parent)?.push(row) ?? children.set(parent, [row]);
@@ -37,48 +37,49 @@ export function childrenOf(rows: Listed[]): Children {
 }
 
 /** Returns the start nodes and all nodes reachable from them. */
-export function reached(first: Iterable<string>, next: (id: string) => string[]): Set<string> {
+export function reachable(first: Iterable<string>, next: (id: string) => string[]): Set<string> {
   const all = new Set(first);
   for (const id of all) for (const other of next(id)) all.add(other);
   return all;
 }
 
 export interface Fleet {
-  rows: Listed[];
-  byId: ReadonlyMap<string, Listed>;
+  rows: ListedResource[];
+  byId: ReadonlyMap<string, ListedResource>;
   children: Children;
 }
 
 /** Lays out the graph around `root`, or the whole graph if `root` is null. An outline has one box per line. */
-export function boxes(
+export function layoutGraph(
   { rows, byId, children }: Fleet,
   root: string | null,
   opened: ReadonlySet<string>,
   isOutline = false,
 ): Box[] {
   const parents = (id: string) => byId.get(id)?.depends_on.filter((parent) => byId.has(parent)) ?? [];
-  const unwell = rows.filter((row) => row.health_status !== "HEALTHY").map((row) => row.resource_id);
-  const [troubled, found, open] = [reached(unwell, parents), new Map<string, Box>(), [] as string[]];
-  const add = (key: string, row: Listed, more: Partial<Box>) => {
+  const unhealthy = rows.filter((row) => row.health_status !== "HEALTHY").map((row) => row.resource_id);
+  const [unhealthyPaths, byKey, open] = [reachable(unhealthy, parents), new Map<string, Box>(), [] as string[]];
+  const add = (key: string, row: ListedResource, more: Partial<Box>) => {
     const box = { key, health: row.health_status, type: row.resource_type, parents: [], column: 0, line: 0, ...more };
-    if (found.size < MOST) found.set(key, box);
+    if (byKey.size < MAX_BOXES) byKey.set(key, box);
   };
   // Skip transitive edges: if a pod depends on its node and its cluster, and the node on that cluster, only the pod's
   // edge to the node is drawn.
-  const isDirect = ({ depends_on: needs }: Listed, parent: string) =>
+  const isDirect = ({ depends_on: needs }: ListedResource, parent: string) =>
     needs.length < 2 || !needs.some((other) => byId.get(other)?.depends_on.includes(parent));
-  const one = (row: Listed) => add(row.resource_id, row, { parents: row.depends_on.filter((id) => isDirect(row, id)) });
-  const place = (parent: string, all: Listed[]) => {
-    const groups = new Map<string, Listed[]>();
-    for (const row of all.filter((row) => !found.has(row.resource_id) && isDirect(row, parent))) {
-      const key = `${troubled.has(row.resource_id) ? "!" : "~"}${HEALTHS.indexOf(row.health_status)} ${row.resource_type} ${parent}`;
+  const one = (row: ListedResource) =>
+    add(row.resource_id, row, { parents: row.depends_on.filter((id) => isDirect(row, id)) });
+  const place = (parent: string, all: ListedResource[]) => {
+    const groups = new Map<string, ListedResource[]>();
+    for (const row of all.filter((row) => !byKey.has(row.resource_id) && isDirect(row, parent))) {
+      const key = `${unhealthyPaths.has(row.resource_id) ? "!" : "~"}${HEALTH_STATUSES.indexOf(row.health_status)} ${row.resource_type} ${parent}`;
       groups.get(key)?.push(row) ?? groups.set(key, [row]);
     }
     for (const [key, group] of [...groups].sort(([a], [b]) => (a < b ? -1 : 1))) {
-      const isFew = group.length <= (key.startsWith("!") ? ALIKE_IN_TROUBLE : ALIKE);
+      const isFew = group.length <= (key.startsWith("!") ? MAX_UNHEALTHY_SIBLINGS : MAX_SIBLINGS);
       const shown = group.slice(
         0,
-        isFew || opened.has(key) || (parent === root && group.length <= OPENED / 3) ? OPENED : 0,
+        isFew || opened.has(key) || (parent === root && group.length <= MAX_EXPANDED / 3) ? MAX_EXPANDED : 0,
       );
       shown.forEach(one);
       open.push(...shown.map((row) => row.resource_id));
@@ -87,7 +88,7 @@ export function boxes(
         add(key, rest, {
           siblings: group.length - shown.length,
           parents: [parent],
-          hidesTrouble: key.startsWith("!") && rest.health_status === "HEALTHY",
+          hasUnhealthyDependents: key.startsWith("!") && rest.health_status === "HEALTHY",
         });
     }
   };
@@ -97,18 +98,18 @@ export function boxes(
       rows.filter(({ resource_id: id }) => children.has(id) && parents(id).length === 0),
     );
   } else {
-    for (const id of reached([root], parents)) for (const row of [byId.get(id) ?? []].flat()) one(row);
+    for (const id of reachable([root], parents)) for (const row of [byId.get(id) ?? []].flat()) one(row);
     open.push(root);
   }
-  for (const id of open) if (found.size < MOST) place(id, children.get(id) ?? []);
-  for (const box of found.values()) box.parents = box.parents.filter((parent) => found.has(parent));
-  return arranged(found, isOutline);
+  for (const id of open) if (byKey.size < MAX_BOXES) place(id, children.get(id) ?? []);
+  for (const box of byKey.values()) box.parents = box.parents.filter((parent) => byKey.has(parent));
+  return assignPositions(byKey, isOutline);
 }
 
 /** Deterministic layout: the column is the longest path from a root, and lines follow the tree of nearest parents. */
-function arranged(found: Map<string, Box>, isOutline: boolean): Box[] {
-  const [all, done] = [[...found.values()], new Set<Box>()];
-  const parents = (box: Box) => box.parents.flatMap((key) => found.get(key) ?? []);
+function assignPositions(byKey: Map<string, Box>, isOutline: boolean): Box[] {
+  const [all, done] = [[...byKey.values()], new Set<Box>()];
+  const parents = (box: Box) => box.parents.flatMap((key) => byKey.get(key) ?? []);
   const column = (box: Box): number => {
     // Visiting each box only once ends the recursion on dependency cycles.
     if (!done.has(box) && done.add(box)) box.column = Math.max(-1, ...parents(box).map(column)) + 1;

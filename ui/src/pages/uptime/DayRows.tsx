@@ -1,27 +1,30 @@
-import { HEALTHS, type Timeline, total } from "../../api/types";
-import { useAsk } from "../../api/useAsk";
-import { address, part } from "../../base/address";
+import { HEALTH_STATUSES, type Timeline, total } from "../../api/types";
+import { useQuery } from "../../api/useAsk";
+import { buildUrl, encodeSegment } from "../../base/address";
 import { now } from "../../base/clock";
-import { duration, millis, percent } from "../../base/words";
-import { inWords, ResourceLink, State } from "../../parts/health";
+import { formatDuration, parseDuration, percent } from "../../base/words";
+import { describeCounts, HealthLabel, ResourceLink } from "../../parts/health";
 import { days } from "./days";
 
-const lasted = (seconds: number) => duration(seconds * 1000);
+const lasted = (seconds: number) => formatDuration(seconds * 1000);
 
 function Row({ id, since }: { id: string; since: string }) {
-  const { data, failure } = useAsk<Timeline>(address(`/api/v1/uptime/${part(id)}/timeline`, { since }), 120);
-  const amount = Math.min(93, Math.ceil((millis(since) ?? 0) / 86_400_000));
+  const { data, failure } = useQuery<Timeline>(
+    buildUrl(`/api/v1/uptime/${encodeSegment(id)}/timeline`, { since }),
+    120,
+  );
+  const amount = Math.min(93, Math.ceil((parseDuration(since) ?? 0) / 86_400_000));
   return (
     <li>
       <ResourceLink id={id} />
       {data ? (
-        <span className="days" role="img" aria-label={inWords(data.seconds, lasted) || "No data"}>
+        <span className="days" role="img" aria-label={describeCounts(data.seconds, lasted) || "No data"}>
           {days(data.timeline, amount, now()).map(({ start, seconds }) => (
             <span
               key={start}
-              title={`${new Date(start).toDateString()}: ${inWords(seconds, lasted) || "not monitored"}`}
+              title={`${new Date(start).toDateString()}: ${describeCounts(seconds, lasted) || "not monitored"}`}
             >
-              {HEALTHS.filter((health) => seconds[health] > 0).map((health) => (
+              {HEALTH_STATUSES.filter((health) => seconds[health] > 0).map((health) => (
                 <span
                   key={health}
                   className={`fill ${health}`}
@@ -49,8 +52,8 @@ export function DayRows({ ids, since }: { ids: string[]; since: string }) {
         ))}
       </ul>
       <p className="tools quiet">
-        {HEALTHS.toReversed().map((health) => (
-          <State key={health} health={health} />
+        {HEALTH_STATUSES.toReversed().map((health) => (
+          <HealthLabel key={health} health={health} />
         ))}
         <span>Unknown means that no checks ran. Empty days were not monitored.</span>
       </p>

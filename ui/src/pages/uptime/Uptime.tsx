@@ -1,25 +1,25 @@
 import { INFRASTRUCTURE, ROOT } from "../../api/client";
 import type { Objective } from "../../api/schemas";
-import type { Brief, Summary } from "../../api/types";
-import { useAsk } from "../../api/useAsk";
-import { address, useParameters } from "../../base/address";
-import { capital, count, duration, moment, number, percent, typeName } from "../../base/words";
-import { Bar, Mark, ResourceLink } from "../../parts/health";
-import { Answer, Card, Choice, Facts, Heading, Table } from "../../parts/layout";
+import type { ResourceHealth, Summary } from "../../api/types";
+import { useQuery } from "../../api/useAsk";
+import { buildUrl, useQueryParams } from "../../base/address";
+import { capitalize, count, formatDuration, formatTimestamp, number, percent, typeName } from "../../base/words";
+import { HealthBar, HealthIcon, ResourceLink } from "../../parts/health";
+import { Card, Heading, QueryView, Select, StatList, Table } from "../../parts/layout";
 import { DayRows } from "./DayRows";
 
-const ROWS = 8;
-const SPANS = { "1d": "Last 24 hours", "7d": "Last 7 days", "30d": "Last 30 days", "90d": "Last 90 days" };
+const MAX_DAILY_ROWS = 8;
+const TIME_RANGES = { "1d": "Last 24 hours", "7d": "Last 7 days", "30d": "Last 30 days", "90d": "Last 90 days" };
 const TARGETS = Object.fromEntries(["99", "99.5", "99.9", "99.95", "99.99"].map((one) => [one, `Target ${one} %`]));
-const lasted = (seconds: number) => duration(seconds * 1000);
+const lasted = (seconds: number) => formatDuration(seconds * 1000);
 
-function Budget({ objective }: { objective: Objective }) {
+function ErrorBudget({ objective }: { objective: Objective }) {
   const { budget_seconds: all, budget_left_seconds: left, uptime } = objective;
   // Unchecked time consumes no error budget, so low coverage must not look like success.
   const isKnown = (uptime.coverage_percent ?? 0) >= 90 && all > 0;
   return (
     <span className="named">
-      <Mark health={left < 0 ? "CRITICAL" : !isKnown ? "UNKNOWN" : left < all / 4 ? "WARNING" : "HEALTHY"} />
+      <HealthIcon health={left < 0 ? "CRITICAL" : !isKnown ? "UNKNOWN" : left < all / 4 ? "WARNING" : "HEALTHY"} />
       {left < 0
         ? `exceeded by ${lasted(-left)}`
         : isKnown
@@ -40,14 +40,18 @@ function Details({
   target: string;
   labels: string | null;
 }) {
-  const first = address(`${INFRASTRUCTURE}/resources`, { limit: `${ROWS}`, fields: "health_status", labels });
-  const others = useAsk<Brief[]>(first, 300).data ?? [];
+  const first = buildUrl(`${INFRASTRUCTURE}/resources`, {
+    limit: `${MAX_DAILY_ROWS}`,
+    fields: "health_status",
+    labels,
+  });
+  const others = useQuery<ResourceHealth[]>(first, 300).data ?? [];
   const longest = summary.incidents.toSorted((a, b) => b.duration_seconds - a.duration_seconds);
-  const ids = [...new Set([...longest, ...others].map((one) => one.resource_id))].slice(0, ROWS);
+  const ids = [...new Set([...longest, ...others].map((one) => one.resource_id))].slice(0, MAX_DAILY_ROWS);
   return (
     <>
       <section className="card" aria-label="Summary">
-        <Facts
+        <StatList
           all={[
             ["Uptime", percent(summary.overall.uptime_percent, 3), "of the time with known health"],
             ["Coverage", percent(summary.overall.coverage_percent), "unchecked time counts as neither up nor down"],
@@ -60,7 +64,7 @@ function Details({
         <Table
           rows={summary.objectives}
           id={({ name }) => name}
-          none="No objectives are defined. Add them under alerts.objectives in the configuration."
+          emptyText="No objectives are defined. Add them under alerts.objectives in the configuration."
           columns={[
             {
               name: "Objective",
@@ -69,7 +73,7 @@ function Details({
             },
             { name: "Target", kind: "number", cell: ({ target_percent }) => `${target_percent} %` },
             { name: "Uptime", kind: "number", cell: ({ uptime }) => percent(uptime.uptime_percent, 3) },
-            { name: "Error budget", cell: (objective) => <Budget objective={objective} /> },
+            { name: "Error budget", cell: (objective) => <ErrorBudget objective={objective} /> },
           ]}
         />
       </Card>
@@ -80,10 +84,14 @@ function Details({
         <Table
           rows={Object.entries(summary.by_type)}
           id={([type]) => type}
-          none="No resources are monitored."
+          emptyText="No resources are monitored."
           columns={[
-            { name: "Type", cell: ([type]) => capital(typeName(type, 2)) },
-            { name: "Time by health", kind: "wide", cell: ([, { seconds }]) => <Bar counts={seconds} show={lasted} /> },
+            { name: "Type", cell: ([type]) => capitalize(typeName(type, 2)) },
+            {
+              name: "Time by health",
+              kind: "wide",
+              cell: ([, { seconds }]) => <HealthBar counts={seconds} show={lasted} />,
+            },
             { name: "Uptime", kind: "number", cell: ([, sums]) => percent(sums.uptime_percent, 3) },
             { name: "Coverage", kind: "number", cell: ([, sums]) => percent(sums.coverage_percent) },
           ]}
@@ -93,10 +101,10 @@ function Details({
         <Table
           rows={longest.slice(0, 20)}
           id={({ resource_id, from }) => resource_id + from}
-          none="No outages in this time range."
+          emptyText="No outages in this time range."
           columns={[
             { name: "Resource", cell: ({ resource_id }) => <ResourceLink id={resource_id} /> },
-            { name: "Started", cell: ({ from }) => moment(from) },
+            { name: "Started", cell: ({ from }) => formatTimestamp(from) },
             { name: "Duration", kind: "number", cell: ({ duration_seconds }) => lasted(duration_seconds) },
             { name: "Reason", kind: "wide", cell: ({ reason }) => reason },
           ]}
@@ -107,11 +115,11 @@ function Details({
 }
 
 export default function Uptime() {
-  const [parameters, change] = useParameters();
+  const [parameters, change] = useQueryParams();
   const [since, target] = [parameters.get("since") ?? "30d", parameters.get("target_percent") ?? "99.9"];
   const labels = parameters.get("labels");
-  const asked = useAsk<Summary>(address("/api/v1/uptime/summary", { since, labels, target_percent: target }), 120);
-  const report = (format: string) => address(`${ROOT}/api/v1/uptime/report`, { since, labels, format });
+  const query = useQuery<Summary>(buildUrl("/api/v1/uptime/summary", { since, labels, target_percent: target }), 120);
+  const report = (format: string) => buildUrl(`${ROOT}/api/v1/uptime/report`, { since, labels, format });
   return (
     <>
       <Heading title="Uptime">
@@ -121,12 +129,17 @@ export default function Uptime() {
           defaultValue={labels ?? ""}
           onKeyDown={({ key, currentTarget }) => key === "Enter" && change({ labels: currentTarget.value.trim() })}
         />
-        <Choice label="Time range" value={since} among={SPANS} choose={(since) => change({ since })} />
-        <Choice label="Target" value={target} among={TARGETS} choose={(target_percent) => change({ target_percent })} />
+        <Select label="Time range" value={since} options={TIME_RANGES} onChange={(since) => change({ since })} />
+        <Select
+          label="Target"
+          value={target}
+          options={TARGETS}
+          onChange={(target_percent) => change({ target_percent })}
+        />
         <a href={report("html")}>Report</a>
         <a href={report("csv")}>CSV</a>
       </Heading>
-      <Answer to={asked}>{(summary) => <Details {...{ summary, since, target, labels }} />}</Answer>
+      <QueryView query={query}>{(summary) => <Details {...{ summary, since, target, labels }} />}</QueryView>
     </>
   );
 }

@@ -1,4 +1,4 @@
-import { type Counts, noCounts, type Span } from "../../api/types";
+import { type Counts, type Span, zeroCounts } from "../../api/types";
 
 export interface Day {
   start: number;
@@ -15,8 +15,8 @@ export function days(timeline: Span[], amount: number, now: number): Day[] {
     from: Date.parse(span.from),
     to: Date.parse(span.to),
   }));
-  return Array.from({ length: amount }, (_, place) => {
-    const [start, end, seconds] = [midnight(amount - 1 - place), midnight(amount - 2 - place), noCounts()];
+  return Array.from({ length: amount }, (_, index) => {
+    const [start, end, seconds] = [midnight(amount - 1 - index), midnight(amount - 2 - index), zeroCounts()];
     for (const { health, from, to } of spans)
       seconds[health] += Math.max(0, Math.min(to, end) - Math.max(from, start)) / 1000;
     return { start, seconds };
