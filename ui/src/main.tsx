@@ -1,8 +1,8 @@
 import { createRoot } from "react-dom/client";
-import { App } from "./frame/App";
+import { App } from "./shell/App";
 import "./styles/base.css";
-import "./styles/frame.css";
-import "./styles/parts.css";
+import "./styles/shell.css";
+import "./styles/components.css";
 import "./styles/pages.css";
 
 const container = document.getElementById("app");

@@ -1,4 +1,4 @@
-import { buildUrl } from "../base/address";
+import { buildUrl } from "../base/url";
 import { get } from "./client";
 import type { Labels } from "./types";
 

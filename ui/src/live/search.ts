@@ -1,7 +1,7 @@
 // Client-side resource filtering with the API's query parameters, plus free-text search in `q`.
 
 import { HEALTH_STATUSES, type Health, type Labels, zeroCounts } from "../api/types";
-import { buildUrl } from "../base/address";
+import { buildUrl } from "../base/url";
 import type { Row } from "./fleet";
 
 const LOCATION_FIELDS = ["namespace", "region", "cluster_id"] as const;

@@ -1,8 +1,8 @@
 import { needsSignIn } from "../api/client";
 import { clockTick, setClock } from "../base/clock";
 import { Store, useStore } from "../base/store";
-import { type StreamUpdate, streamSituation } from "./follow";
-import { type OverallStatus, overallStatus } from "./verdict";
+import { type OverallStatus, overallStatus } from "./status";
+import { type StreamUpdate, streamSituation } from "./stream";
 
 /** The latest value of each field received from the stream. */
 export const liveState = new Store<StreamUpdate>({});

@@ -1,7 +1,7 @@
 // Shared worker that holds one stream for all tabs. Over HTTP/1.1, browsers allow six connections per host, so a
 // seventh tab with its own stream would hang.
 
-import { type StreamUpdate, streamSituation } from "./follow";
+import { type StreamUpdate, streamSituation } from "./stream";
 
 const tabs = new Set<MessagePort>();
 let stream = new AbortController();

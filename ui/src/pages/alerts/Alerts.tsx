@@ -3,15 +3,15 @@ import { INFRASTRUCTURE, write } from "../../api/client";
 import type { Shift } from "../../api/schemas";
 import { usePermissions } from "../../api/session";
 import type { Incident, Labels, MaintenanceWindow } from "../../api/types";
-import { useQuery } from "../../api/useAsk";
-import { useShortcut } from "../../base/keys";
-import { count, formatDuration, formatTimestamp } from "../../base/words";
-import { Age, HealthIcon } from "../../parts/health";
-import { Card, type Column, Heading, Hint, QueryView, Table } from "../../parts/layout";
-import { runAction } from "../../parts/notices";
-import { healthOf, IncidentActions, useIncidentActions } from "../../parts/paging";
-import { useFreezeOnHover } from "../../parts/useHold";
-import { MaintenanceWindows } from "../../parts/Windows";
+import { useQuery } from "../../api/useQuery";
+import { count, formatDuration, formatTimestamp } from "../../base/format";
+import { useShortcut } from "../../base/shortcuts";
+import { Age, HealthIcon } from "../../components/health";
+import { healthOf, IncidentActions, useIncidentActions } from "../../components/incidentActions";
+import { Card, type Column, Heading, Hint, QueryView, Table } from "../../components/layout";
+import { MaintenanceWindows } from "../../components/MaintenanceWindows";
+import { runAction } from "../../components/toasts";
+import { useFreezeOnHover } from "../../components/useFreezeOnHover";
 
 const MAX_INCIDENTS = 100;
 

@@ -1,13 +1,13 @@
 import { Link } from "wouter";
 import { ROOT } from "../../api/client";
 import type { Incident as IncidentData, Labels } from "../../api/types";
-import { useQuery } from "../../api/useAsk";
-import { encodeSegment } from "../../base/address";
-import { useShortcut } from "../../base/keys";
-import { capitalize, formatDuration, formatTimestamp, number } from "../../base/words";
-import { Age, HealthIcon, ResourceLink } from "../../parts/health";
-import { Card, Heading, QueryView, StatList, Table } from "../../parts/layout";
-import { healthOf, IncidentActions, useIncidentActions } from "../../parts/paging";
+import { useQuery } from "../../api/useQuery";
+import { capitalize, formatDuration, formatTimestamp, number } from "../../base/format";
+import { useShortcut } from "../../base/shortcuts";
+import { encodeSegment } from "../../base/url";
+import { Age, HealthIcon, ResourceLink } from "../../components/health";
+import { healthOf, IncidentActions, useIncidentActions } from "../../components/incidentActions";
+import { Card, Heading, QueryView, StatList, Table } from "../../components/layout";
 
 function Chips({ labels }: { labels: Labels }) {
   const { resource_id: id, alertname, ...others } = labels;

@@ -1,11 +1,11 @@
 import { INFRASTRUCTURE } from "../../api/client";
 import type { ClusterGroup as Group, Cluster as Members, ClusterNode as Node, Sink, Source } from "../../api/schemas";
 import { type Health, total, zeroCounts } from "../../api/types";
-import { useQuery } from "../../api/useAsk";
-import { count, formatValue, number } from "../../base/words";
-import { HealthIcon, ResourceLink, UnhealthyCounts } from "../../parts/health";
-import { Card, Heading, Hint, QueryView, Table } from "../../parts/layout";
-import { CheckCoverage } from "./Checks";
+import { useQuery } from "../../api/useQuery";
+import { count, formatValue, number } from "../../base/format";
+import { HealthIcon, ResourceLink, UnhealthyCounts } from "../../components/health";
+import { Card, Heading, Hint, QueryView, Table } from "../../components/layout";
+import { CheckCoverage } from "./CheckCoverage";
 
 function HealthName({ health, name }: { health: Health; name: string }) {
   return (

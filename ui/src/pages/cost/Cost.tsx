@@ -1,10 +1,10 @@
 import type { Amount, Cost as CostReport, WasteList as Waste } from "../../api/schemas";
-import { useQuery } from "../../api/useAsk";
-import { buildUrl, useQueryParams } from "../../base/address";
+import { useQuery } from "../../api/useQuery";
 import { now } from "../../base/clock";
-import { capitalize, count } from "../../base/words";
-import { ResourceLink } from "../../parts/health";
-import { Card, Heading, Hint, QueryView, Select, StatList, Table, Warning } from "../../parts/layout";
+import { capitalize, count } from "../../base/format";
+import { buildUrl, useQueryParams } from "../../base/url";
+import { ResourceLink } from "../../components/health";
+import { Card, Heading, Hint, QueryView, Select, StatList, Table, Warning } from "../../components/layout";
 
 const GROUPS = { owner: "By owner", service: "By service", account: "By account", resource: "By resource" };
 const TIME_RANGES = { "": "This month", 7: "Last 7 days", 30: "Last 30 days", 90: "Last 90 days" };

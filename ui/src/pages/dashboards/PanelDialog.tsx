@@ -1,9 +1,9 @@
 import { useState } from "react";
 import { evaluate } from "../../api/promql";
-import { Dialog, Select } from "../../parts/layout";
-import { Form } from "../../parts/notices";
-import { useTimeRange } from "../../parts/period";
-import type { Panel } from "./board";
+import { Dialog, Select } from "../../components/layout";
+import { useTimeRange } from "../../components/timeRange";
+import { Form } from "../../components/toasts";
+import type { Panel } from "./model";
 
 const KINDS = { line: "Time series", stat: "Stat", table: "Table", text: "Text" };
 const WIDTHS = { 3: "1/4 width", 4: "1/3 width", 6: "1/2 width", 8: "2/3 width", 12: "Full width" };

@@ -1,13 +1,13 @@
 import { type ReactNode, useEffect, useRef, useState } from "react";
 import { Link } from "wouter";
 import { evaluate } from "../../api/promql";
-import { useQuery } from "../../api/useAsk";
-import { buildUrl } from "../../base/address";
-import { formatValue } from "../../base/words";
-import { Card, QueryView } from "../../parts/layout";
-import { useTimeRange } from "../../parts/period";
-import { LastValues, namedSeries, QueryWarnings, ResultChart, type Results } from "../../parts/Result";
-import type { Panel } from "./board";
+import { useQuery } from "../../api/useQuery";
+import { formatValue } from "../../base/format";
+import { buildUrl } from "../../base/url";
+import { Card, QueryView } from "../../components/layout";
+import { LastValues, namedSeries, QueryWarnings, ResultChart, type Results } from "../../components/Result";
+import { useTimeRange } from "../../components/timeRange";
+import type { Panel } from "./model";
 
 function Visualization({ panel: { kind, title, unit }, results }: { panel: Panel; results: Results }) {
   if (kind === "line") return <ResultChart title={title} results={results} unit={unit} />;

@@ -1,6 +1,6 @@
 // Imports dashboard JSON, either Grafana's (common panel types only) or Bellwether's own export.
 
-import type { DashboardModel, Panel } from "./board";
+import type { DashboardModel, Panel } from "./model";
 
 const KINDS = new Map<unknown, Panel["kind"]>([
   ...["timeseries", "graph", "line"].map((type) => [type, "line"] as const),

@@ -1,6 +1,6 @@
 // Built-in dashboards. A dashboard saved under the same name overrides its template.
 
-import type { DashboardModel, Panel } from "./board";
+import type { DashboardModel, Panel } from "./model";
 
 const of = (metric: string) => `bellwether_resource_${metric}`;
 const HEALTH = of("health");

@@ -1,14 +1,14 @@
 import { type KeyboardEvent, useEffect, useRef, useState } from "react";
 import { Link } from "wouter";
 import { evaluate } from "../../api/promql";
-import { useQuery } from "../../api/useAsk";
-import { buildUrl, useQueryParams } from "../../base/address";
-import { unitOf } from "../../base/words";
-import { ResourceLink } from "../../parts/health";
-import { Card, Heading, QueryView } from "../../parts/layout";
-import { TimeRangePicker, useTimeRange } from "../../parts/period";
-import { LastValues, QueryWarnings, ResultChart, type Results } from "../../parts/Result";
-import { HealthTimeline, useTimeline } from "../../parts/Strip";
+import { useQuery } from "../../api/useQuery";
+import { unitOf } from "../../base/format";
+import { buildUrl, useQueryParams } from "../../base/url";
+import { HealthTimeline, useTimeline } from "../../components/HealthTimeline";
+import { ResourceLink } from "../../components/health";
+import { Card, Heading, QueryView } from "../../components/layout";
+import { LastValues, QueryWarnings, ResultChart, type Results } from "../../components/Result";
+import { TimeRangePicker, useTimeRange } from "../../components/timeRange";
 
 const EXAMPLES = {
   "Resources by health": "count by (health_status) (bellwether_resource_health)",

@@ -1,11 +1,11 @@
 import { useMemo } from "react";
 import { Link } from "wouter";
 import { HEALTH_STATUSES, zeroCounts } from "../../api/types";
-import { buildUrl, encodeSegment, resourcePage } from "../../base/address";
-import { count, number } from "../../base/words";
+import { count, number } from "../../base/format";
+import { buildUrl, encodeSegment, resourcePage } from "../../base/url";
+import { HealthBar, HealthIcon, HealthLabel, HealthTiles, UnhealthyCounts } from "../../components/health";
+import { Card, Heading, Hint, StatList, Warning } from "../../components/layout";
 import { type Row, useFleet } from "../../live/fleet";
-import { HealthBar, HealthIcon, HealthLabel, HealthTiles, UnhealthyCounts } from "../../parts/health";
-import { Card, Heading, Hint, StatList, Warning } from "../../parts/layout";
 import { ResourceList } from "../resources/ResourceList";
 
 /**

@@ -1,12 +1,12 @@
 import { Link } from "wouter";
 import type { Cause, Situation } from "../../api/types";
-import { buildUrl, resourcePage } from "../../base/address";
-import { useShortcut } from "../../base/keys";
-import { count, number, typeName } from "../../base/words";
+import { count, number, typeName } from "../../base/format";
+import { useShortcut } from "../../base/shortcuts";
+import { buildUrl, resourcePage } from "../../base/url";
+import { Age, HealthIcon } from "../../components/health";
+import { useIncidentActions } from "../../components/incidentActions";
+import { useFreezeOnHover } from "../../components/useFreezeOnHover";
 import { filterForLabel, labelFilterUrl } from "../../live/search";
-import { Age, HealthIcon } from "../../parts/health";
-import { useIncidentActions } from "../../parts/paging";
-import { useFreezeOnHover } from "../../parts/useHold";
 
 const key = (cause: Cause) => `${cause.resource_type ?? cause.incidents[0]} ${cause.subject}`;
 

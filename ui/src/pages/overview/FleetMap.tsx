@@ -1,9 +1,9 @@
 import { Link } from "wouter";
 import { type Situation, total } from "../../api/types";
-import { buildUrl } from "../../base/address";
-import { number, typeName } from "../../base/words";
-import { HealthBar, HealthTiles, UnhealthyCounts } from "../../parts/health";
-import { Card, Hint } from "../../parts/layout";
+import { number, typeName } from "../../base/format";
+import { buildUrl } from "../../base/url";
+import { HealthBar, HealthTiles, UnhealthyCounts } from "../../components/health";
+import { Card, Hint } from "../../components/layout";
 
 /** All resources by region and type: one tile per resource in a small fleet, stacked bars in a large one. */
 export function FleetMap({ cells }: Pick<Situation, "cells">) {

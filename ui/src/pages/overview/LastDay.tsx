@@ -1,11 +1,11 @@
 import { Link } from "wouter";
 import { evaluate } from "../../api/promql";
 import { usePermissions } from "../../api/session";
-import { useQuery } from "../../api/useAsk";
-import { buildUrl } from "../../base/address";
+import { useQuery } from "../../api/useQuery";
 import { now } from "../../base/clock";
-import { count, formatTimestamp } from "../../base/words";
-import { Card, QueryView } from "../../parts/layout";
+import { count, formatTimestamp } from "../../base/format";
+import { buildUrl } from "../../base/url";
+import { Card, QueryView } from "../../components/layout";
 
 const BARS = 48;
 const HALF_HOUR = 1_800_000;

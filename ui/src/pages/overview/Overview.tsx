@@ -1,13 +1,13 @@
 import { memo } from "react";
 import { Link } from "wouter";
 import { type Situation, total } from "../../api/types";
-import { buildUrl } from "../../base/address";
 import { now } from "../../base/clock";
+import { count, formatDuration, number, percent, timeOfDay } from "../../base/format";
 import { useStore } from "../../base/store";
-import { count, formatDuration, number, percent, timeOfDay } from "../../base/words";
+import { buildUrl } from "../../base/url";
+import { Age, HealthIcon, ResourceLink } from "../../components/health";
+import { Card, Hint, useTitle } from "../../components/layout";
 import { liveState, useOverallStatus } from "../../live/situation";
-import { Age, HealthIcon, ResourceLink } from "../../parts/health";
-import { Card, Hint, useTitle } from "../../parts/layout";
 import { Causes } from "./Causes";
 import { FleetMap } from "./FleetMap";
 import { LastDay } from "./LastDay";

@@ -2,11 +2,11 @@ import { useState } from "react";
 import { get, INFRASTRUCTURE } from "../../api/client";
 import type { Event } from "../../api/schemas";
 import type { Resource } from "../../api/types";
-import { useQuery } from "../../api/useAsk";
-import { encodeSegment } from "../../base/address";
-import { capitalize, formatTimestamp } from "../../base/words";
-import { HealthLabel } from "../../parts/health";
-import { Card, Dialog, QueryView, StatList, Table } from "../../parts/layout";
+import { useQuery } from "../../api/useQuery";
+import { capitalize, formatTimestamp } from "../../base/format";
+import { encodeSegment } from "../../base/url";
+import { HealthLabel } from "../../components/health";
+import { Card, Dialog, QueryView, StatList, Table } from "../../components/layout";
 
 /** The OpenAPI document leaves `decided_from` untyped, because its shape changes with the health rules. */
 type ResourceEvent = Event & {

@@ -3,15 +3,15 @@ import { get } from "../../api/client";
 import type { TimeRange } from "../../api/promql";
 import { usePermissions } from "../../api/session";
 import type { Resource, Threshold } from "../../api/types";
-import { useQuery } from "../../api/useAsk";
-import { buildUrl, encodeSegment } from "../../base/address";
-import { formatDuration, parseDuration, percent, unitOf } from "../../base/words";
-import { Chart } from "../../parts/Chart";
-import { describeCounts } from "../../parts/health";
-import { Card, QueryView } from "../../parts/layout";
-import type { Line } from "../../parts/lines";
-import { useTimeRange } from "../../parts/period";
-import { Axis, HealthTimeline, useTimeline } from "../../parts/Strip";
+import { useQuery } from "../../api/useQuery";
+import { formatDuration, parseDuration, percent, unitOf } from "../../base/format";
+import { buildUrl, encodeSegment } from "../../base/url";
+import { Chart } from "../../components/Chart";
+import { Axis, HealthTimeline, useTimeline } from "../../components/HealthTimeline";
+import { describeCounts } from "../../components/health";
+import { Card, QueryView } from "../../components/layout";
+import type { Line } from "../../components/lines";
+import { useTimeRange } from "../../components/timeRange";
 import { ThresholdDialog } from "./ThresholdDialog";
 
 /** Number of charts shown until the user expands the list. */

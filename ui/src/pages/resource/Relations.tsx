@@ -1,11 +1,11 @@
 import { Link } from "wouter";
 import { graphql } from "../../api/client";
 import type { Health, Resource } from "../../api/types";
-import { useQuery } from "../../api/useAsk";
-import { buildUrl } from "../../base/address";
-import { number } from "../../base/words";
-import { ResourceLink } from "../../parts/health";
-import { Card, QueryView } from "../../parts/layout";
+import { useQuery } from "../../api/useQuery";
+import { number } from "../../base/format";
+import { buildUrl } from "../../base/url";
+import { ResourceLink } from "../../components/health";
+import { Card, QueryView } from "../../components/layout";
 
 type Related = { id: string; healthStatus: Health }[];
 interface RelationsResponse {

@@ -1,12 +1,12 @@
 import { type ComponentProps, useState } from "react";
 import { INFRASTRUCTURE, write } from "../../api/client";
 import type { Resource, Threshold } from "../../api/types";
-import { encodeSegment } from "../../base/address";
-import { capitalize, count } from "../../base/words";
-import { Chart } from "../../parts/Chart";
-import { Dialog, Hint, Select } from "../../parts/layout";
-import { Form, showToast } from "../../parts/notices";
-import { countFirings } from "./alarms";
+import { capitalize, count } from "../../base/format";
+import { encodeSegment } from "../../base/url";
+import { Chart } from "../../components/Chart";
+import { Dialog, Hint, Select } from "../../components/layout";
+import { Form, showToast } from "../../components/toasts";
+import { countFirings } from "./firings";
 
 interface Props {
   resource: Resource;

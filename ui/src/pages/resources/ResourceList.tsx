@@ -2,14 +2,14 @@ import { useDeferredValue, useMemo, useRef, useState } from "react";
 import { Link } from "wouter";
 import { usePermissions } from "../../api/session";
 import { HEALTH_STATUSES, type Health } from "../../api/types";
-import { useQueryParams } from "../../base/address";
-import { useShortcut } from "../../base/keys";
-import { count, number, percent, typeName } from "../../base/words";
+import { count, number, percent, typeName } from "../../base/format";
+import { useShortcut } from "../../base/shortcuts";
+import { useQueryParams } from "../../base/url";
+import { HealthLabel } from "../../components/health";
+import { Dialog, Select, Table, Warning } from "../../components/layout";
+import { MaintenanceButton } from "../../components/Maintenance";
 import { type Row, useFleet } from "../../live/fleet";
 import { commonLabels, enumValues, FILTERS, labelFilterUrl, parseSelector, search } from "../../live/search";
-import { HealthLabel } from "../../parts/health";
-import { Dialog, Select, Table, Warning } from "../../parts/layout";
-import { MaintenanceButton } from "../../parts/Maintenance";
 import { Rows } from "./Rows";
 
 function CommonLabelsDialog({ some, all, close }: { some: Row[]; all: Row[]; close: () => void }) {

@@ -1,4 +1,4 @@
-import { Heading } from "../../parts/layout";
+import { Heading } from "../../components/layout";
 import { ResourceList } from "./ResourceList";
 
 export default function Resources() {

@@ -1,9 +1,9 @@
 import { useVirtualizer } from "@tanstack/react-virtual";
 import { type KeyboardEvent, useEffect, useRef } from "react";
-import { number, typeName } from "../../base/words";
+import { number, typeName } from "../../base/format";
+import { Age, ResourceLink } from "../../components/health";
+import { useFreezeOnHover } from "../../components/useFreezeOnHover";
 import type { Row } from "../../live/fleet";
-import { Age, ResourceLink } from "../../parts/health";
-import { useFreezeOnHover } from "../../parts/useHold";
 
 /** Maximum number of resource ids in one maintenance window. */
 const MAX_SELECTED = 10_000;

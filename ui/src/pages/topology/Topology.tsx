@@ -1,10 +1,10 @@
 import { useDeferredValue, useMemo, useState } from "react";
 import { Link } from "wouter";
-import { resourcePage, useQueryParams } from "../../base/address";
-import { count } from "../../base/words";
+import { count } from "../../base/format";
+import { resourcePage, useQueryParams } from "../../base/url";
+import { Heading, Hint, Warning } from "../../components/layout";
 import { useFleet } from "../../live/fleet";
-import { Heading, Hint, Warning } from "../../parts/layout";
-import { GraphView } from "./Drawing";
+import { GraphView } from "./GraphView";
 import { childrenOf, layoutGraph, MAX_BOXES, reachable } from "./graph";
 
 export default function Topology() {

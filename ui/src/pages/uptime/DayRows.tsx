@@ -1,9 +1,9 @@
 import { HEALTH_STATUSES, type Timeline, total } from "../../api/types";
-import { useQuery } from "../../api/useAsk";
-import { buildUrl, encodeSegment } from "../../base/address";
+import { useQuery } from "../../api/useQuery";
 import { now } from "../../base/clock";
-import { formatDuration, parseDuration, percent } from "../../base/words";
-import { describeCounts, HealthLabel, ResourceLink } from "../../parts/health";
+import { formatDuration, parseDuration, percent } from "../../base/format";
+import { buildUrl, encodeSegment } from "../../base/url";
+import { describeCounts, HealthLabel, ResourceLink } from "../../components/health";
 import { days } from "./days";
 
 const lasted = (seconds: number) => formatDuration(seconds * 1000);

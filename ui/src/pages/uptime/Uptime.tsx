@@ -1,11 +1,11 @@
 import { INFRASTRUCTURE, ROOT } from "../../api/client";
 import type { Objective } from "../../api/schemas";
 import type { ResourceHealth, Summary } from "../../api/types";
-import { useQuery } from "../../api/useAsk";
-import { buildUrl, useQueryParams } from "../../base/address";
-import { capitalize, count, formatDuration, formatTimestamp, number, percent, typeName } from "../../base/words";
-import { HealthBar, HealthIcon, ResourceLink } from "../../parts/health";
-import { Card, Heading, QueryView, Select, StatList, Table } from "../../parts/layout";
+import { useQuery } from "../../api/useQuery";
+import { capitalize, count, formatDuration, formatTimestamp, number, percent, typeName } from "../../base/format";
+import { buildUrl, useQueryParams } from "../../base/url";
+import { HealthBar, HealthIcon, ResourceLink } from "../../components/health";
+import { Card, Heading, QueryView, Select, StatList, Table } from "../../components/layout";
 import { DayRows } from "./DayRows";
 
 const MAX_DAILY_ROWS = 8;

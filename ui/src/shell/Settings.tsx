@@ -1,10 +1,10 @@
 import { ROOT } from "../api/client";
 import { displayName, usePermissions } from "../api/session";
-import { shortcutsEnabled } from "../base/keys";
+import { shortcutsEnabled } from "../base/shortcuts";
 import { useStore } from "../base/store";
 import { theme } from "../base/theme";
-import { Dialog, Select, StatList } from "../parts/layout";
-import { runAction } from "../parts/notices";
+import { Dialog, Select, StatList } from "../components/layout";
+import { runAction } from "../components/toasts";
 import { signOut } from "./SignIn";
 
 const SHORTCUTS = {

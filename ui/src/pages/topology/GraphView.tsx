@@ -1,7 +1,7 @@
 import { Link } from "wouter";
-import { buildUrl, resourcePage } from "../../base/address";
-import { number, typeName } from "../../base/words";
-import { HealthIcon } from "../../parts/health";
+import { number, typeName } from "../../base/format";
+import { buildUrl, resourcePage } from "../../base/url";
+import { HealthIcon } from "../../components/health";
 import { type Box, reachable } from "./graph";
 
 const [WIDTH, GAP, INDENT, HEIGHT, PITCH] = [340, 56, 20, 30, 38];

@@ -1,11 +1,11 @@
 // The page's time range, stored in the URL: `t=1h` is relative, `from` and `to` are absolute.
 
 import type { TimeRange } from "../api/promql";
-import { useQueryParams } from "../base/address";
 import { now } from "../base/clock";
-import { formatTimestamp, parseDuration } from "../base/words";
+import { formatTimestamp, parseDuration } from "../base/format";
+import { useQueryParams } from "../base/url";
 import { Select } from "./layout";
-import { showToast } from "./notices";
+import { showToast } from "./toasts";
 
 const TIME_RANGES = {
   "15m": "Last 15 minutes",

@@ -2,9 +2,9 @@ import { useState } from "react";
 import { INFRASTRUCTURE, write } from "../api/client";
 import { usePermissions } from "../api/session";
 import { now } from "../base/clock";
-import { count, parseDuration, timeOfDay } from "../base/words";
+import { count, parseDuration, timeOfDay } from "../base/format";
 import { Dialog } from "./layout";
-import { Form, showToast } from "./notices";
+import { Form, showToast } from "./toasts";
 
 /** Starts a maintenance window for the given resources. Hidden from users without write access. */
 export function MaintenanceButton({ ids, done }: { ids: string[]; done?: () => void }) {

@@ -1,14 +1,14 @@
 import { useEffect } from "react";
 import { ROOT } from "../api/client";
 import { useStore } from "../base/store";
-import blind from "../icons/blind.svg";
+import { pageTitle } from "../components/layout";
 import critical from "../icons/critical.svg";
+import healthy from "../icons/healthy.svg";
+import unknown from "../icons/unknown.svg";
 import warning from "../icons/warning.svg";
-import well from "../icons/well.svg";
 import { liveState, useOverallStatus } from "../live/situation";
-import { pageTitle } from "../parts/layout";
 
-const ICONS = { HEALTHY: well, WARNING: warning, CRITICAL: critical, UNKNOWN: blind, MAINTENANCE: blind };
+const ICONS = { HEALTHY: healthy, WARNING: warning, CRITICAL: critical, UNKNOWN: unknown, MAINTENANCE: unknown };
 
 /** Keeps the tab's title and icon in sync with the overall status, and shows a banner while the data is stale. */
 export function StatusBanner() {

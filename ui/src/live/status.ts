@@ -1,8 +1,8 @@
 // Computes the overall status. Green requires fresh data and enough check coverage, not just an absence of problems.
 
 import { type Health, total } from "../api/types";
-import { count, number, percent, timeOfDay } from "../base/words";
-import type { StreamUpdate } from "./follow";
+import { count, number, percent, timeOfDay } from "../base/format";
+import type { StreamUpdate } from "./stream";
 
 /** Data older than this many milliseconds is stale. */
 const MAX_DATA_AGE = 10_000;

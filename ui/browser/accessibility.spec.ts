@@ -2,7 +2,7 @@
 
 import { expect, type Page } from "@playwright/test";
 import axe from "axe-core";
-import { MARKUP, test } from "./scene";
+import { MARKUP, test } from "./shop";
 
 const PAGES = [
   ...[

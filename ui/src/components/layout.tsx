@@ -1,5 +1,5 @@
 import { type ReactNode, useEffect, useId, useRef } from "react";
-import type { QueryState } from "../api/useAsk";
+import type { QueryState } from "../api/useQuery";
 import { Store } from "../base/store";
 
 /** The page's part of the tab title, shown after the overall status. */

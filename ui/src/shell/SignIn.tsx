@@ -1,12 +1,12 @@
 import { useEffect } from "react";
 import { ROOT, send } from "../api/client";
 import type { SignInMethods } from "../api/schemas";
-import { useQuery } from "../api/useAsk";
-import { buildUrl } from "../base/address";
+import { useQuery } from "../api/useQuery";
 import { persistedStore } from "../base/store";
-import blind from "../icons/blind.svg";
+import { buildUrl } from "../base/url";
+import { Form } from "../components/toasts";
+import unknown from "../icons/unknown.svg";
 import { liveState } from "../live/situation";
-import { Form } from "../parts/notices";
 
 /** Time of the last redirect to the identity provider. Empty unless the user chose SSO. */
 const lastRedirect = persistedStore("provider", "");
@@ -36,7 +36,7 @@ export function SignIn() {
   useEffect(() => {
     // Replace the title and icon, which might otherwise keep showing a healthy status.
     document.title = "Sign in · Bellwether";
-    document.querySelector("link[rel=icon]")?.setAttribute("href", blind);
+    document.querySelector("link[rel=icon]")?.setAttribute("href", unknown);
     // Sessions expire after an hour, and the provider renews them without a prompt. Redirect at most once in 10 minutes
     // to avoid a loop.
     if (hasProvider && lastRedirect.get() && Date.now() - Number(lastRedirect.get()) > 600_000) redirectToProvider();

@@ -1,5 +1,5 @@
 import type { Threshold } from "../../api/types";
-import { parseDuration } from "../../base/words";
+import { parseDuration } from "../../base/format";
 
 /**
  * Counts how often these values would have breached a threshold for its `for` duration. This is an estimate: the node

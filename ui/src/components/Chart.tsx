@@ -3,9 +3,9 @@ import Plot from "uplot";
 import "uplot/dist/uPlot.min.css";
 import type { TimeRange } from "../api/promql";
 import { HEALTH_STATUSES } from "../api/types";
+import { formatTimestamp, formatValue, number } from "../base/format";
 import { useStore } from "../base/store";
 import { colourScheme } from "../base/theme";
-import { formatTimestamp, formatValue, number } from "../base/words";
 import { alignLines, type Line } from "./lines";
 
 /** Series palette. It avoids the health colours, which are reserved for series named after a health status. */

@@ -3,17 +3,17 @@ import { Link, Route, Router, Switch, useLocation } from "wouter";
 import { errorMessage, needsSignIn, ROOT } from "../api/client";
 import { CallerContext } from "../api/session";
 import type { Caller } from "../api/types";
-import { useQuery } from "../api/useAsk";
-import { useShortcut } from "../base/keys";
+import { useQuery } from "../api/useQuery";
+import { useShortcut } from "../base/shortcuts";
 import { useStore } from "../base/store";
+import { NameDialog } from "../components/incidentActions";
+import { Heading, Hint, Warning } from "../components/layout";
+import { Toasts, undoLast } from "../components/toasts";
 import { connect } from "../live/situation";
 import { Overview } from "../pages/overview/Overview";
-import { Heading, Hint, Warning } from "../parts/layout";
-import { Toasts, undoLast } from "../parts/notices";
-import { NameDialog } from "../parts/paging";
 import { Header } from "./Header";
-import { StatusBanner } from "./Sight";
 import { SignIn } from "./SignIn";
+import { StatusBanner } from "./StatusBanner";
 
 // Only the overview is in the initial bundle.
 const Resources = lazy(() => import("../pages/resources/Resources"));

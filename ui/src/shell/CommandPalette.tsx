@@ -1,10 +1,10 @@
 import { type KeyboardEvent, useState } from "react";
 import { Link, useLocation } from "wouter";
 import type { Health } from "../api/types";
-import { buildUrl, resourcePage } from "../base/address";
+import { buildUrl, resourcePage } from "../base/url";
+import { HealthIcon } from "../components/health";
+import { Dialog } from "../components/layout";
 import { useFleet } from "../live/fleet";
-import { HealthIcon } from "../parts/health";
-import { Dialog } from "../parts/layout";
 import { SECTIONS } from "./sections";
 
 const MAX_RESULTS = 10;

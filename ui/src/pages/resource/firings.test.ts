@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { countFirings } from "./alarms";
+import { countFirings } from "./firings";
 
 const points = [50, 91, 88, 92, 93, 94, 40, 95].map((value, n): [number, number] => [10 * n, value]);
 

@@ -5,7 +5,7 @@ import { expect, type Page } from "@playwright/test";
 import { expandVariables } from "../src/api/promql";
 import { importDashboard } from "../src/pages/dashboards/grafana";
 import { TEMPLATES } from "../src/pages/dashboards/templates";
-import { test } from "./scene";
+import { test } from "./shop";
 
 const GRAFANA = "../deploy/grafana/dashboards";
 

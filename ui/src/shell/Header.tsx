@@ -1,10 +1,10 @@
 import { useEffect, useState } from "react";
 import { Link, useLocation } from "wouter";
 import { usePermissions } from "../api/session";
-import { useShortcut } from "../base/keys";
+import { useShortcut } from "../base/shortcuts";
+import { HealthIcon } from "../components/health";
 import { useOverallStatus } from "../live/situation";
-import { HealthIcon } from "../parts/health";
-import { CommandPalette } from "./Palette";
+import { CommandPalette } from "./CommandPalette";
 import { Settings } from "./Settings";
 import { SECTIONS } from "./sections";
 

@@ -2,10 +2,10 @@
 
 import { Link } from "wouter";
 import { type Counts, HEALTH_STATUSES, type Health, type ResourceHealth, total } from "../api/types";
-import { resourcePage } from "../base/address";
 import { clockTick, now } from "../base/clock";
+import { capitalize, formatDuration, formatTimestamp, number } from "../base/format";
 import { useStore } from "../base/store";
-import { capitalize, formatDuration, formatTimestamp, number } from "../base/words";
+import { resourcePage } from "../base/url";
 
 export function HealthIcon({ health }: { health: Health }) {
   return <span className={`mark ${health}`} role="img" aria-label={capitalize(health)} title={capitalize(health)} />;

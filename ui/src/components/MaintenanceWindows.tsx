@@ -1,11 +1,11 @@
 import { INFRASTRUCTURE, write } from "../api/client";
 import { usePermissions } from "../api/session";
 import type { MaintenanceWindow } from "../api/types";
-import { encodeSegment } from "../base/address";
 import { now } from "../base/clock";
-import { count, formatTimestamp } from "../base/words";
+import { count, formatTimestamp } from "../base/format";
+import { encodeSegment } from "../base/url";
 import { Table } from "./layout";
-import { runAction } from "./notices";
+import { runAction } from "./toasts";
 
 function end({ name, selector, resource_ids, starts_at, ends_at, reason, covers }: MaintenanceWindow): void {
   const [path, again] = [

@@ -2,11 +2,11 @@
 
 import { useMemo } from "react";
 import { legendNames, MAX_SERIES, type QueryResult } from "../api/promql";
-import { formatValue } from "../base/words";
+import { formatValue } from "../base/format";
 import { Chart } from "./Chart";
 import { ResourceLink } from "./health";
 import { Hint, Table } from "./layout";
-import { useTimeRange } from "./period";
+import { useTimeRange } from "./timeRange";
 
 /** Query results, each with its legend template. */
 export type Results = (QueryResult & { legend?: string })[];

@@ -1,11 +1,11 @@
 import { get } from "../api/client";
 import type { TimeRange } from "../api/promql";
 import type { Timeline } from "../api/types";
-import { useQuery } from "../api/useAsk";
-import { encodeSegment } from "../base/address";
+import { useQuery } from "../api/useQuery";
 import { now } from "../base/clock";
-import { capitalize, count, formatDuration, formatTimestamp } from "../base/words";
-import type { TimeSelection } from "./period";
+import { capitalize, count, formatDuration, formatTimestamp } from "../base/format";
+import { encodeSegment } from "../base/url";
+import type { TimeSelection } from "./timeRange";
 
 /** Fetches a resource's health timeline since the start of the time range, and returns it with that range. */
 export function useTimeline(id: string, time: TimeSelection, refetchOn?: unknown) {

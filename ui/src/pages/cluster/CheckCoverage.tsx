@@ -1,10 +1,10 @@
 import { useState } from "react";
 import type { MissedChecks as Missed } from "../../api/schemas";
 import type { Coverage } from "../../api/types";
-import { useQuery } from "../../api/useAsk";
-import { count, number, percent } from "../../base/words";
-import { ResourceLink } from "../../parts/health";
-import { Card, QueryView, Table } from "../../parts/layout";
+import { useQuery } from "../../api/useQuery";
+import { count, number, percent } from "../../base/format";
+import { ResourceLink } from "../../components/health";
+import { Card, QueryView, Table } from "../../components/layout";
 
 /** Check coverage, with the resources that missed checks for each reason. */
 export function CheckCoverage() {

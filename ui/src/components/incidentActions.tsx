@@ -6,7 +6,7 @@ import type { Health, Incident } from "../api/types";
 import { now } from "../base/clock";
 import { Store, useStore } from "../base/store";
 import { Dialog } from "./layout";
-import { Form, runAction } from "./notices";
+import { Form, runAction } from "./toasts";
 
 /** The action to run once the user has entered a name. */
 const pendingAction = new Store<(() => void) | undefined>(undefined);

@@ -1,5 +1,5 @@
 import { write } from "../../api/client";
-import { encodeSegment } from "../../base/address";
+import { encodeSegment } from "../../base/url";
 
 export interface Panel {
   title: string;

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { type Situation, zeroCounts } from "../api/types";
-import { overallStatus } from "./verdict";
+import { overallStatus } from "./status";
 
 const healthy: Situation = {
   ...{ cluster: "home", counts: { ...zeroCounts(), HEALTHY: 3 }, problems: 0, unowned: 0, coverage: 1 },
