@@ -1,4 +1,4 @@
-//! How the API server is reached, and as whom.
+//! Loads the API server's address and credentials from a kubeconfig, a service account or a token.
 
 use std::{env, fs, io, path::PathBuf, time::Duration};
 
@@ -17,29 +17,29 @@ use url::Url;
 use crate::{reasons::cause, session::Session};
 
 const CONNECT: Duration = Duration::from_secs(10);
-/// How long files and programs may take to give credentials.
+/// Timeout for reading credentials from files and exec plugins.
 const READ: Duration = Duration::from_secs(10);
-/// Says that this runs in a pod.
+/// Environment variable that is set inside a pod.
 const IN_POD: &str = "KUBERNETES_SERVICE_HOST";
 
-/// Where credentials are, and those of which cluster.
+/// Where the cluster's address and credentials come from.
 #[derive(Debug, Clone)]
 pub(crate) enum Access {
-    /// What `kubectl` would use on this host, and in a pod its service account.
+    /// The service account inside a pod; otherwise the default kubeconfig, as for `kubectl`.
     Usual,
-    /// A file as `kubectl` has it, and one of its contexts.
+    /// A kubeconfig file and one of its contexts.
     File { path: Option<PathBuf>, context: Option<String> },
-    /// A server by its URL.
+    /// An API server URL.
     Server {
         url: String,
-        /// The file that holds a token.
+        /// Path of the bearer token file.
         token: Option<PathBuf>,
-        /// Certificates of authorities, as PEM.
+        /// CA certificates (PEM).
         authority: Option<String>,
     },
 }
 
-/// Reads credentials, one attempt at a time: files may hang, and so may a program that gives credentials.
+/// Loads credentials, one attempt at a time, because files and exec plugins can hang.
 pub(crate) struct Reader {
     access: Access,
     running: Option<JoinHandle<Result<Session, String>>>,
@@ -50,10 +50,11 @@ impl Reader {
         Self { access, running: None }
     }
 
-    /// Prepares a client. Nothing is asked of the API server yet.
+    /// Builds a client without contacting the API server.
     ///
     /// # Errors
-    /// Says why there can be none, and what to do.
+    ///
+    /// Returns a message with the cause and the remedy.
     pub(crate) async fn read(&mut self) -> Result<Session, String> {
         let access = &self.access;
         let running = self.running.get_or_insert_with(|| {
@@ -61,14 +62,14 @@ impl Reader {
             spawn_blocking(move || access.open())
         });
         let read = timeout(READ, running).await;
-        let read = read.map_err(|_| "reading the credentials takes long; waiting for it")?;
+        let read = read.map_err(|_| "loading the credentials is taking too long; still waiting")?;
         self.running = None;
-        read.unwrap_or_else(|crash| Err(format!("reading the credentials failed: {crash}")))
+        read.unwrap_or_else(|crash| Err(format!("loading the credentials failed: {crash}")))
     }
 }
 
 impl Access {
-    /// Whether this runs in a pod, which has a service account.
+    /// Returns true if this process runs in a pod, and so has a service account.
     pub(crate) fn is_in_pod() -> bool {
         env::var_os(IN_POD).is_some()
     }
@@ -76,7 +77,7 @@ impl Access {
     fn open(self) -> Result<Session, String> {
         let is_secret = matches!(self, Self::Server { .. });
         let (mut config, credentials) = self.config()?;
-        // It would say nothing for minutes; see `watch.rs` for how often is tried again.
+        // The built-in retry would hide errors for minutes; `watch.rs` retries instead.
         config.default_retry = false;
         config.connect_timeout = Some(CONNECT);
         read_token(&mut config.auth_info)?;
@@ -85,7 +86,7 @@ impl Access {
         }
         let server = config.cluster_url.to_string().trim_end_matches('/').to_owned();
         let address = address(&config);
-        // An entry of `secrets:` goes nowhere but to its origins.
+        // An entry of `secrets:` may be sent only to its allowed origins, so not to kubelets.
         let kubelets = if is_secret { None } else { kubelets(&config) };
         let exec = config.auth_info.exec.clone();
         let certificate = if exec.is_some() { None } else { certificate(&config) };
@@ -94,55 +95,55 @@ impl Access {
         Ok(Session { client, server, address, kubelets, credentials, ends, certificate })
     }
 
-    /// The settings of a client, and what it shows the API server, for people.
+    /// Returns the client configuration and a description of its credentials for messages.
     fn config(self) -> Result<(Config, String), String> {
         match self {
             Self::Usual if Self::is_in_pod() => {
                 let config = Config::incluster().map_err(|error| {
-                    format!("this pod has no service account ({error}); set `automountServiceAccountToken`")
+                    format!("this pod has no service account token ({error}); set `automountServiceAccountToken`")
                 })?;
-                Ok((config, "the token of the pod's service account".to_owned()))
+                Ok((config, "the pod's service account token".to_owned()))
             }
             Self::Usual => of_file(None, None),
             Self::File { path, context } => of_file(path, context),
             Self::Server { url, token, authority } => {
-                let url = url.parse().map_err(|error| format!("`server` is no URL: {error}"))?;
+                let url = url.parse().map_err(|error| format!("`server` is not a valid URL: {error}"))?;
                 let mut config = Config::new(url);
                 config.auth_info.token_file = token.map(|path| path.display().to_string());
                 config.root_cert = authority.as_deref().map(certificates).transpose()?;
-                Ok((config, "the token of `token_secret`".to_owned()))
+                Ok((config, "the token in `token_secret`".to_owned()))
             }
         }
     }
 }
 
-/// Reads a kubeconfig, and chooses one of its contexts.
+/// Reads a kubeconfig and selects a context.
 fn of_file(path: Option<PathBuf>, context: Option<String>) -> Result<(Config, String), String> {
     let read = path.map_or_else(Kubeconfig::read, Kubeconfig::read_from);
     let mut file = read.map_err(|error| of_kubeconfig(&error))?;
     let names = file.contexts.iter().map(|context| context.name.as_str());
     let names = names.collect::<Vec<_>>().join(", ");
-    let has = if names.is_empty() { "it has none".to_owned() } else { format!("it has {names}") };
+    let has = if names.is_empty() { "it has no contexts".to_owned() } else { format!("available: {names}") };
     let Some(name) = context.or(file.current_context) else {
-        return Err(format!("the kubeconfig has no current context; set `context`: {has}"));
+        return Err(format!("the kubeconfig has no current context; set `context` ({has})"));
     };
     if !file.contexts.iter().any(|context| context.name == name) {
-        return Err(format!("the kubeconfig has no context {name:?}; {has}"));
+        return Err(format!("the kubeconfig has no context {name:?} ({has})"));
     }
-    let credentials = format!("the credentials of the context {name:?}");
+    let credentials = format!("the credentials of context {name:?}");
     file.current_context = Some(name);
     Ok((Config::try_from(file).map_err(|error| of_kubeconfig(&error))?, credentials))
 }
 
-/// kube sends what a file holds as it is, and a line break is no part of a token. Such a file is read again once the
-/// token is refused.
+/// Trims the token: kube sends a token file verbatim, including a trailing newline. A trimmed file is read again only
+/// after the token is rejected.
 fn read_token(info: &mut AuthInfo) -> Result<(), String> {
     let Some(path) = &info.token_file else { return Ok(()) };
     let held = fs::read_to_string(path)
-        .map_err(|error| format!("the file of the token, {path}, cannot be read: {error}"))?;
+        .map_err(|error| format!("the token file {path} cannot be read: {error}"))?;
     let token = held.trim();
     if token.is_empty() {
-        return Err(format!("the file of the token, {path}, is empty"));
+        return Err(format!("the token file {path} is empty"));
     }
     if token.len() != held.len() {
         (info.token, info.token_file) = (Some(token.to_owned().into()), None);
@@ -152,7 +153,7 @@ fn read_token(info: &mut AuthInfo) -> Result<(), String> {
 
 fn certificates(pem: &str) -> Result<Vec<Vec<u8>>, String> {
     let read = client::tls::strict_certificates(pem.as_bytes());
-    let read = read.map_err(|_| "`certificate_authority` holds no certificate as PEM")?;
+    let read = read.map_err(|_| "`certificate_authority` does not contain a PEM certificate")?;
     Ok(read.iter().map(|der| der.to_vec()).collect())
 }
 
@@ -162,11 +163,11 @@ fn address(config: &Config) -> Option<String> {
     Some(format!("{}:{}", url.host_str()?, url.port_or_known_default()?))
 }
 
-/// How kubelets are reached with the same credentials, if that can be. They have to show a certificate of the cluster's
-/// authority, whatever the API server may do.
+/// Returns the configuration for calling kubelets with the same credentials, if possible. Kubelets must present a
+/// certificate from the cluster CA, even if verification is disabled for the API server.
 fn kubelets(config: &Config) -> Option<Config> {
     let info = &config.auth_info;
-    // A program would have to give credentials for each of them, and none knows who speaks for others.
+    // An exec plugin would have to run for each kubelet, and kubelets do not support impersonation.
     let is_plain =
         info.exec.is_none() && info.auth_provider.is_none() && info.impersonate.is_none();
     if !is_plain || config.proxy_url.is_some() {
@@ -177,7 +178,7 @@ fn kubelets(config: &Config) -> Option<Config> {
     Some(config)
 }
 
-/// When the certificate ends that a kubeconfig holds for this node.
+/// Returns the expiry time of the kubeconfig's client certificate.
 fn certificate(config: &Config) -> Option<WallTime> {
     let resolver = config.rustls_client_config().ok()?.client_auth_cert_resolver;
     let shown = resolver.resolve(&[], &[])?;
@@ -185,7 +186,7 @@ fn certificate(config: &Config) -> Option<WallTime> {
     Some(WallTime(read.validity().not_after.timestamp().saturating_mul(1_000)))
 }
 
-/// Why a kubeconfig is of no use. What it quotes is no secret: the parser would show whole lines.
+/// Describes a kubeconfig error without leaking secrets: the parser's own message would quote whole lines.
 fn of_kubeconfig(error: &KubeconfigError) -> String {
     match error {
         KubeconfigError::ReadConfig(why, path) if why.kind() == io::ErrorKind::NotFound => {
@@ -199,37 +200,37 @@ fn of_kubeconfig(error: &KubeconfigError) -> String {
             None => "the kubeconfig is malformed".to_owned(),
         },
         KubeconfigError::LoadClusterOfContext(name) => {
-            format!("the kubeconfig lacks the cluster {name:?} that its context names")
+            format!("the kubeconfig does not define the cluster {name:?} that its context refers to")
         }
-        other => format!("the kubeconfig is of no use: {other}"),
+        other => format!("the kubeconfig is invalid: {other}"),
     }
 }
 
-/// Why there is no client.
+/// Describes an error from building the client.
 fn of_client(error: &kube::Error, exec: Option<&ExecConfig>) -> String {
     let program = exec.and_then(|exec| exec.command.as_deref()).unwrap_or_default();
     match cause::<AuthError>(error) {
         Some(AuthError::AuthExecStart(why)) if why.kind() == io::ErrorKind::NotFound => {
             let hint = exec.and_then(|exec| exec.install_hint.as_deref()).unwrap_or_default();
             format!(
-                "the kubeconfig gets its credentials from the program {program:?}, which is not installed here. {hint}"
+                "the kubeconfig uses the exec plugin {program:?}, which is not installed on this node. {hint}"
             )
         }
         Some(AuthError::AuthExecRun { cmd, out }) => {
-            // What it prints may hold credentials, what it complains of does not.
+            // The plugin's stdout may contain credentials, so quote only stderr.
             let said = String::from_utf8_lossy(&out.stderr);
             let last = said.lines().rfind(|line| !line.trim().is_empty()).unwrap_or_default();
             format!(
-                "{cmd:?}, which the kubeconfig names, gives no credentials ({}): {last}",
+                "the kubeconfig's exec plugin {cmd:?} failed ({}): {last}",
                 out.status
             )
         }
         Some(AuthError::AuthExecParse(_)) => {
             format!(
-                "{program:?}, which the kubeconfig names, gives credentials that cannot be read"
+                "the kubeconfig's exec plugin {program:?} returned credentials that cannot be read"
             )
         }
-        _ => format!("the credentials are of no use: {error}"),
+        _ => format!("the credentials are unusable: {error}"),
     }
 }
 
@@ -239,9 +240,9 @@ mod tests {
 
     use super::*;
 
-    /// What reading a kubeconfig with this user ends in.
+    /// Loads a kubeconfig with this user.
     async fn read(user: Value, context: Option<&str>) -> Result<Session, String> {
-        let directory = tempfile::tempdir().expect("there is room");
+        let directory = tempfile::tempdir().expect("a temporary directory can be created");
         let path = directory.path().join("config");
         let file = json!({
             "clusters": [{"name": "c", "cluster": {"server": "http://127.0.0.1:1"}}],
@@ -251,21 +252,21 @@ mod tests {
                 {"name": "test", "context": {"cluster": "gone", "user": "u"}},
             ],
         });
-        fs::write(&path, file.to_string()).expect("there is room");
+        fs::write(&path, file.to_string()).expect("the file can be written");
         let context = context.map(str::to_owned);
         Reader::new(Access::File { path: Some(path), context }).read().await
     }
 
     async fn refusal(user: Value, context: Option<&str>) -> String {
-        read(user, context).await.err().expect("it is of no use")
+        read(user, context).await.err().expect("loading fails")
     }
 
     #[tokio::test]
     async fn a_kubeconfig_that_lacks_something_says_what_there_is() {
         for (context, expected) in [
-            (None, "the kubeconfig has no current context; set `context`: it has prod, test"),
-            (Some("dev"), "the kubeconfig has no context \"dev\"; it has prod, test"),
-            (Some("test"), "the kubeconfig lacks the cluster \"gone\" that its context names"),
+            (None, "the kubeconfig has no current context; set `context` (available: prod, test)"),
+            (Some("dev"), "the kubeconfig has no context \"dev\" (available: prod, test)"),
+            (Some("test"), "the kubeconfig does not define the cluster \"gone\" that its context refers to"),
         ] {
             assert_eq!(refusal(json!({}), context).await, expected);
         }
@@ -281,7 +282,7 @@ mod tests {
         let absent = json!({"exec": {"apiVersion": version, "command": "no-such-login", "installHint": "Get it."}});
         let said = refusal(absent, Some("prod")).await;
         assert!(
-            said.ends_with("\"no-such-login\", which is not installed here. Get it."),
+            said.ends_with("\"no-such-login\", which is not installed on this node. Get it."),
             "{said}"
         );
         let script = "echo token-1234; echo 'you are logged out' >&2; exit 3";
@@ -294,11 +295,11 @@ mod tests {
 
     #[tokio::test]
     async fn a_malformed_kubeconfig_is_not_quoted() {
-        let directory = tempfile::tempdir().expect("there is room");
+        let directory = tempfile::tempdir().expect("a temporary directory can be created");
         let path = directory.path().join("config");
-        fs::write(&path, "users:\n- user: {token: hunter2, token: [}\n").expect("there is room");
+        fs::write(&path, "users:\n- user: {token: hunter2, token: [}\n").expect("the file can be written");
         let access = Access::File { path: Some(path), context: None };
-        let said = Reader::new(access).read().await.err().expect("it is malformed");
+        let said = Reader::new(access).read().await.err().expect("the kubeconfig is malformed");
         assert_eq!(said, "the kubeconfig is malformed in line 2");
     }
 }

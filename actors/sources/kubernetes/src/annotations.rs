@@ -1,6 +1,6 @@
-//! What people ask for by annotations that begin with `bellwether.dev/`, on objects of any kind.
+//! Overrides from `bellwether.dev/` annotations, on objects of any kind.
 //!
-//! Invariant: an annotation that cannot be read changes nothing but the health of its own object, which names it.
+//! Invariant: an invalid annotation affects only the health of its own object, whose reason names it.
 
 use model::{
     HealthStatus, Millis, Pairs, ResourceId, WallTime, sighting::Fault, spec::MAX_PARENTS,
@@ -9,24 +9,24 @@ use model::{
 use crate::{Judgement, times::shown};
 
 const PREFIX: &str = "bellwether.dev/";
-/// How much of a value that cannot be read is shown, in characters.
+/// Maximum characters quoted from an invalid value.
 const SHOWN: usize = 60;
 
-/// What the annotations of an object ask for.
+/// The overrides in an object's annotations.
 #[derive(Debug, Default)]
 pub(crate) struct Overrides {
-    /// `ignore`: it is no resource.
+    /// `ignore`: do not create a resource for the object.
     pub(crate) ignored: bool,
-    /// `maintenance-until`: somebody works on it until then.
+    /// `maintenance-until`: the end of a maintenance window.
     until: Option<WallTime>,
-    /// `depends-on`: what else it cannot be well without.
+    /// `depends-on`: additional dependencies.
     parents: Vec<ResourceId>,
-    /// What is wrong with others.
+    /// Error messages for invalid annotations.
     pub(crate) unreadable: Vec<String>,
 }
 
 impl Overrides {
-    /// Reads the annotations of an object whose resource has this id.
+    /// Parses the annotations of the object whose resource id is `own`.
     pub(crate) fn read(annotations: &Pairs<Box<str>>, own: &ResourceId) -> Self {
         let mut overrides = Self::default();
         for (name, value) in annotations.iter() {
@@ -47,22 +47,22 @@ impl Overrides {
             }
             "maintenance-until" => {
                 let time = WallTime::parse_rfc3339(value);
-                let no_time = || format!("{} is no time such as 2027-01-31T18:00:00Z", cut(value));
+                let no_time = || format!("{} is not a valid time; expected a value such as 2027-01-31T18:00:00Z", cut(value));
                 self.until = Some(time.ok_or_else(no_time)?);
             }
             "depends-on" => self.parents = parents(value, own)?,
-            // `checked` reads these.
+            // Parsed in `checked`.
             "check" | "interval" => {}
             _ => {
                 return Err(
-                    "is unknown; there are check, interval, ignore, maintenance-until and depends-on".to_owned()
+                    "unknown annotation; supported are check, interval, ignore, maintenance-until and depends-on".to_owned()
                 );
             }
         }
         Ok(())
     }
 
-    /// The parents of the resource: those that its kind knows, and those that people name.
+    /// Returns the resource's parents: those derived from its kind, then the annotated ones.
     pub(crate) fn parents(&self, known: impl Iterator<Item = ResourceId>) -> Vec<ResourceId> {
         let mut parents: Vec<ResourceId> = Vec::new();
         for parent in known.chain(self.parents.iter().cloned()) {
@@ -73,16 +73,16 @@ impl Overrides {
         parents
     }
 
-    /// How the object is with all of that.
+    /// Applies the overrides to an evaluation.
     pub(crate) fn apply(&self, judgement: Judgement, now: WallTime) -> Judgement {
         let (mut sighting, mut again) = judgement;
         if !self.unreadable.is_empty() {
-            // The first, since a resource has no more than so many faults.
+            // Inserted first, because the number of faults per resource is limited.
             let fault = Fault::new("annotations", self.unreadable.join("; ")).warning(Millis(0));
             sighting.faults.insert(0, fault);
         }
         if let Some(until) = self.until.filter(|until| *until > now) {
-            // They go on by their times, and count once it is over.
+            // The faults' timers keep running, so they take effect when maintenance ends.
             sighting.faults.iter_mut().for_each(|fault| fault.steps.clear());
             let fault = Fault::new(Fault::ANNOUNCED, format!("maintenance until {}", shown(until)));
             sighting.faults.insert(0, fault.then(Millis(0), HealthStatus::Maintenance));
@@ -93,7 +93,7 @@ impl Overrides {
     }
 }
 
-/// Reads ids with commas between them.
+/// Parses a comma-separated list of resource ids.
 fn parents(value: &str, own: &ResourceId) -> Result<Vec<ResourceId>, String> {
     let ids = value.split(',').map(str::trim).filter(|id| !id.is_empty());
     let read = |id: &str| id.parse().map_err(|error| format!("{}: {error}", cut(id)));
@@ -124,7 +124,7 @@ mod tests {
         times::{hours, minutes},
     };
 
-    /// How a node looks that was silent for an hour, with these annotations.
+    /// Evaluates a Node with these annotations that has been unreachable for an hour.
     fn look(annotations: &Value) -> Look {
         let ready =
             json!({"type": "Ready", "status": "Unknown", "lastTransitionTime": ago(hours(1))});
@@ -181,7 +181,7 @@ mod tests {
             (
                 "maintenance-until",
                 "tomorrow",
-                "\"tomorrow\" is no time such as 2027-01-31T18:00:00Z",
+                "\"tomorrow\" is not a valid time; expected a value such as 2027-01-31T18:00:00Z",
             ),
             (
                 "depends-on",
@@ -189,18 +189,18 @@ mod tests {
                 "\"b c\": ' ' is not allowed in an id; allowed are A-Z a-z 0-9 . _ : @ -",
             ),
             ("depends-on", "node:prod:n1", "a resource cannot depend on itself"),
-            ("check", "tcp", "is for Services and Ingresses"),
+            ("check", "tcp", "only supported on Services and Ingresses"),
             (
                 "ignored",
                 "true",
-                "is unknown; there are check, interval, ignore, maintenance-until and depends-on",
+                "unknown annotation; supported are check, interval, ignore, maintenance-until and depends-on",
             ),
         ] {
             let name = format!("bellwether.dev/{name}");
             let mut found = found(&json!({&name: value}));
             let fault = Fault::new("annotations", format!("annotation {name}: {why}"));
             assert_eq!(found.sighting.faults.remove(0), fault.warning(Millis(0)));
-            assert_eq!(found, plain, "nothing else follows from it");
+            assert_eq!(found, plain, "nothing else changes");
         }
     }
 }

@@ -1,21 +1,21 @@
-//! Times by the clock of the cluster: objects have theirs, and this node's may be wrong.
+//! Clock skew relative to the cluster. Objects carry the cluster's timestamps, and the local clock may be wrong.
 
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use chrono::DateTime;
 use model::WallTime;
 
-/// Answers are dated to the second, and on their way for a while.
+/// Skew up to this many milliseconds is ignored: `Date` has one-second resolution and responses have latency.
 const VAGUE: i64 = 2_000;
 
-/// The time by this node's clock.
+/// Returns the local time.
 pub(crate) fn now() -> WallTime {
     let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
     WallTime(i64::try_from(now.as_millis()).unwrap_or(i64::MAX))
 }
 
-/// How far the clock of who has dated an answer just now (RFC 9110, section 6.6.1) is ahead of this node's, in
-/// milliseconds; 0 if that cannot be told.
+/// Returns how far the `Date` header of a fresh response (RFC 9110, section 6.6.1) is ahead of the local clock, in
+/// milliseconds; 0 if unknown or insignificant.
 pub(crate) fn ahead(date: Option<&str>) -> i64 {
     let date = date.and_then(|date| DateTime::parse_from_rfc2822(date).ok());
     let ahead = date.map_or(0, |date| date.timestamp_millis().saturating_sub(now().0));
@@ -29,7 +29,7 @@ mod tests {
     #[test]
     fn only_a_clock_that_is_wrong_for_sure_is_corrected() {
         let dated = |ahead: i64| {
-            let at = DateTime::from_timestamp_millis(now().0 + ahead).expect("it is a time");
+            let at = DateTime::from_timestamp_millis(now().0 + ahead).expect("the time is valid");
             at.format("%a, %d %b %Y %H:%M:%S GMT").to_string()
         };
         assert!((298_000..=300_000).contains(&super::ahead(Some(&dated(300_000)))));

@@ -1,73 +1,71 @@
-//! Conditions: how most objects say how they are, and since when.
+//! Status conditions of Kubernetes objects.
 
 use model::{Millis, WallTime};
 use serde::Deserialize;
 
 use crate::times::lasted;
 
-/// The conditions of an object, by their type.
+/// The conditions of an object.
 #[derive(Debug, Clone, Default, Deserialize)]
 #[serde(from = "Option<Box<[Condition]>>")]
 pub(crate) struct Conditions(Box<[Condition]>);
 
-/// One of them.
+/// A status condition.
 #[derive(Debug, Clone, Default, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 pub(crate) struct Condition {
-    /// What it is about, such as `Ready`.
+    /// The condition type, such as `Ready`.
     #[serde(rename = "type")]
     pub(crate) about: Box<str>,
-    /// Whether it holds.
+    /// The condition status.
     pub(crate) status: Holds,
-    /// Why, in a word for programs.
+    /// Machine-readable reason.
     pub(crate) reason: Box<str>,
-    /// Why, for people.
+    /// Human-readable message.
     pub(crate) message: Box<str>,
     last_transition_time: Option<WallTime>,
 }
 
-/// Whether a condition holds.
+/// The status of a condition.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Deserialize)]
 pub(crate) enum Holds {
-    /// It does.
     True,
-    /// It does not.
     False,
-    /// Nobody can say.
+    /// Unknown, or an unrecognised value.
     #[default]
     #[serde(other)]
     Unknown,
 }
 
 impl Conditions {
-    /// Those that somebody looks at.
+    /// Retains only the conditions that match the predicate.
     pub(crate) fn only(self, keeps: impl Fn(&Condition) -> bool) -> Self {
         Self(self.0.into_iter().filter(keeps).collect())
     }
 
-    /// The one of this type.
+    /// Returns the condition of this type.
     pub(crate) fn get(&self, about: &str) -> Option<&Condition> {
         self.0.iter().find(|condition| &*condition.about == about)
     }
 
-    /// The one of this type, if it holds.
+    /// Returns the condition of this type if its status is True.
     pub(crate) fn holding(&self, about: &str) -> Option<&Condition> {
         self.get(about).filter(|condition| condition.status == Holds::True)
     }
 }
 
 impl Condition {
-    /// Since when it is so.
+    /// Returns the last transition time.
     pub(crate) fn since(&self) -> Option<WallTime> {
         self.last_transition_time
     }
 
-    /// For how long it has been so.
+    /// Returns the time since the last transition.
     pub(crate) fn lasted(&self, now: WallTime) -> Millis {
         lasted(self.last_transition_time, now)
     }
 
-    /// Why, for people: the message, or the reason if there is none.
+    /// Returns the message, or the reason if there is none.
     pub(crate) fn text(&self) -> &str {
         if self.message.is_empty() { &self.reason } else { &self.message }
     }

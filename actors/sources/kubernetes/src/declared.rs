@@ -1,4 +1,4 @@
-//! What a `kubernetes` source declares.
+//! Configuration of a `kubernetes` source.
 
 use std::path::PathBuf;
 
@@ -20,9 +20,9 @@ use crate::{
     source::Settings,
 };
 
-/// The most namespaces that are watched one by one.
+/// Maximum number of namespaces that are watched individually.
 const MOST_NAMESPACES: usize = 100;
-/// The longest certificates, in bytes.
+/// Maximum size of `certificate_authority` in bytes.
 const LONGEST_PEM: usize = 64 * 1024;
 
 /// See [`Check::ABOUT`].
@@ -41,7 +41,7 @@ pub(crate) struct Declaration {
 }
 
 impl Declaration {
-    /// What of the cluster is watched.
+    /// Returns the settings that select what is watched.
     pub(crate) fn settings(&self, declared: Declared<'_>) -> Result<Settings, String> {
         let exclude = self.exclude.as_deref().map(str::parse::<Selector>).transpose();
         let exclude = exclude.map_err(|error| format!("`exclude`: {error}"))?;
@@ -50,7 +50,7 @@ impl Declaration {
         Ok(Settings { namespaces, exclude, interval, limits })
     }
 
-    /// How to reach the cluster, if the secret may go there.
+    /// Returns how to access the cluster. Fails if the secret may not be sent there.
     pub(crate) fn access(&self, shared: &Shared, declared: Declared<'_>) -> Result<Access, String> {
         if let Some(url) = self.server.clone() {
             let token = self.token_secret.as_deref();
@@ -70,11 +70,11 @@ impl Declaration {
                 path: self.kubeconfig_file.clone(),
                 context: self.context.clone(),
             }),
-            _ => Err("a cluster that is declared over the API needs `server`".to_owned()),
+            _ => Err("a cluster that is configured through the API requires `server`".to_owned()),
         }
     }
 
-    /// Who reads the token.
+    /// The destinations that the token is sent to.
     fn places(&self) -> Vec<Place> {
         let url = self.server.as_deref().and_then(|url| Url::parse(url).ok());
         url.map(|url| Reach::new(Vec::new(), None, true).places(&url)).unwrap_or_default()
@@ -83,49 +83,51 @@ impl Declaration {
 
 impl Check for Declaration {
     const NAME: &'static str = "kubernetes";
-    const ABOUT: &'static str = "A Kubernetes cluster: finds its objects, and says how they are.";
+    const ABOUT: &'static str = "Discovers the objects of a Kubernetes cluster and reports their health.";
     const KEYS: &'static [Key] = &[
         Key::new(
             "kubeconfig_file",
             Takes::File(Holds::Anything),
-            "A file as kubectl has it; if absent, in a pod its service account, else what kubectl uses here.",
+            "Path of a kubeconfig. Default: the service account inside a pod, otherwise the kubeconfig that \
+             kubectl uses.",
         ),
         Key::new(
             "context",
             Takes::Text(253),
-            "The context of that file; its current one if absent.",
+            "Context in the kubeconfig. Default: its current context.",
         ),
         Key::new(
             "namespaces",
             Takes::List(MOST_NAMESPACES, &Takes::Text(63)),
-            "The namespaces to watch; all if absent.",
+            "Namespaces to watch. Default: all.",
         ),
         Key::new(
             "exclude",
             Takes::Own(&SELECTOR),
-            "Objects with these labels are not watched, such as \"app=ci\".",
+            "Label selector for objects to ignore, such as \"app=ci\".",
         ),
         Key::new(
             "limits",
             Takes::List(limits::MOST, &LIMIT),
-            "What may last longer or shorter than usual. Of several that set the same, the first counts.",
+            "Overrides for the durations and thresholds of health rules. If several set the same value, the \
+             first wins.",
         ),
-        Key::new("server", Takes::Url, "The API server's URL, instead of a file."),
+        Key::new("server", Takes::Url, "URL of the API server, instead of a kubeconfig."),
         Key::new(
             "token_secret",
             Takes::Secret,
-            "The entry of `secrets:` that holds a token for it.",
+            "Entry in `secrets:` with the bearer token for `server`.",
         ),
         Key::new(
             "certificate_authority",
             Takes::Body(LONGEST_PEM),
-            "Certificates to trust at `server` instead of the system's, as PEM.",
+            "CA certificates (PEM) used to verify `server`, instead of the system's.",
         ),
     ];
     const METRICS: Option<&'static [Metric]> = Some(&[
-        Metric::new("objects", "", "Objects that are known."),
-        Metric::new("kinds_watched", "", "Kinds of object that can be seen."),
-        Metric::new("api_latency_ms", "ms", "How long the API server took to answer."),
+        Metric::new("objects", "", "Cached objects."),
+        Metric::new("kinds_watched", "", "Object kinds that are being watched."),
+        Metric::new("api_latency_ms", "ms", "Response time of the API server."),
     ]);
     const IS_SOURCE: bool = true;
 
@@ -139,7 +141,7 @@ impl Check for Declaration {
         }
         for key in ["token_secret", "certificate_authority"] {
             if !has("server") && has(key) {
-                found.add(key, "is for `server`; set that, too");
+                found.add(key, "requires `server`");
             }
         }
     }
@@ -154,7 +156,7 @@ impl Check for Declaration {
     }
 }
 
-/// Labels, as people write them.
+/// A label selector.
 pub(crate) const SELECTOR: Form = Form {
     read: |value| {
         let written = text(MAX_SELECTOR)(value)?;

@@ -1,4 +1,4 @@
-//! What a kind of object is to this source. Each has a folder, and a line in `kinds.rs`.
+//! The trait for Kubernetes object kinds. Each kind has a module and an entry in `kinds.rs`.
 
 use std::{fmt, time::Duration};
 
@@ -12,159 +12,160 @@ use crate::{
     Name, Object, World, checked::Address, cluster::Counted, selection::Pods, usage::Amount,
 };
 
-/// One kind of object: how the API serves it, which of its fields are looked at, and what follows from them.
+/// A Kubernetes object kind: its API resource, the fields that are used, and its health rules.
 ///
-/// The type itself holds `spec`, `status` and whatever else stands beside `metadata`, as small structs of its own with
-/// `#[serde(default, rename_all = "camelCase")]`. What an [`Object`] has of all kinds is read for it.
+/// The implementing type holds `spec`, `status` and any other top-level fields except `metadata`, as small structs with
+/// `#[serde(default, rename_all = "camelCase")]`. [`Object`] parses the metadata.
 pub(crate) trait Kind:
     DeserializeOwned + Clone + fmt::Debug + Send + Sync + 'static
 {
-    /// Where the API has it.
+    /// The API resource of this kind.
     const SERVED: Served;
-    /// What the ids of its resources begin with, such as `pod`.
+    /// Prefix of its resource ids, such as `pod`.
     const PREFIX: &'static str;
-    /// What its resources are; `None` for a kind that is watched for the sake of others alone.
+    /// Its resource type; `None` for a kind that is watched only to evaluate other kinds.
     const TYPE: Option<ResourceType>;
-    /// Feeds without which nothing can be said of it, kinds by their names in paths: while one of them cannot be seen,
-    /// it cannot either.
+    /// Feeds (plural resource names) needed to evaluate this kind. While one is unavailable, so is this kind.
     const NEEDS: &'static [&'static str] = &[];
 
-    /// Whether `metrics.k8s.io` has how much CPU and memory its objects use.
+    /// True if `metrics.k8s.io` reports CPU and memory usage for this kind.
     const IS_MEASURED: bool = false;
 
-    /// How much of both an object may use, as far as it is limited.
+    /// Returns the CPU and memory limits of an object, where it has any.
     fn room(object: &Object<Self>) -> Amount {
         let _ = object;
         Amount::default()
     }
 
-    /// Whether somebody looks at this annotation.
+    /// Returns true if this annotation is used and must be retained.
     fn keeps(annotation: &str) -> bool {
         let _ = annotation;
         false
     }
 
-    /// Drops what nobody looks at, but cannot be left out of the type.
+    /// Drops unused data that cannot be omitted from the type.
     fn slim(&mut self) {}
 
-    /// Takes over what is remembered of how the same object was before. Whoever has just begun to watch has nothing to
-    /// remember, and has to come to the same health.
+    /// Carries history over from the previous version of the object. A new watcher has no history and must still reach
+    /// the same health.
     fn remember(&mut self, former: &Self) {
         let _ = former;
     }
 
-    /// Whether it is a resource of its own. What another one tells of is none.
+    /// Returns true if the object is a resource of its own, and false if another object reports on it.
     fn is_resource(object: &Object<Self>) -> bool {
         let _ = object;
         true
     }
 
-    /// Whether its status is still that of a former `spec`. It counts as it was until its controller has caught up.
+    /// Returns true if the status still describes an earlier `spec`. The previous version is used until the controller
+    /// catches up.
     fn lags(object: &Object<Self>) -> bool {
         let _ = object;
         false
     }
 
-    /// How long an object has to be there before it becomes a resource. What is gone by then is none.
+    /// Returns the minimum age at which an object becomes a resource. An object that is deleted earlier never does.
     fn settles(object: &Object<Self>) -> Millis {
         let _ = object;
         Millis(0)
     }
 
-    /// What it refers to: its node, what made it, its claims. [`World::referring`] finds it from there, and they are
-    /// looked at whenever it changes. They need not exist.
+    /// Returns the objects that this one refers to: its node, owner and claims. They need not exist. They are
+    /// re-evaluated whenever it changes, and [`World::referring`] is the reverse lookup.
     fn refers(object: &Object<Self>) -> Vec<Name> {
         let _ = object;
         Vec::new()
     }
 
-    /// Whether those that refer to it may look otherwise after this change. `None` is before it was made, or after it
-    /// has gone.
+    /// Returns true if this change requires re-evaluating the objects that refer to this one. `None` means before
+    /// creation or after deletion.
     fn stirs(former: Option<&Object<Self>>, now: Option<&Object<Self>>) -> bool {
         let _ = (former, now);
         true
     }
 
-    /// The pods that it makes, if it makes any. What selects some of them finds it in [`World::selection`].
+    /// Returns the pods that the object creates, if any, for selector lookups in [`World::selection`].
     fn makes(object: &Object<Self>) -> Option<Pods<'_>> {
         let _ = object;
         None
     }
 
-    /// What it counts as in the cluster as a whole, such as a pod that runs.
+    /// Returns the object's contribution to the cluster-wide counts, such as a running pod.
     fn counted(object: &Object<Self>) -> Option<Counted> {
         let _ = object;
         None
     }
 
-    /// The labels by which it selects pods of its namespace. It is looked at whenever somebody makes such pods, or
-    /// other ones than before.
+    /// Returns the object's pod selector. The object is re-evaluated whenever a workload with matching pods changes.
     fn selects(object: &Object<Self>) -> Option<&Labels> {
         let _ = object;
         None
     }
 
-    /// What it cannot be well without, beside the cluster itself: while one of these is down, this one pages nobody.
+    /// Returns the object's dependencies other than the cluster. While one is down, this object does not page.
     fn parents(object: &Object<Self>, world: &World) -> Vec<Name> {
         let _ = (object, world);
         Vec::new()
     }
 
-    /// What its cloud calls the machine that it is ([`kit::source::PROVIDER_ID`]).
+    /// Returns the cloud provider's id of the object's instance ([`kit::source::PROVIDER_ID`]).
     fn machine(object: &Object<Self>) -> Option<String> {
         let _ = object;
         None
     }
 
-    /// Where it is.
+    /// Returns the object's region.
     fn region<'a>(object: &'a Object<Self>, world: &'a World) -> Option<&'a str> {
         let _ = world;
         object.labels.get("topology.kubernetes.io/region").map(|region| &**region)
     }
 
-    /// Where a check reaches it, or why none can.
+    /// Returns the address for an annotated check, or why there is none.
     fn address(object: &Object<Self>, world: &World) -> Result<Address, &'static str> {
         let _ = (object, world);
-        Err("is for Services and Ingresses")
+        Err("only supported on Services and Ingresses")
     }
 
-    /// What is wrong with it by itself, each by a name of `limits.rs`. [`Object::faults`] gives them by the limits that
-    /// people have set.
+    /// Returns the object's own faults, each named after a rule in `limits/keys.rs`. [`Object::faults`] applies the
+    /// configured limits to them.
     fn faults(object: &Object<Self>, world: &World, now: WallTime) -> Faults {
         let _ = (object, world, now);
         Faults::default()
     }
 
-    /// How it is at this time. Texts say times as they are, not how long ago: a text that changes by itself is news.
+    /// Evaluates the object's health at `now`. Messages use absolute times, because a relative time would change, and
+    /// be written, on every evaluation.
     fn judge(object: &Object<Self>, world: &World, now: WallTime) -> Judgement {
         let _ = (object, world, now);
         Judgement::default()
     }
 }
 
-/// Faults, and when there may be others by time alone.
+/// Faults, and the delay after which they may change through time alone.
 pub(crate) type Faults = (Vec<Fault>, Option<Duration>);
 
-/// How an object is, and when it may look otherwise by time alone. Steps of its faults need no look.
+/// An object's health, and the delay after which it may change through time alone. The steps of its faults need no
+/// re-evaluation.
 pub(crate) type Judgement = (Sighting, Option<Duration>);
 
-/// Where the API has a kind.
+/// Identifies an API resource.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Served {
-    /// Its group; empty for the core.
+    /// The API group; empty for the core group.
     pub(crate) group: &'static str,
-    /// The version that its fields are read of.
+    /// The API version.
     pub(crate) version: &'static str,
-    /// Its name, such as `Pod`.
+    /// The kind, such as `Pod`.
     pub(crate) kind: &'static str,
-    /// Its name in paths, such as `pods`: that of the feed, too.
+    /// The plural resource name, such as `pods`; also the name of the feed.
     pub(crate) plural: &'static str,
-    /// Whether its objects are in namespaces.
+    /// Cluster-scoped or namespaced.
     pub(crate) scope: Scope,
 }
 
 impl Served {
-    /// The path of its objects, in one namespace or in all.
+    /// Returns the URL path of the collection, in one namespace or in all.
     pub(crate) fn path(&self, namespace: Option<&str>) -> String {
         let Self { group, version, plural, .. } = self;
         let root = if group.is_empty() { "/api".to_owned() } else { format!("/apis/{group}") };
@@ -175,13 +176,13 @@ impl Served {
     }
 }
 
-/// Where the objects of a kind are.
+/// The scope of a kind.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Scope {
-    /// In the cluster as a whole.
+    /// Cluster-scoped.
     Cluster,
-    /// Each in a namespace.
+    /// Namespaced.
     Namespaced,
-    /// They are the namespaces.
+    /// The Namespace kind itself.
     Namespaces,
 }

@@ -1,4 +1,4 @@
-//! The kinds that are watched, in the order in which they are listed.
+//! The watched kinds, in the order in which they are listed.
 
 use std::collections::BTreeMap;
 
@@ -20,10 +20,10 @@ use crate::{
     workloads::{CronJob, DaemonSet, Deployment, Job, StatefulSet},
 };
 
-/// The objects of a kind.
+/// The cached objects of one kind.
 pub(crate) type Table<K> = BTreeMap<Name, Box<Object<K>>>;
 
-/// A kind of the list.
+/// A kind that is registered in this module.
 pub(crate) trait Listed: Kind {
     #[doc(hidden)]
     fn table(tables: &Tables) -> &Table<Self>;
@@ -33,7 +33,7 @@ pub(crate) trait Listed: Kind {
 
 macro_rules! kinds {
     ($($table:ident: $kind:ty,)*) => {
-        /// The objects of all kinds.
+        /// The cached objects of all kinds.
         #[derive(Debug, Default)]
         pub(crate) struct Tables { $($table: Table<$kind>,)* }
 
@@ -47,11 +47,11 @@ macro_rules! kinds {
             }
         })*
 
-        /// The names of all kinds in paths, and whether they are resources.
+        /// The plural name of each kind, and true if its objects are resources.
         pub(crate) const FEEDS: &[(&str, bool)] =
             &[$((<$kind as Kind>::SERVED.plural, <$kind as Kind>::TYPE.is_some()),)*];
 
-        /// The feeds that a kind needs ([`Kind::NEEDS`]).
+        /// Returns the feeds that a kind requires ([`Kind::NEEDS`]).
         pub(crate) fn needs(feed: &str) -> &'static [&'static str] {
             match feed {
                 $(feed if feed == <$kind as Kind>::SERVED.plural => <$kind as Kind>::NEEDS,)*
@@ -59,7 +59,7 @@ macro_rules! kinds {
             }
         }
 
-        /// The objects of all kinds that need this one.
+        /// Returns the objects of all kinds that require this feed.
         pub(crate) fn needing(world: &World, feed: &str) -> Vec<Name> {
             let mut names = Vec::new();
             $(if <$kind as Kind>::NEEDS.contains(&feed) {
@@ -68,7 +68,7 @@ macro_rules! kinds {
             names
         }
 
-        /// How a resource looks, if it is of a kind that is known here.
+        /// Returns the current view of a resource, if its kind is known.
         pub(crate) fn look(world: &World, name: &Name, now: WallTime) -> Look {
             match name.prefix() {
                 $(<$kind as Kind>::PREFIX => world.look::<$kind>(name, now),)*
@@ -76,14 +76,14 @@ macro_rules! kinds {
             }
         }
 
-        /// Watches and measures all kinds, each for ever.
+        /// Returns the endless watch and usage tasks of all kinds.
         pub(crate) fn watch<'a>(round: &Round<'a>) -> Vec<BoxFuture<'a, ()>> {
             let mut watches = Vec::new();
             $(watches.extend(round.watches::<$kind>().into_iter().chain(round.measures::<$kind>()));)*
             watches
         }
 
-        /// How many objects of a kind are known, by its name in paths.
+        /// Returns the number of cached objects of a kind, by its plural name.
         pub(crate) fn count_of(world: &World, feed: &str) -> usize {
             match feed {
                 $(feed if feed == <$kind as Kind>::SERVED.plural => world.count::<$kind>(),)*
@@ -93,7 +93,7 @@ macro_rules! kinds {
     };
 }
 
-// What others are judged by comes before them.
+// Each kind comes before the kinds whose health depends on it.
 kinds! {
     nodes: Node,
     quotas: Quota,
@@ -104,7 +104,7 @@ kinds! {
     cronjobs: CronJob,
     namespaces: Namespace,
     pods: Pod,
-    // What makes pods stands before these.
+    // Workloads must come before these.
     slices: EndpointSlice,
     services: Service,
     ingresses: Ingress,

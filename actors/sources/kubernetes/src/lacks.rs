@@ -1,4 +1,4 @@
-//! What a source lacks though it sees all kinds of object.
+//! Problems and missing optional data of a source that can watch all kinds.
 
 use kit::source::Sight;
 use model::Outcome;
@@ -12,15 +12,15 @@ use crate::{
     times,
 };
 
-/// One such thing, for people.
+/// A problem or missing feature, with its message.
 enum Lack {
-    /// Something is wrong.
+    /// A problem that makes the source WARNING.
     Fault(String),
-    /// Whoever has set up the source may have meant it so. Whatever is wrong with an object is seen without it.
+    /// A missing feature that may be intentional. Object health does not depend on it.
     Chosen(String),
 }
 
-/// How a source is that sees so many kinds.
+/// Returns the outcome for a source whose watches all work. `kinds` is the summary of those.
 pub(crate) fn outcome(cluster: &Cluster, world: &World, kinds: String) -> Outcome {
     let lacks = [
         expiring(cluster),
@@ -42,7 +42,7 @@ pub(crate) fn outcome(cluster: &Cluster, world: &World, kinds: String) -> Outcom
     Outcome::warning(faults.join("; "))
 }
 
-/// This node will have no access any more.
+/// The client certificate expires soon.
 fn expiring(cluster: &Cluster) -> Option<Lack> {
     let session = cluster.sessions.borrow().clone()?;
     let end = session.certificate.filter(|end| ends_soon(*end, clock::now()))?;
@@ -51,45 +51,45 @@ fn expiring(cluster: &Cluster) -> Option<Lack> {
     Some(Lack::Fault(reason))
 }
 
-/// Nobody says why something is wrong.
+/// Events are unavailable.
 fn unexplained(world: &World) -> Option<Lack> {
     match world.sights.of(Event::SERVED.plural) {
-        Sight::Blind(reason) => Some(Lack::Chosen(format!("unexplained: {reason}"))),
+        Sight::Blind(reason) => Some(Lack::Chosen(format!("Events are unavailable: {reason}"))),
         Sight::Opening | Sight::Sees => None,
     }
 }
 
-/// Nobody says how much CPU and memory is used.
+/// CPU and memory usage is unavailable.
 fn unmeasured(world: &World) -> Option<Lack> {
-    // What is not installed need not be permitted.
+    // Report other errors in preference to a missing API.
     let (feed, trouble) =
         world.unmeasured.iter().min_by_key(|(_, trouble)| **trouble == Trouble::Absent)?;
     Some(match trouble {
         Trouble::Absent => Lack::Chosen("metrics.k8s.io is not installed".to_owned()),
         Trouble::Forbidden(user) => {
             let role = role(None, ("metrics.k8s.io", feed), "list");
-            Lack::Chosen(format!("but nobody knows what {feed} use: {user} needs {role}"))
+            Lack::Chosen(format!("CPU and memory usage of {feed} is unavailable: {user} needs {role}"))
         }
         other => Lack::Fault(format!(
-            "nobody knows what {feed} use, since metrics.k8s.io does not answer: {}",
+            "CPU and memory usage of {feed} is unavailable because metrics.k8s.io is failing: {}",
             other.text()
         )),
     })
 }
 
-/// Nobody says how full volumes are.
+/// Volume usage is unavailable.
 fn unfilled(world: &World) -> Option<Lack> {
     let trouble = world.rooms.unknown()?;
-    let reason = format!("nobody knows how full volumes are: {}", trouble.text());
+    let reason = format!("volume usage is unavailable: {}", trouble.text());
     Some(match trouble {
         Trouble::Theirs(_) => Lack::Fault(reason),
-        _ => Lack::Chosen(format!("but {reason}")),
+        _ => Lack::Chosen(reason),
     })
 }
 
-/// Nobody says whether the controllers and the scheduler work.
+/// The leases of the controller manager and scheduler cannot be read.
 fn uncontrolled(world: &World) -> Option<Lack> {
     let user = world.control.as_ref()?.unseeing.as_ref()?;
     let role = role(Some("kube-system"), ("coordination.k8s.io", "leases"), "get");
-    Some(Lack::Chosen(format!("but nobody knows whether the scheduler works: {user} needs {role}")))
+    Some(Lack::Chosen(format!("scheduler and controller manager status is unavailable: {user} needs {role}")))
 }

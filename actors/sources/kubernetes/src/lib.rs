@@ -1,8 +1,8 @@
-//! The Kubernetes source: it watches a cluster, and says how its objects are.
+//! The Kubernetes source: watches a cluster and reports the health of its objects.
 //!
-//! Each kind of object has a folder with its type, which implements `Kind`, and a line in `kinds.rs`.
+//! Each object kind has a module with a type that implements `Kind`, and an entry in `kinds.rs`.
 //!
-//! Invariant: what is said follows from the objects and the time alone, so that it is the same whoever watches.
+//! Invariant: health depends only on the objects and the time, so it is the same on whichever node the source runs.
 
 mod access;
 mod annotations;
@@ -55,10 +55,10 @@ pub(crate) use self::{
     world::World,
 };
 
-/// Kubernetes clusters.
+/// The `kubernetes` source kind.
 pub const KIND: CheckKind = CheckKind::of::<Kubernetes>();
 
-/// Makes sources that watch clusters.
+/// Factory for Kubernetes sources.
 struct Kubernetes(Arc<Shared>);
 
 impl Prober for Kubernetes {

@@ -1,4 +1,4 @@
-//! What an object is called: its resource's id, less the cluster.
+//! Object names: a resource id without the cluster.
 
 use std::{borrow::Borrow, fmt, sync::Arc};
 
@@ -6,17 +6,17 @@ use model::ResourceId;
 
 use crate::Kind;
 
-/// `pod:web:shop-1`, or `node:n1` where there are no namespaces. It costs little to copy.
+/// `pod:web:shop-1`, or `node:n1` for a cluster-scoped object. Cheap to clone.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) struct Name(Arc<str>);
 
 impl Name {
-    /// That of an object of a watched kind.
+    /// Builds the name of an object of a watched kind.
     pub(crate) fn of<K: Kind>(namespace: Option<&str>, name: &str) -> Self {
         Self::new(K::PREFIX, namespace, name)
     }
 
-    /// That of an object of any kind, by what the ids of the kind begin with.
+    /// Builds the name of an object from its kind's id prefix.
     pub(crate) fn new(prefix: &str, namespace: Option<&str>, name: &str) -> Self {
         Self(match namespace {
             Some(namespace) => format!("{prefix}:{namespace}:{name}").into(),
@@ -24,12 +24,12 @@ impl Name {
         })
     }
 
-    /// That of the cluster itself.
+    /// Returns the name of the cluster itself.
     pub(crate) fn cluster() -> Self {
         Self("cluster".into())
     }
 
-    /// That of an object to which another one refers by its kind, such as `ReplicaSet`.
+    /// Builds a name from an object reference, whose kind is written like `ReplicaSet`.
     pub(crate) fn referred(kind: &str, namespace: Option<&str>, name: &str) -> Self {
         match kind {
             "PersistentVolumeClaim" => Self::new("pvc", namespace, name),
@@ -38,17 +38,17 @@ impl Name {
         }
     }
 
-    /// What the ids of its kind begin with.
+    /// Returns the id prefix of the object's kind.
     pub(crate) fn prefix(&self) -> &str {
         self.0.split_once(':').map_or(&self.0, |(prefix, _)| prefix)
     }
 
-    /// The namespace that the object is in.
+    /// Returns the object's namespace.
     pub(crate) fn namespace(&self) -> Option<&str> {
         self.rest().split_once(':').map(|(namespace, _)| namespace)
     }
 
-    /// The object's own name.
+    /// Returns the object's `metadata.name`.
     pub(crate) fn short(&self) -> &str {
         self.rest().split_once(':').map_or(self.rest(), |(_, name)| name)
     }
@@ -57,12 +57,12 @@ impl Name {
         self.0.split_once(':').map_or("", |(_, rest)| rest)
     }
 
-    /// The resource's id in a cluster of this name. One that is too long ends in a hash (SEMANTICS 27).
+    /// Returns the resource id in the given cluster. An id that is too long ends in a hash (SEMANTICS 27).
     pub(crate) fn id(&self, cluster: &str) -> ResourceId {
         ResourceId::from_natural(&self.natural(cluster))
     }
 
-    /// Whether its id cannot be read back.
+    /// Returns true if the id is hashed, so that the name cannot be recovered from it.
     pub(crate) fn is_hashed(&self, cluster: &str) -> bool {
         ResourceId::new(self.natural(cluster)).is_err()
     }
@@ -74,7 +74,7 @@ impl Name {
         }
     }
 
-    /// That of a resource's id, if it is written out there.
+    /// Recovers the name from a resource id that is not hashed.
     pub(crate) fn read(id: &ResourceId, cluster: &str) -> Option<Self> {
         let (prefix, rest) = id.as_str().split_once(':')?;
         let rest = rest.strip_prefix(cluster)?.strip_prefix(':')?;

@@ -1,6 +1,6 @@
-//! An object of the cluster: what all kinds have, and of its kind's own fields those that are looked at.
+//! A cached Kubernetes object: its metadata and the kind-specific fields that are used.
 //!
-//! Invariant: of what an API server sends nothing is kept, or even read, that nobody looks at.
+//! Invariant: unused fields from the API server are neither stored nor parsed.
 
 use std::{fmt, marker::PhantomData, ops::Deref};
 
@@ -12,43 +12,42 @@ use serde::{
 
 use crate::{Kind, Name, usage::Amount};
 
-/// Annotations that are kept for every kind, by what they begin with.
+/// Prefixes of the annotations that are retained for every kind.
 const KEPT: [&str; 2] = ["bellwether.dev/", "kubernetes.io/config.mirror"];
 
-/// One object. The fields of its kind are read as if they were its own.
+/// A Kubernetes object. Dereferences to its kind-specific fields.
 #[derive(Debug, Clone)]
 pub(crate) struct Object<K> {
-    /// What it is called.
+    /// Kind, namespace and name.
     pub(crate) name: Name,
-    /// Which object of this name it is: what is made anew has another.
+    /// The UID, which distinguishes a recreated object from its predecessor.
     pub(crate) uid: Box<str>,
-    /// Which state of it this is: another one has another.
+    /// The resource version.
     pub(crate) version: Box<str>,
-    /// How often its `spec` has changed: a status for a former one says little.
+    /// The generation, which increases when `spec` changes. A status for an earlier generation is stale.
     pub(crate) generation: i64,
-    /// Its labels.
     pub(crate) labels: Labels,
-    /// Those of its annotations that somebody looks at ([`Kind::keeps`]).
+    /// The annotations that are used ([`Kind::keeps`]).
     pub(crate) annotations: Pairs<Box<str>>,
-    /// When it was made.
+    /// The creation timestamp.
     pub(crate) created: Option<WallTime>,
-    /// When it is to be gone, if it is being deleted.
+    /// The deletion timestamp, if the object is terminating.
     pub(crate) deleted: Option<WallTime>,
-    /// Who has to agree to that first.
+    /// The finalizers that block deletion.
     pub(crate) finalizers: Box<[Box<str>]>,
-    /// What made it and looks after it.
+    /// The controlling owner.
     pub(crate) owner: Option<Owner>,
-    /// What is told of how much CPU and memory it uses.
+    /// The reported CPU and memory usage.
     pub(crate) usage: Amount,
     own: K,
 }
 
-/// What made an object and looks after it, in the same namespace.
+/// An owner reference, within the same namespace.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
 pub(crate) struct Owner {
-    /// Its kind, such as `ReplicaSet`.
+    /// The owner's kind, such as `ReplicaSet`.
     pub(crate) kind: Box<str>,
-    /// Its name.
+    /// The owner's name.
     pub(crate) name: Box<str>,
     #[serde(default)]
     controller: bool,
@@ -62,7 +61,7 @@ impl<K> Deref for Object<K> {
     }
 }
 
-/// What all objects have, as it is sent.
+/// Wire format of `metadata`.
 #[derive(Default, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 struct Metadata {
@@ -102,12 +101,12 @@ impl<K: Kind> Object<K> {
         }
     }
 
-    /// The same, but what it is to do and how it is stay as they were.
+    /// Returns this object with the `spec`, `status` and generation of `former`.
     pub(crate) fn keeping(self, former: &Self) -> Self {
         Self { generation: former.generation, own: former.own.clone(), ..self }
     }
 
-    /// Takes over what its kind remembers of how it was before.
+    /// Carries over the kind's history from the previous version.
     pub(crate) fn remember(&mut self, former: &Self) {
         self.own.remember(&former.own);
     }
@@ -135,8 +134,8 @@ impl<'de, K: Kind> Visitor<'de> for Reading<K> {
     }
 }
 
-/// The fields of an object less its metadata, which is put aside. Unlike `#[serde(flatten)]` it copies nothing that
-/// the kind does not name.
+/// Yields the fields of an object except `metadata`, which is stored separately. Unlike `#[serde(flatten)]`, it does
+/// not buffer fields that the kind ignores.
 struct Own<'a, A> {
     map: A,
     metadata: &'a mut Metadata,
@@ -163,11 +162,12 @@ impl<'de, A: MapAccess<'de>> MapAccess<'de> for Own<'_, A> {
     }
 }
 
-/// Reads `null` as what a field has if it is absent: some servers write it for empty lists. For
+/// Deserializes `null` as the default value, because some servers use it for empty lists. For
 /// `#[serde(deserialize_with = …)]`.
 ///
 /// # Errors
-/// The value is neither.
+///
+/// Fails if the value is neither `null` nor a `T`.
 pub(crate) fn nullable<'de, D: Deserializer<'de>, T: Default + Deserialize<'de>>(
     deserializer: D,
 ) -> Result<T, D::Error> {
@@ -191,7 +191,7 @@ mod tests {
             },
         }));
         assert_eq!((node.name.to_string().as_str(), &*node.version), ("node:n1", "7"));
-        assert!(node.spec.unschedulable, "its own fields are read as its own");
+        assert!(node.spec.unschedulable, "kind-specific fields are reachable through Deref");
         assert_eq!(
             node.annotations.iter().map(|(name, _)| name).collect::<Vec<_>>(),
             ["bellwether.dev/depends-on"]

@@ -1,4 +1,4 @@
-//! How well a source sees its cluster.
+//! Health check of a Kubernetes source itself.
 
 use std::sync::Arc;
 
@@ -39,7 +39,7 @@ fn find(cluster: &Cluster) -> Finding {
         (None, Some(reason)) if seen == 0 => Outcome::critical(reason),
         (None, Some(reason)) => Outcome::warning(format!("{kinds}: {reason}")),
         (None, None) if seen < feeds.len() => {
-            let detail = format!("{kinds} are listed so far");
+            let detail = format!("{kinds} listed so far");
             return Finding::Missed { reason: Miss::Takeover, detail };
         }
         (None, None) => lacks::outcome(cluster, &world, kinds),
@@ -47,10 +47,11 @@ fn find(cluster: &Cluster) -> Finding {
     Finding::Concluded { outcome: outcome.sanitized(), metrics: metrics(&world, seen) }
 }
 
-/// An API server that is silent is the cluster's own fault, and told as such: the source only follows.
+/// An unreachable API server makes the cluster resource CRITICAL, so the source only warns. Other errors are the
+/// source's own.
 fn dark(trouble: &Trouble) -> Outcome {
     match trouble {
-        Trouble::Theirs(reason) => Outcome::warning(format!("sees nothing: {reason}")),
+        Trouble::Theirs(reason) => Outcome::warning(format!("cannot watch the cluster: {reason}")),
         other => Outcome::critical(clean(other.text())),
     }
 }

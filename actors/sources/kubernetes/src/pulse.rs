@@ -1,6 +1,7 @@
-//! Whether the API server answers: it is asked every few seconds, whatever else goes on.
+//! Checks every few seconds that the API server responds, independently of the watches.
 //!
-//! Invariant: while it is silent nothing is seen, and afterwards each watch has to show that it is alive.
+//! Invariant: while it is unreachable all feeds are unavailable, and afterwards each watch must show that it works
+//! again.
 
 use std::{sync::Arc, time::Duration};
 
@@ -18,31 +19,31 @@ use crate::{
     source::Cluster,
 };
 
-/// Between two questions, and how long each may take.
+/// Interval and timeout of the liveness request.
 const BEAT: Duration = Duration::from_secs(3);
-/// Without an answer for so long nothing is seen any more. An API server that is only started again takes less.
+/// Feeds become unavailable after this long without a response. A mere restart of the API server takes less.
 const PATIENCE: Duration = Duration::from_secs(20);
-/// Between two attempts to get better credentials.
+/// Minimum interval between two attempts to reload credentials.
 const REST: Duration = Duration::from_secs(15);
-/// Credentials are renewed so long before they end.
+/// Credentials are refreshed this long before they expire.
 const AHEAD: Millis = Millis::from_secs(120);
 
-/// Why no answer comes, and since when.
+/// Start and cause of an API server outage.
 #[derive(Debug, Clone)]
 pub(crate) struct Silence {
     pub(crate) since: WallTime,
     pub(crate) trouble: Trouble,
 }
 
-/// See the module.
+/// The liveness loop, which also refreshes credentials.
 pub(crate) struct Pulse<'a> {
     cluster: &'a Cluster,
     listener: &'a dyn Listener,
     reader: Reader,
-    /// When credentials were read last, and why that failed if it did.
+    /// When credentials were last loaded, and the error if that failed.
     read: Option<(Instant, Option<String>)>,
     session: Option<Arc<Session>>,
-    /// When the first of a row of answers did not come.
+    /// Time of the first of the current consecutive failures.
     missed: Option<Instant>,
 }
 
@@ -73,13 +74,13 @@ impl<'a> Pulse<'a> {
         };
         let answer = session.ping(BEAT / self.cluster.haste).await;
         match (answer, unread) {
-            // What keeps this node from new credentials says more than that the old ones are refused.
+            // The failure to load new credentials is more useful than the rejection of the old ones.
             (Err(Trouble::Ours(_)), Some(reason)) => Err(Trouble::Ours(reason)),
             (answer, _) => answer,
         }
     }
 
-    /// Whether there are none, they end soon, or others may serve better.
+    /// Returns true if credentials are missing, expire soon, or may be causing the failures.
     fn wants_credentials(&self) -> bool {
         let rest = REST / self.cluster.haste;
         let is_rested = self.read.as_ref().is_none_or(|(at, _)| at.elapsed() >= rest);
@@ -95,7 +96,7 @@ impl<'a> Pulse<'a> {
                 None
             }
             Err(reason) => {
-                warn!(source = %self.cluster.name, %reason, "there are no new credentials for a Kubernetes cluster");
+                warn!(source = %self.cluster.name, %reason, "cannot load credentials for a Kubernetes cluster");
                 Some(reason)
             }
         };
@@ -109,7 +110,7 @@ impl<'a> Pulse<'a> {
             world.sights.lighten()
         };
         if was_dark {
-            info!(source = %self.cluster.name, "the API server answers");
+            info!(source = %self.cluster.name, "the Kubernetes API server is reachable");
             self.listener.turned();
         }
         let was_silent = self.missed.take().is_some();
@@ -120,7 +121,7 @@ impl<'a> Pulse<'a> {
         self.cluster.sessions.send_if_modified(|known| {
             let is_new = known.as_ref().is_none_or(|known| !Arc::ptr_eq(known, session));
             *known = Some(Arc::clone(session));
-            // Watches that have failed meanwhile wait for that.
+            // Wakes the watches that failed during the outage.
             is_new || was_silent
         });
     }
@@ -130,13 +131,13 @@ impl<'a> Pulse<'a> {
         let reason = trouble.text().to_owned();
         let (is_news, has_turned) = {
             let mut world = self.cluster.world.write();
-            // Settings that have never been right do not get better by waiting.
+            // A configuration that has never worked will not recover by waiting.
             let is_hopeless = matches!(trouble, Trouble::Ours(_)) && world.heard().is_none();
             let is_dark = is_hopeless || missed.elapsed() >= PATIENCE / self.cluster.haste;
             (world.miss(trouble), is_dark && world.sights.darken(&reason))
         };
         if has_turned {
-            warn!(source = %self.cluster.name, %reason, "nothing is seen of a Kubernetes cluster");
+            warn!(source = %self.cluster.name, %reason, "cannot watch a Kubernetes cluster");
             self.cluster.sessions.send_replace(None);
             self.listener.turned();
         }
@@ -161,11 +162,11 @@ mod tests {
         testing::server::{Answer, Watched},
     };
 
-    /// Credentials as a program prints them that kubectl would run.
+    /// Returns the output of an exec credential plugin.
     fn credentials(lasting: Millis) -> String {
-        let key = KeyPair::generate().expect("there is chance");
-        let params = CertificateParams::new(["bellwether".to_owned()]).expect("it is a name");
-        let certificate = params.self_signed(&key).expect("it is its own key").pem();
+        let key = KeyPair::generate().expect("a key can be generated");
+        let params = CertificateParams::new(["bellwether".to_owned()]).expect("the name is valid");
+        let certificate = params.self_signed(&key).expect("the certificate can be signed").pem();
         let status = json!({
             "expirationTimestamp": clock::now().plus(lasting),
             "clientCertificateData": certificate, "clientKeyData": key.serialize_pem(),
@@ -188,11 +189,11 @@ mod tests {
 
     #[tokio::test]
     async fn the_certificate_of_a_program_is_renewed_before_it_ends() {
-        let directory = tempfile::tempdir().expect("there is room");
+        let directory = tempfile::tempdir().expect("a temporary directory can be created");
         let [file, printed] = ["config", "printed"].map(|name| directory.path().join(name));
-        fs::write(&printed, credentials(Millis::from_secs(60))).expect("there is room");
+        fs::write(&printed, credentials(Millis::from_secs(60))).expect("the file can be written");
         let access = |url: String| {
-            fs::write(&file, kubeconfig(&url, &printed)).expect("there is room");
+            fs::write(&file, kubeconfig(&url, &printed)).expect("the file can be written");
             Access::File { path: Some(file.clone()), context: None }
         };
         let watched = Watched::by(access, |path| match path {
@@ -202,13 +203,13 @@ mod tests {
         let watched = watched.await;
         let sees = |cluster: &Cluster| cluster.feeds().iter().all(|feed| feed.sight == Sight::Sees);
         watched.until("seen", sees).await;
-        fs::write(&printed, credentials(Millis::from_secs(3_600))).expect("there is room");
+        fs::write(&printed, credentials(Millis::from_secs(3_600))).expect("the file can be written");
         let mut sessions = watched.cluster.sessions.subscribe();
         let is_renewed = |session: &Option<Arc<Session>>| {
             let end = session.as_ref().and_then(|session| session.ends);
             end.is_some_and(|end| end > clock::now().plus(Millis::from_secs(1_800)))
         };
         let renewed = timeout(Duration::from_secs(30), sessions.wait_for(is_renewed)).await;
-        assert!(renewed.is_ok() && sees(&watched.cluster), "nobody has noticed");
+        assert!(renewed.is_ok() && sees(&watched.cluster), "the renewal does not interrupt the watches");
     }
 }

@@ -1,5 +1,4 @@
-//! What went wrong between this node and an API server: whose doing it is, and a sentence that names the cause and the
-//! remedy.
+//! Errors between this node and an API server: which side is at fault, and a message with the cause and the remedy.
 
 use std::{error::Error, io};
 
@@ -8,51 +7,51 @@ use rustls::{CertificateError, Error as TlsError};
 
 use crate::Served;
 
-/// Why a question was of no use.
+/// A failed API request.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Trouble {
-    /// The state that was asked for is forgotten there: only a whole list helps.
+    /// The requested resource version is gone; a full relist is required.
     Forgotten,
-    /// There is no such thing there.
+    /// Not found (404).
     Absent,
-    /// This user may not ask.
+    /// Forbidden (403) for this user.
     Forbidden(String),
-    /// This node cannot ask: its credentials, its settings or its network are wrong.
+    /// A problem on this node: its credentials, configuration or network.
     Ours(String),
-    /// The API server is silent, or has a fault of its own.
+    /// The API server is unreachable or returned an error.
     Theirs(String),
 }
 
 impl Trouble {
-    /// What an answer means that is none.
+    /// Classifies an error `Status`.
     pub(crate) fn of_status(status: &Status) -> Self {
         let text = if status.message.is_empty() { &status.reason } else { &status.message };
         match status.code {
             410 => Self::Forgotten,
-            // Its store was restored from a backup: what was known is yet to come.
+            // etcd was restored from a backup, so the known resource version lies in the future.
             504 if text.contains("Too large resource version") => Self::Forgotten,
             404 => Self::Absent,
             403 => Self::Forbidden(user(text).to_owned()),
-            429 => Self::Theirs("the API server has too much to do (429)".to_owned()),
-            code => Self::Theirs(format!("the API server answers {code}: {text}")),
+            429 => Self::Theirs("the API server is rate-limiting requests (429 Too Many Requests)".to_owned()),
+            code => Self::Theirs(format!("the API server returned {code}: {text}")),
         }
     }
 
-    /// What an error on the way to `server` means.
+    /// Classifies a transport error for `server`.
     pub(crate) fn of_way(error: &(dyn Error + 'static), server: &str) -> Self {
         if let Some(tls) = cause::<TlsError>(error) {
             return of_tls(tls, server);
         }
         let last = root(error).to_string();
         if says(error, "dns error") {
-            return Self::Ours(format!("the host of {server} is unknown here: {last}"));
+            return Self::Ours(format!("cannot resolve the host of {server}: {last}"));
         }
         use io::ErrorKind as E;
         match cause::<io::Error>(error).map(io::Error::kind) {
             Some(E::ConnectionRefused) => {
-                Self::Theirs(format!("{server} refuses connections: no API server runs there"))
+                Self::Theirs(format!("connection refused by {server}: no API server is listening there"))
             }
-            Some(E::TimedOut) => Self::Theirs(format!("{server} does not answer")),
+            Some(E::TimedOut) => Self::Theirs(format!("{server} is not responding")),
             Some(E::NetworkUnreachable | E::NetworkDown) => {
                 Self::Ours(format!("this node has no route to {server}"))
             }
@@ -60,12 +59,12 @@ impl Trouble {
         }
     }
 
-    /// For people.
+    /// Returns the message for users.
     pub(crate) fn text(&self) -> &str {
         match self {
-            Self::Forgotten => "the API server has forgotten the state that was asked for",
-            Self::Absent => "the API server does not know what was asked for",
-            Self::Forbidden(_) => "the API server does not permit it",
+            Self::Forgotten => "the requested resource version is no longer available",
+            Self::Absent => "the API server returned 404 Not Found",
+            Self::Forbidden(_) => "the API server returned 403 Forbidden",
             Self::Ours(text) | Self::Theirs(text) => text,
         }
     }
@@ -79,44 +78,45 @@ fn of_tls(error: &TlsError, server: &str) -> Trouble {
             Trouble::Theirs(format!("the certificate of {server} has expired"))
         }
         TlsError::InvalidCertificate(C::UnknownIssuer | C::BadSignature) => ours(format!(
-            "the certificate of {server} is from an authority that is not trusted here; name the cluster's own"
+            "the certificate of {server} is signed by an untrusted CA; configure the cluster's CA certificate"
         )),
         TlsError::InvalidCertificate(C::NotValidForName | C::NotValidForNameContext { .. }) => {
             ours(format!(
-                "the certificate of {server} is for other names; use one of those, or set tls-server-name"
+                "the certificate of {server} is not valid for this name; use a name from the certificate, or set \
+                 tls-server-name"
             ))
         }
         TlsError::InvalidCertificate(C::Other(other))
             if other.to_string().contains("CaUsedAsEndEntity") =>
         {
             ours(format!(
-                "the certificate of {server} is that of an authority; have the API server use one that it has signed"
+                "the certificate of {server} is a CA certificate; give the API server a certificate signed by that CA"
             ))
         }
         TlsError::InvalidMessage(_) => ours(format!("{server} does not speak TLS")),
-        other => ours(format!("no TLS with {server}: {other}")),
+        other => ours(format!("TLS handshake with {server} failed: {other}")),
     }
 }
 
-/// The user that a refusal names.
+/// Extracts the user name from a Forbidden message.
 fn user(message: &str) -> &str {
     let named = message.split_once("User \"").and_then(|(_, rest)| rest.split_once('"'));
     named.map_or("this user", |(user, _)| user)
 }
 
-/// What lets somebody watch a kind, as a rule of RBAC.
+/// Describes the RBAC rule that `user` needs to watch a kind.
 pub(crate) fn lacking(served: &Served, namespace: Option<&str>, user: &str) -> String {
     let Served { group, plural, .. } = served;
     if user == "system:anonymous" {
         return format!(
-            "{plural} are forbidden: this source shows no credentials; set `token_secret`"
+            "{plural} are forbidden: this source sends no credentials; set `token_secret`"
         );
     }
     let role = role(namespace, (group, plural), "list, watch");
     format!("{plural} are forbidden: {user} needs {role}")
 }
 
-/// What permits these verbs for a resource of a group, as a rule of RBAC.
+/// Describes the RBAC rule that grants these verbs on a resource.
 pub(crate) fn role(
     namespace: Option<&str>,
     (group, resource): (&str, &str),
@@ -129,7 +129,7 @@ pub(crate) fn role(
     format!("{role} with apiGroups [{group:?}], resources [{resource}], verbs [{verbs}]")
 }
 
-/// The first error of a type in a chain of causes.
+/// Returns the first error of type `E` in the chain of sources.
 pub(crate) fn cause<'a, E: Error + 'static>(error: &'a (dyn Error + 'static)) -> Option<&'a E> {
     chain(error).find_map(|error| error.downcast_ref())
 }
@@ -138,7 +138,7 @@ fn says(error: &(dyn Error + 'static), text: &str) -> bool {
     chain(error).any(|error| error.to_string().starts_with(text))
 }
 
-/// The first cause.
+/// Returns the root cause.
 pub(crate) fn root<'a>(error: &'a (dyn Error + 'static)) -> &'a (dyn Error + 'static) {
     chain(error).last().unwrap_or(error)
 }
@@ -148,7 +148,7 @@ fn chain<'a>(error: &'a (dyn Error + 'static)) -> impl Iterator<Item = &'a (dyn 
 }
 
 fn beneath<'a>(error: &'a (dyn Error + 'static)) -> Option<&'a (dyn Error + 'static)> {
-    // The source of an `io::Error` is that of the error inside, not the error inside.
+    // `io::Error::source` skips the wrapped error and returns that error's source.
     match error.downcast_ref::<io::Error>().and_then(io::Error::get_ref) {
         Some(inside) => Some(inside),
         None => error.source(),
@@ -167,7 +167,7 @@ mod tests {
     #[test]
     fn a_missing_right_is_told_as_the_rule_that_gives_it() {
         let message = r#"nodes is forbidden: User "system:serviceaccount:mon:bw" cannot list resource "nodes""#;
-        let Trouble::Forbidden(user) = answer(403, message) else { panic!("it is forbidden") };
+        let Trouble::Forbidden(user) = answer(403, message) else { panic!("expected Forbidden") };
         assert_eq!(
             lacking(&Node::SERVED, None, &user),
             "nodes are forbidden: system:serviceaccount:mon:bw needs a ClusterRole with apiGroups [\"\"], \

@@ -1,6 +1,6 @@
-//! Who makes the pods that others select, such as the Deployment behind a Service.
+//! Index from label selectors to the workloads whose pods match, such as the Deployment behind a Service.
 //!
-//! Invariant: both are entered by labels, so that neither is searched for among all others.
+//! Invariant: both sides are indexed by label, so no lookup scans all objects.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -8,26 +8,26 @@ use model::Labels;
 
 use crate::Name;
 
-/// The pods that an object makes.
+/// The pods that a workload creates.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Pods<'a> {
-    /// The labels that each of them gets.
+    /// The labels of the pod template.
     pub(crate) labels: &'a Labels,
-    /// How many there are to be: none if it is scaled to 0.
+    /// Desired number of pods; 0 if scaled to zero.
     pub(crate) wanted: u32,
 }
 
-/// See the module.
+/// Label index of workloads and of the objects that select their pods.
 #[derive(Debug, Default)]
 pub(crate) struct Selection {
-    /// Who makes pods with a label, and how many.
+    /// Workloads and their desired replicas, by pod label.
     makers: BTreeMap<Name, BTreeMap<Name, u32>>,
-    /// Who selects pods by a label. Each is entered by one of its labels: whoever makes its pods has that one, too.
+    /// Selecting objects by label. One label of each selector is enough, since a matching workload has all of them.
     selecting: BTreeMap<Name, BTreeSet<Name>>,
 }
 
 impl Selection {
-    /// Takes in what an object has made, and what it makes now. Gives those that may select such pods, if that differs.
+    /// Updates a workload's pods. If they have changed, returns the objects that may select them.
     pub(crate) fn make(
         &mut self,
         maker: &Name,
@@ -56,7 +56,7 @@ impl Selection {
         stirred
     }
 
-    /// Takes in by which labels an object has selected pods, and by which it does now.
+    /// Updates an object's selector.
     pub(crate) fn select(&mut self, name: &Name, former: Option<&Labels>, now: Option<&Labels>) {
         if former == now {
             return;
@@ -74,7 +74,7 @@ impl Selection {
         }
     }
 
-    /// Who makes pods with all of these labels in the namespace of an object, and how many.
+    /// Returns the workloads in the namespace of `of` whose pods match the selector, with their desired replicas.
     pub(crate) fn makers(
         &self,
         of: &Name,
@@ -90,7 +90,7 @@ impl Selection {
     }
 }
 
-/// The labels of pods in the namespace of an object. No object is called so.
+/// Builds index keys for labels in the namespace of `of`. They cannot collide with object names.
 fn labels(of: &Name, labels: &Labels) -> impl Iterator<Item = Name> {
     labels.iter().map(|(key, value)| Name::new("label", of.namespace(), &format!("{key}={value}")))
 }

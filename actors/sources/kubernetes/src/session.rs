@@ -1,4 +1,4 @@
-//! The way to an API server, with the credentials of the moment.
+//! A client for an API server, with the current credentials.
 
 use std::{sync::Arc, time::Duration};
 
@@ -18,43 +18,43 @@ use tokio::{
 
 use crate::{clock, reasons::Trouble};
 
-/// How long the API server may take to say what is permitted.
+/// Timeout for a `SelfSubjectAccessReview`.
 const RIGHTS: Duration = Duration::from_secs(10);
 
-/// See the module.
+/// An API client and details of its credentials.
 pub(crate) struct Session {
     pub(crate) client: Client,
     /// The API server's URL.
     pub(crate) server: String,
-    /// Its host and port, if it is spoken to directly, and in TLS.
+    /// The API server's host and port, if it is reached over TLS without a proxy.
     pub(crate) address: Option<String>,
-    /// How to reach kubelets, if the credentials may go there.
+    /// Configuration for calling kubelets, if the credentials may be sent to them.
     pub(crate) kubelets: Option<Config>,
-    /// What the API server is shown, for people.
+    /// Description of the credentials, for messages.
     pub(crate) credentials: String,
-    /// When the credentials end, if this node has to renew them.
+    /// Expiry time of the credentials, if this node has to refresh them.
     pub(crate) ends: Option<WallTime>,
-    /// When the certificate ends that somebody has made for this node.
+    /// Expiry time of a static client certificate.
     pub(crate) certificate: Option<WallTime>,
 }
 
-/// Whom to ask; nobody while the API server is silent.
+/// The current session; `None` while the API server is unreachable.
 pub(crate) type Sessions = Receiver<Option<Arc<Session>>>;
 
-/// An answer to the question whether the API server lives.
+/// The result of a successful liveness request.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Heard {
     pub(crate) latency: Duration,
-    /// How far its clock is ahead of this node's, in milliseconds.
+    /// How far the API server's clock is ahead of the local one, in milliseconds.
     pub(crate) ahead: i64,
 }
 
 impl Session {
-    /// Asks whether the API server lives. Whatever it says shows that it does: somebody else answers 502 to 504 in its
-    /// place.
+    /// Requests `/livez`. Any response shows that the API server is up, except 502 to 504, which come from a proxy. A
+    /// 401 is a credentials error.
     pub(crate) async fn ping(&self, limit: Duration) -> Result<Heard, Trouble> {
         let began = Instant::now();
-        let request = Request::get("/livez").body(Body::empty()).expect("it is a path");
+        let request = Request::get("/livez").body(Body::empty()).expect("the path is valid");
         let answer = async {
             let (head, body) = self.client.send(request).await?.into_parts();
             body.collect_bytes().await.map(|_| head)
@@ -62,7 +62,7 @@ impl Session {
         let head = self.within(limit, answer).await?;
         match head.status.as_u16() {
             401 => Err(self.refused()),
-            502..=504 => Err(Trouble::Theirs(format!("{} answers {}", self.server, head.status))),
+            502..=504 => Err(Trouble::Theirs(format!("{} returned {}", self.server, head.status))),
             _ => {
                 let date = head.headers.get(DATE).and_then(|date| date.to_str().ok());
                 Ok(Heard { latency: began.elapsed(), ahead: clock::ahead(date) })
@@ -70,7 +70,7 @@ impl Session {
         }
     }
 
-    /// What the API server answers, as text.
+    /// Sends a request and returns the response body.
     pub(crate) async fn ask(
         &self,
         request: Request<Vec<u8>>,
@@ -79,7 +79,7 @@ impl Session {
         self.within(limit, self.client.request_text(request)).await
     }
 
-    /// Whether the API server lets this user read something of its core, such as `nodes/stats`. Everybody may ask that.
+    /// Returns true if this user may `get` a core resource such as `nodes/stats`. Any user may make this access review.
     pub(crate) async fn may_read(&self, what: &str) -> Result<bool, Trouble> {
         let (resource, part) = what.split_once('/').unwrap_or((what, ""));
         let review = json!({
@@ -90,13 +90,13 @@ impl Session {
         let request = Request::post("/apis/authorization.k8s.io/v1/selfsubjectaccessreviews")
             .header(CONTENT_TYPE, "application/json")
             .body(review.to_string().into_bytes())
-            .expect("it is a path");
+            .expect("the path is valid");
         let answer = self.ask(request, RIGHTS).await?;
         let answer: Value = serde_json::from_str(&answer).unwrap_or_default();
         Ok(answer["status"]["allowed"] == true)
     }
 
-    /// The changes that a watch tells of.
+    /// Opens a watch and returns its events.
     pub(crate) async fn events<T: Clone + DeserializeOwned>(
         &self,
         request: Request<Vec<u8>>,
@@ -111,17 +111,17 @@ impl Session {
         limit: Duration,
         answer: impl Future<Output = kube::Result<T>>,
     ) -> Result<T, Trouble> {
-        let silent = |_| Trouble::Theirs(format!("{} does not answer", self.server));
+        let silent = |_| Trouble::Theirs(format!("{} is not responding", self.server));
         timeout(limit, answer).await.map_err(silent)?.map_err(|error| self.trouble(&error))
     }
 
-    /// What an error on the way to the API server means.
+    /// Classifies an error of the kube client.
     pub(crate) fn trouble(&self, error: &kube::Error) -> Trouble {
         match error {
             kube::Error::Api(status) if status.code == 401 => self.refused(),
             kube::Error::Api(status) => Trouble::of_status(status),
             kube::Error::Auth(_) => Trouble::Ours(format!("{}: {error}", self.credentials)),
-            kube::Error::SerdeError(_) => Trouble::Theirs(format!("an answer is no JSON: {error}")),
+            kube::Error::SerdeError(_) => Trouble::Theirs(format!("the response is not valid JSON: {error}")),
             _ => Trouble::of_way(error, &self.server),
         }
     }
@@ -129,12 +129,12 @@ impl Session {
     fn refused(&self) -> Trouble {
         let Self { server, credentials, .. } = self;
         Trouble::Ours(format!(
-            "{server} does not accept {credentials} (401): expired, or of another cluster"
+            "{server} rejected {credentials} (401): expired, or for another cluster"
         ))
     }
 }
 
-/// Waits until the API server answers.
+/// Waits until the API server is reachable.
 pub(crate) async fn answering(sessions: &mut Sessions) -> Arc<Session> {
     loop {
         if let Ok(session) = sessions.wait_for(Option::is_some).await
@@ -142,12 +142,12 @@ pub(crate) async fn answering(sessions: &mut Sessions) -> Arc<Session> {
         {
             return Arc::clone(session);
         }
-        // Nobody will ever say so.
+        // The sender is gone, so no session will ever arrive.
         std::future::pending::<()>().await;
     }
 }
 
-/// Waits until the API server is silent.
+/// Waits until the API server is unreachable.
 pub(crate) async fn silent(sessions: &mut Sessions) {
     if sessions.wait_for(Option::is_none).await.is_err() {
         std::future::pending::<()>().await;
@@ -166,38 +166,38 @@ mod tests {
 
     async fn ping(url: String, authority: Option<String>) -> Result<Heard, Trouble> {
         let session = Reader::new(Access::Server { url, token: None, authority }).read().await;
-        session.expect("it can be tried").ping(Duration::from_secs(10)).await
+        session.expect("the client can be built").ping(Duration::from_secs(10)).await
     }
 
     #[tokio::test]
     async fn what_is_wrong_on_the_way_is_told_with_the_remedy() {
         let well = |_: &str| Answer::Whole(200, String::new());
         let (known, pem, _tasks) = secured("127.0.0.1", well).await;
-        ping(format!("https://{known}"), Some(pem.clone())).await.expect("it is well");
+        ping(format!("https://{known}"), Some(pem.clone())).await.expect("the ping succeeds");
         let (other, theirs, _others) = secured("elsewhere.example", well).await;
-        let listener = TcpListener::bind("127.0.0.1:0").await.expect("loopback has ports");
-        let free = listener.local_addr().expect("it is bound");
+        let listener = TcpListener::bind("127.0.0.1:0").await.expect("a loopback port is free");
+        let free = listener.local_addr().expect("the listener is bound");
         drop(listener);
         for (url, authority, expected) in [
             (
                 format!("https://{other}"),
                 pem.clone(),
-                "is from an authority that is not trusted here",
+                "is signed by an untrusted CA",
             ),
-            (format!("https://{other}"), theirs, "is for other names"),
-            (format!("http://{free}"), pem, "refuses connections: no API server runs there"),
+            (format!("https://{other}"), theirs, "is not valid for this name"),
+            (format!("http://{free}"), pem, "no API server is listening there"),
         ] {
-            let trouble = ping(url, Some(authority)).await.expect_err("it is wrong");
+            let trouble = ping(url, Some(authority)).await.expect_err("the ping fails");
             assert!(trouble.text().contains(expected), "{trouble:?}");
         }
     }
 
     #[tokio::test]
     async fn a_host_that_nobody_knows_is_this_nodes_fault() {
-        // Too long for a question to any name server.
+        // The label is too long for DNS, so no query is sent.
         let host = "x".repeat(70);
-        let trouble = ping(format!("http://{host}"), None).await.expect_err("there is none");
+        let trouble = ping(format!("http://{host}"), None).await.expect_err("the host does not resolve");
         let Trouble::Ours(reason) = &trouble else { panic!("{trouble:?}") };
-        assert!(reason.contains("is unknown here"), "{reason}");
+        assert!(reason.contains("cannot resolve the host"), "{reason}");
     }
 }

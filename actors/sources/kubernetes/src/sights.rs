@@ -1,4 +1,4 @@
-//! Which kinds can be seen, and why others cannot.
+//! Tracks which kinds are synced, and why others are not.
 
 use std::{collections::BTreeMap, iter::once};
 
@@ -6,23 +6,25 @@ use kit::source::{Feed, Sight};
 
 use crate::kinds::{self, FEEDS};
 
-/// What is known of each watch. A kind has several where namespaces are named: it is seen if all of them see.
+/// The status of each watch. With explicit namespaces a kind has several watches, and is synced only if all of them
+/// are.
 #[derive(Debug, Default)]
 pub(crate) struct Sights {
-    /// By the kind's name in paths, and the namespace if it is watched alone.
+    /// By plural resource name, and namespace if it is watched individually.
     watches: BTreeMap<(&'static str, Option<Box<str>>), Sight>,
-    /// Why nothing can be seen, if that is so.
+    /// The reason, if the whole cluster is unavailable.
     dark: Option<String>,
 }
 
 impl Sights {
-    /// Whether that is news.
+    /// Sets the status of a watch. Returns true if it has changed.
     pub(crate) fn set(&mut self, feed: &'static str, scope: Option<&str>, sight: Sight) -> bool {
         let former = self.watches.insert((feed, scope.map(Into::into)), sight.clone());
         former != Some(sight)
     }
 
-    /// Nothing can be seen. Says whether that is news; the first reason stays, since others often follow from it.
+    /// Marks the whole cluster as unavailable. Returns true if that is a change. The first reason is retained, since
+    /// later errors are often caused by it.
     pub(crate) fn darken(&mut self, reason: &str) -> bool {
         if self.dark.is_some() {
             return false;
@@ -32,12 +34,12 @@ impl Sights {
         true
     }
 
-    /// Watches may see again, once each has shown that it is alive. Says whether that is news.
+    /// Clears the unavailable state; each watch must still show that it works. Returns true if that is a change.
     pub(crate) fn lighten(&mut self) -> bool {
         self.dark.take().is_some()
     }
 
-    /// Why nothing can be seen, if that is so.
+    /// Returns the reason, if the whole cluster is unavailable.
     pub(crate) fn dark(&self) -> Option<&str> {
         self.dark.as_deref()
     }
@@ -46,7 +48,7 @@ impl Sights {
         self.of(feed) == Sight::Sees
     }
 
-    /// That of one feed.
+    /// Returns the status of a feed, including the feeds that it requires.
     pub(crate) fn of(&self, feed: &str) -> Sight {
         if let Some(reason) = &self.dark {
             return Sight::Blind(reason.clone());
@@ -61,7 +63,7 @@ impl Sights {
         worst.unwrap_or(Sight::Opening)
     }
 
-    /// The same, whatever else the kind needs.
+    /// Returns the status of a feed, ignoring the feeds that it requires.
     pub(crate) fn alone(&self, feed: &str) -> Sight {
         let own = || self.watches.iter().filter(|((of, _), _)| *of == feed).map(|(_, sight)| sight);
         let blind = own().find(|sight| matches!(sight, Sight::Blind(_)));
@@ -69,12 +71,12 @@ impl Sights {
         blind.cloned().unwrap_or(if all_see { Sight::Sees } else { Sight::Opening })
     }
 
-    /// All kinds, those that are no resources, too.
+    /// Returns the feeds of all kinds, including those that are not resources.
     pub(crate) fn all(&self) -> impl Iterator<Item = Feed> {
         FEEDS.iter().map(|(name, _)| Feed { name: (*name).to_owned(), sight: self.of(name) })
     }
 
-    /// Those that feed resources.
+    /// Returns the feeds of the kinds that are resources.
     pub(crate) fn feeds(&self) -> Vec<Feed> {
         let fed = self.all().zip(FEEDS).filter(|(_, (_, is_resource))| *is_resource);
         fed.map(|(feed, _)| feed).collect()
@@ -116,7 +118,7 @@ mod tests {
     fn a_kind_is_seen_only_with_what_it_needs() {
         let mut sights = Sights::default();
         sights.set("services", None, Sight::Sees);
-        assert_eq!(sights.of("services"), Sight::Opening, "nobody has seen an endpoint");
+        assert_eq!(sights.of("services"), Sight::Opening, "EndpointSlices are not synced yet");
         let blind = Sight::Blind("endpointslices is forbidden".to_owned());
         sights.set("endpointslices", None, blind.clone());
         assert_eq!(sights.of("services"), blind);

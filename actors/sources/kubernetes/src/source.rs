@@ -1,4 +1,4 @@
-//! A cluster that is watched.
+//! Implements [`Source`] for a Kubernetes cluster.
 
 use std::{sync::Arc, time::Duration};
 
@@ -21,26 +21,26 @@ use crate::{
     watch::{Round, TURNS},
 };
 
-/// A cluster, and what is known of it.
+/// A watched cluster and its cached state.
 pub(crate) struct Cluster {
     pub(crate) name: String,
     pub(crate) settings: Settings,
     pub(crate) access: Access,
     pub(crate) world: RwLock<World>,
-    /// Whom to ask; nobody while the API server is silent.
+    /// The current session; `None` while the API server is unreachable.
     pub(crate) sessions: watch::Sender<Option<Arc<Session>>>,
-    /// All times are so many times shorter; tests have no time.
+    /// Divides all intervals and timeouts, to speed up tests.
     pub(crate) haste: u32,
 }
 
-/// What of a cluster is watched.
+/// Selects what is watched.
 #[derive(Debug, Default)]
 pub(crate) struct Settings {
-    /// All if there are none.
+    /// Namespaces to watch; empty means all.
     pub(crate) namespaces: Vec<String>,
-    /// Objects with these labels are not.
+    /// Objects that match this selector are ignored.
     pub(crate) exclude: Option<Selector>,
-    /// The source's own.
+    /// The source's check interval.
     pub(crate) interval: Duration,
     pub(crate) limits: Limits,
 }
@@ -60,7 +60,7 @@ impl Cluster {
         Self { name: name.to_owned(), settings, access, world, sessions, haste: 1 }
     }
 
-    /// Tells who may look otherwise.
+    /// Notifies the listener of objects that may have changed.
     pub(crate) fn tell<'n>(
         &self,
         listener: &dyn Listener,
@@ -75,7 +75,7 @@ impl Cluster {
         ids.into_iter().for_each(|id| listener.changed(id));
     }
 
-    /// Tells of all objects of a kind, and of those that need it.
+    /// Notifies the listener of all objects of a kind, and of the kinds that require it.
     pub(crate) fn tell_all<K: Listed>(&self, listener: &dyn Listener) {
         let world = self.world.read();
         let needing = kinds::needing(&world, K::SERVED.plural);
@@ -89,7 +89,7 @@ impl Cluster {
 impl Source for Cluster {
     fn watch<'a>(&'a self, listener: &'a dyn Listener) -> BoxFuture<'a, ()> {
         Box::pin(async move {
-            // What a former start has left is known, but not seen.
+            // Objects cached by a previous run are retained, but are not synced.
             self.world.write().sights = Sights::default();
             self.sessions.send_replace(None);
             let turns = Semaphore::new(TURNS);

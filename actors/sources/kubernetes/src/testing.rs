@@ -1,4 +1,4 @@
-//! What the tests of kinds share: objects as an API server would send them, and the cluster that they are in.
+//! Test helpers: objects in the API server's format, and a cluster state to put them in.
 
 pub(crate) mod server;
 pub(crate) mod tls;
@@ -19,25 +19,25 @@ use crate::{
     limits::Limits,
 };
 
-/// The time in tests.
+/// The fixed current time in tests.
 pub(crate) const NOW: &str = "2026-12-22T12:00:00Z";
 
 pub(crate) fn now() -> WallTime {
-    WallTime::parse_rfc3339(NOW).expect("it is a time")
+    WallTime::parse_rfc3339(NOW).expect("the time is valid")
 }
 
-/// A time before [`now`], as objects have it.
+/// Returns a timestamp that lies `span` before [`now`].
 pub(crate) fn ago(span: Millis) -> String {
     now().minus(span).to_string()
 }
 
-/// An object from what an API server sends.
+/// Parses an object in the API server's format.
 pub(crate) fn object<K: Listed>(sent: &Value) -> Object<K> {
     let read = serde_json::from_value(sent.clone());
     read.unwrap_or_else(|error| panic!("{sent}: {error}"))
 }
 
-/// An object of this name with these fields beside its metadata, such as `spec` and `status`.
+/// Adds metadata with this name to top-level fields such as `spec` and `status`.
 pub(crate) fn named(namespace: Option<&str>, name: &str, mut own: Value) -> Value {
     own["metadata"] =
         json!({"namespace": namespace, "name": name, "resourceVersion": own.to_string()});
@@ -45,39 +45,39 @@ pub(crate) fn named(namespace: Option<&str>, name: &str, mut own: Value) -> Valu
 }
 
 impl World {
-    /// The same cluster with one more object.
+    /// Adds an object.
     pub(crate) fn with<K: Listed>(mut self, sent: &Value) -> Self {
         self.put(object::<K>(sent));
         self
     }
 
-    /// The same cluster once it has said this of an object, in an Event.
+    /// Adds an Event about an object.
     pub(crate) fn saying(mut self, kind: &str, of: &Name, reason: &str, message: &str) -> Self {
         let event = json!({
             "type": "Warning", "count": 1,
             "involvedObject": {"kind": kind, "namespace": of.namespace(), "name": of.short()},
             "reason": reason, "message": message, "firstTimestamp": NOW, "lastTimestamp": NOW,
         });
-        let event: Event = serde_json::from_value(event).expect("it is an Event");
+        let event: Event = serde_json::from_value(event).expect("the Event is valid");
         self.explanations.take(&event, now());
         self
     }
 
-    /// How an object is now.
+    /// Evaluates an object at [`now`].
     pub(crate) fn judged<K: Listed>(&self, name: &Name) -> Judgement {
         let object = self.get::<K>(name).unwrap_or_else(|| panic!("there is no {name}"));
         K::judge(object, self, now())
     }
 }
 
-/// The limits of a source that declares these, or what is wrong with them.
+/// Parses the `limits` of a source, or returns the validation errors.
 pub(crate) fn limits(declared: &Value) -> Result<Limits, Vec<String>> {
     let secrets = BTreeSet::new();
     let context = Context { origin: Origin::Config, node: "n1", secrets: &secrets, files: None };
     let (keys, refuse) = (Declaration::KEYS, Declaration::refuse);
     let (value, problems) = (json!({"limits": declared}), Problems::default());
     match document(keys, refuse, &context, (&value, ""), &problems) {
-        Some(mut read) => Ok(serde_json::from_value(read["limits"].take()).expect("they are read")),
+        Some(mut read) => Ok(serde_json::from_value(read["limits"].take()).expect("the limits are valid")),
         None => {
             let problems = problems.into_vec().into_iter();
             Err(problems
@@ -87,13 +87,13 @@ pub(crate) fn limits(declared: &Value) -> Result<Limits, Vec<String>> {
     }
 }
 
-/// How a lone object is now.
+/// Evaluates an object in an otherwise empty cluster.
 pub(crate) fn judged<K: Listed>(sent: &Value) -> Judgement {
     let object = object::<K>(sent);
     K::judge(&object, &World::new("prod"), now())
 }
 
-/// The faults of a lone object.
+/// Returns the faults of an object in an otherwise empty cluster.
 pub(crate) fn faults<K: Listed>(sent: &Value) -> Vec<Fault> {
     judged::<K>(sent).0.faults
 }

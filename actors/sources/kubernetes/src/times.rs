@@ -1,36 +1,36 @@
-//! Times as objects have them and as people read them.
+//! Helpers for durations and for formatting times.
 
 use std::time::Duration;
 
 use model::{Millis, WallTime};
 
-/// So many minutes.
+/// Returns a duration in minutes.
 pub(crate) const fn minutes(minutes: u64) -> Millis {
     Millis::from_secs(60 * minutes)
 }
 
-/// So many hours.
+/// Returns a duration in hours.
 pub(crate) const fn hours(hours: u64) -> Millis {
     minutes(60 * hours)
 }
 
-/// How long ago something was, by the clocks of the cluster and of this node; nothing if it is unknown or to come.
+/// Returns the time since `since`; zero if that is unknown or in the future.
 pub(crate) fn lasted(since: Option<WallTime>, now: WallTime) -> Millis {
     since.map_or(Millis(0), |since| now.since(since))
 }
 
-/// Milliseconds to a tenth.
+/// Converts to milliseconds, rounded to one decimal.
 pub(crate) fn millis(span: Duration) -> f64 {
     (span.as_secs_f64() * 1e4).round() / 10.0
 }
 
-/// A time for people, such as `2026-12-22 10:02 UTC`.
+/// Formats a time for messages, such as `2026-12-22 10:02 UTC`.
 pub(crate) fn shown(time: WallTime) -> String {
     let written = time.to_string();
     format!("{} {} UTC", &written[..10], &written[11..16])
 }
 
-/// A day for people, in UTC.
+/// Formats the UTC date for messages.
 pub(crate) fn day(time: WallTime) -> String {
     time.to_string()[..10].to_owned()
 }

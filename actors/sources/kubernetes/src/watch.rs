@@ -1,10 +1,10 @@
-//! Watches one kind of object for as long as the source does, and tells what may look otherwise.
+//! Lists and watches one kind while the source runs, and reports the objects that may have changed.
 //!
-//! kube's own watcher does not tell when a broken watch goes on, and lists everything again for each new client. This one
-//! goes on from the last state that it knows.
+//! kube's own watcher does not signal when a broken watch has resumed, and relists for every new client. This one
+//! resumes from the last known resource version.
 //!
-//! Invariant: no error ends a watch, and a kind that was blind is seen again only once its watch has shown that it is
-//! alive: by a whole list, or by going on from where it was.
+//! Invariant: no error ends a watch. An unavailable kind counts as synced again only after a complete list or a
+//! successfully resumed watch.
 
 #[cfg(test)]
 mod tests;
@@ -36,22 +36,22 @@ use crate::{
     source::Cluster,
 };
 
-/// How long the API server may keep a watch open, in seconds.
+/// `timeoutSeconds` of a watch.
 const OPEN: u32 = 60;
-/// A watch that is open for so much longer has lost its connection.
+/// A watch that outlasts its timeout by this much has lost its connection.
 const MARGIN: Duration = Duration::from_secs(5);
-/// A watch that goes on has by then told what had happened meanwhile, or that it cannot.
+/// Within this time, a resumed watch has delivered the missed changes or an error.
 const SETTLED: Duration = Duration::from_secs(1);
-/// How long an answer may take; a page of a list is the longest.
+/// Timeout for a request; sized for one page of a list.
 const ANSWER: Duration = Duration::from_secs(30);
 const PAGE: u32 = 500;
-/// Kinds that are listed at the same time, for the API server's sake.
+/// Maximum number of kinds that are listed concurrently, to limit the load on the API server.
 pub(crate) const TURNS: usize = 2;
-/// A watch that has failed for so long is blind.
+/// A watch that has been failing for this long is reported as unavailable.
 const PATIENCE: Duration = Duration::from_secs(30);
 const BACKOFF: Backoff = Backoff::new(Duration::from_secs(1), Duration::from_secs(30));
 
-/// What the watches of all kinds share.
+/// Context shared by the watches of all kinds.
 #[derive(Clone, Copy)]
 pub(crate) struct Round<'a> {
     pub(crate) cluster: &'a Cluster,
@@ -64,21 +64,21 @@ pub(crate) struct Round<'a> {
 struct Watch<'a, K> {
     round: Round<'a>,
     namespace: Option<&'a str>,
-    /// The state up to which all is known. There is none before the first whole list, and once it is forgotten.
+    /// The last known resource version; `None` before the first complete list and after the version has expired.
     version: Option<Box<str>>,
-    /// Whether something has come between, so that the API server may know less than it did.
+    /// True after an interruption, during which the API server may have been rolled back.
     is_doubtful: bool,
     failing: Option<Failing>,
     kind: PhantomData<K>,
 }
 
-/// A row of failures.
+/// State of consecutive failures.
 struct Failing {
     since: Instant,
     backoff: Backoff,
 }
 
-/// A part of a list.
+/// One page of a list.
 #[derive(Deserialize)]
 #[serde(bound = "K: Kind")]
 pub(crate) struct Page<K> {
@@ -87,7 +87,7 @@ pub(crate) struct Page<K> {
     pub(crate) items: Vec<Object<K>>,
 }
 
-/// Where a part of a list ends.
+/// The `metadata` of a list.
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct Place {
@@ -103,13 +103,13 @@ impl<K: Kind> Page<K> {
         limit: Duration,
     ) -> Result<Self, Trouble> {
         let text = session.ask(request, limit).await?;
-        let unreadable = |error| Trouble::Theirs(format!("the answer cannot be read: {error}"));
+        let unreadable = |error| Trouble::Theirs(format!("the response cannot be read: {error}"));
         serde_json::from_str(&text).map_err(unreadable)
     }
 }
 
 impl<'a> Round<'a> {
-    /// Watches a kind, in each of the namespaces if some are named.
+    /// Returns the watches of a kind: one per configured namespace, or one for all.
     pub(crate) fn watches<K: Listed>(&self) -> Vec<BoxFuture<'a, ()>> {
         let named = &self.cluster.settings.namespaces;
         if K::SERVED.scope == Scope::Cluster || named.is_empty() {
@@ -140,7 +140,7 @@ impl<'a, K: Listed> Watch<'a, K> {
             };
             if let Err(trouble) = ended {
                 let pause = self.fail(&trouble) / self.round.cluster.haste;
-                // An API server that answers again is asked at once.
+                // Retry immediately when the API server becomes reachable again.
                 drop(timeout(pause, sessions.changed()).await);
             }
         }
@@ -154,7 +154,7 @@ impl<'a, K: Listed> Watch<'a, K> {
         self.follow(session, &version).await
     }
 
-    /// Reads a whole list.
+    /// Lists all objects.
     async fn list(&mut self, session: &Session) -> Result<(), Trouble> {
         let _turn = self.round.turns.acquire().await;
         let (mut listed, mut rest) = (BTreeSet::new(), String::new());
@@ -174,7 +174,8 @@ impl<'a, K: Listed> Watch<'a, K> {
         }
     }
 
-    /// An API server whose store was restored from a backup would say nothing until it has caught up.
+    /// Returns true if `version` is newer than the API server's, as after an etcd restore. A watch would then stay
+    /// silent until the server caught up.
     async fn is_ahead(&self, session: &Session, version: &str) -> Result<bool, Trouble> {
         let newest = self.page(session, 1, "").await?.metadata.resource_version;
         let number = |version: &str| version.parse::<u64>().ok();
@@ -188,7 +189,7 @@ impl<'a, K: Listed> Watch<'a, K> {
         Page::ask(session, built(request)?, ANSWER / self.round.cluster.haste).await
     }
 
-    /// Takes in all changes after a state, until the API server ends the watch.
+    /// Applies all changes after `version`, until the API server closes the watch.
     async fn follow(&mut self, session: &Session, version: &str) -> Result<(), Trouble> {
         let haste = self.round.cluster.haste;
         let params = WatchParams { field_selector: self.field(), ..WatchParams::default() };
@@ -207,7 +208,7 @@ impl<'a, K: Listed> Watch<'a, K> {
             match timeout_at(until, events.try_next()).await {
                 Ok(Ok(Some(event))) => self.take(event)?,
                 Ok(Ok(None)) if is_settled => return Ok(()),
-                Ok(Ok(None)) => return Err(Trouble::Theirs("a watch ends at once".to_owned())),
+                Ok(Ok(None)) => return Err(Trouble::Theirs("the watch was closed immediately".to_owned())),
                 Ok(Err(trouble)) => return Err(trouble),
                 Err(_) if is_settled => return Ok(()),
                 Err(_) => {}
@@ -237,7 +238,7 @@ impl<'a, K: Listed> Watch<'a, K> {
         K::SERVED.path(self.namespace.filter(|_| is_within))
     }
 
-    /// A namespace is chosen by its name.
+    /// Returns the field selector that picks a Namespace object by name.
     fn field(&self) -> Option<String> {
         let name = self.namespace.filter(|_| K::SERVED.scope == Scope::Namespaces)?;
         Some(format!("metadata.name={name}"))
@@ -256,7 +257,7 @@ impl<'a, K: Listed> Watch<'a, K> {
         self.tell(&changed);
     }
 
-    /// Forgets what a whole list lacks: it was deleted while nobody watched.
+    /// Removes cached objects that are missing from a complete list: they were deleted while no watch was open.
     fn sweep(&self, listed: &BTreeSet<Name>) {
         let is_own = |name: &Name| match (self.namespace, K::SERVED.scope) {
             (Some(own), Scope::Namespaces) => name.short() == own,
@@ -275,10 +276,10 @@ impl<'a, K: Listed> Watch<'a, K> {
         self.round.cluster.tell(self.round.listener, changed);
     }
 
-    /// Makes of a failure what has to become of it, and says how long to wait before the next attempt.
+    /// Handles a failure and returns the delay before the next attempt.
     fn fail(&mut self, trouble: &Trouble) -> Duration {
         let feed = K::SERVED.plural;
-        debug!(feed, ?trouble, "a watch failed");
+        debug!(feed, ?trouble, "watch failed");
         self.is_doubtful = true;
         if *trouble == Trouble::Forgotten {
             self.version = None;
@@ -286,7 +287,7 @@ impl<'a, K: Listed> Watch<'a, K> {
         let now = Instant::now();
         let failing = self.failing.get_or_insert(Failing { since: now, backoff: BACKOFF });
         let (since, delay) = (failing.since, failing.backoff.next_jittered(rand::random()));
-        // An API server that has just begun may refuse for a moment what it permits.
+        // An API server that has just started may briefly reject permitted requests.
         let is_refused = matches!(trouble, Trouble::Forbidden(_) | Trouble::Absent);
         let is_hopeless = is_refused && self.version.is_none();
         if is_hopeless || now - since >= PATIENCE / self.round.cluster.haste {
@@ -303,7 +304,7 @@ impl<'a, K: Listed> Watch<'a, K> {
                 reasons::lacking(served, within, user)
             }
             Trouble::Absent => format!(
-                "{} are not served: this API server does not know {}/{}",
+                "{} are not served: the API server does not support {}/{}",
                 served.plural, served.group, served.version
             ),
             other => format!("{} cannot be watched: {}", served.plural, other.text()),
@@ -315,7 +316,7 @@ impl<'a, K: Listed> Watch<'a, K> {
         self.turn(Sight::Sees);
     }
 
-    /// Tells that it sees, or no longer does, if that is news.
+    /// Sets the status of this watch, and notifies the listener if it has changed.
     fn turn(&self, sight: Sight) {
         let feed = K::SERVED.plural;
         let sees = sight == Sight::Sees;
@@ -326,21 +327,21 @@ impl<'a, K: Listed> Watch<'a, K> {
         }
         let source = &self.round.cluster.name;
         match sight {
-            Sight::Blind(reason) => warn!(source, feed, reason, "a source cannot see one kind"),
-            Sight::Opening | Sight::Sees => debug!(source, feed, "a source sees one kind"),
+            Sight::Blind(reason) => warn!(source, feed, reason, "cannot watch a Kubernetes resource kind"),
+            Sight::Opening | Sight::Sees => debug!(source, feed, "Kubernetes resource kind is synced"),
         }
         self.round.listener.turned();
         self.round.cluster.tell(self.round.listener, [&Name::cluster()]);
         if sees {
-            // Nobody was told of them before: they could not be looked at.
+            // These objects could not be evaluated before the kind was synced.
             self.round.cluster.tell_all::<K>(self.round.listener);
         }
     }
 }
 
-/// A request that can be sent.
+/// Converts an error from building a request.
 pub(crate) fn built(
     request: Result<Request<Vec<u8>>, kube::core::request::Error>,
 ) -> Result<Request<Vec<u8>>, Trouble> {
-    request.map_err(|error| Trouble::Ours(format!("no request can be made: {error}")))
+    request.map_err(|error| Trouble::Ours(format!("cannot build the request: {error}")))
 }

@@ -1,4 +1,4 @@
-//! All that is known of a cluster: its objects, and who refers to whom.
+//! Cached state of a cluster: its objects and the references between them.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -27,39 +27,39 @@ use crate::{
     volumes::Rooms,
 };
 
-/// A cluster as it is known.
+/// The cached state of a cluster.
 #[derive(Debug, Default)]
 pub(crate) struct World {
     cluster: Box<str>,
-    /// What people have set.
+    /// The configured overrides for health rules.
     pub(crate) limits: Limits,
-    /// Whether this node runs in the cluster, and so reaches its Services.
+    /// True if this node runs inside the cluster and can reach its Services.
     pub(crate) is_inside: bool,
-    /// The kinds of check that annotations may ask for.
+    /// The check kinds that annotations may request.
     pub(crate) check_kinds: model::Kinds,
     tables: Tables,
-    /// Who refers to an object, by its name.
+    /// Reverse index: the objects that refer to each object.
     referring: BTreeMap<Name, BTreeSet<Name>>,
-    /// Objects whose ids cannot be read back.
+    /// Names of the objects whose ids are hashed.
     hashed: BTreeMap<ResourceId, Name>,
-    /// What the cluster has said of its objects.
+    /// Recent Event messages.
     pub(crate) explanations: Explanations,
     pub(crate) sights: Sights,
-    /// Who makes the pods that others select.
+    /// Index from pod selectors to workloads.
     pub(crate) selection: Selection,
     pub(crate) tally: Tally,
     pub(crate) rooms: Rooms,
-    /// Why it is not known how much the objects of a kind use.
+    /// Errors from `metrics.k8s.io`, by kind.
     pub(crate) unmeasured: BTreeMap<&'static str, Trouble>,
-    /// What is known of the control plane, once it was asked.
+    /// Status of the control plane, after the first poll.
     pub(crate) control: Option<Control>,
-    /// The last answer of the API server to whether it lives, and why there is none since.
+    /// The last successful liveness request, and the outage since then, if any.
     heard: Option<Heard>,
     silence: Option<Silence>,
 }
 
 impl World {
-    /// An empty one.
+    /// Creates an empty state.
     pub(crate) fn new(cluster: &str) -> Self {
         Self { cluster: cluster.into(), ..Self::default() }
     }
@@ -69,18 +69,18 @@ impl World {
         &self.cluster
     }
 
-    /// The time by the cluster's clock.
+    /// Returns the time by the cluster's clock.
     pub(crate) fn now(&self) -> WallTime {
         let ahead = self.heard.map_or(0, |heard| heard.ahead);
         WallTime(clock::now().0.saturating_add(ahead))
     }
 
-    /// The API server lives.
+    /// Records a successful liveness request.
     pub(crate) fn hear(&mut self, heard: Heard) {
         (self.heard, self.silence) = (Some(heard), None);
     }
 
-    /// The API server does not say that it lives. Says whether that is news.
+    /// Records a failed liveness request. Returns true if the error has changed.
     pub(crate) fn miss(&mut self, trouble: Trouble) -> bool {
         let former = self.silence.as_ref();
         let is_news = former.is_none_or(|silence| silence.trouble != trouble);
@@ -97,41 +97,41 @@ impl World {
         self.silence.as_ref()
     }
 
-    /// The id of an object's resource.
+    /// Returns the resource id of an object.
     pub(crate) fn id(&self, name: &Name) -> ResourceId {
         name.id(&self.cluster)
     }
 
-    /// An object, if it is known.
+    /// Returns a cached object.
     pub(crate) fn get<K: Listed>(&self, name: &Name) -> Option<&Object<K>> {
         K::table(&self.tables).get(name).map(|object| &**object)
     }
 
-    /// All objects of a kind.
+    /// Returns all objects of a kind.
     pub(crate) fn all<K: Listed>(&self) -> impl Iterator<Item = &Object<K>> {
         K::table(&self.tables).values().map(|object| &**object)
     }
 
-    /// How many objects of a kind are known.
+    /// Returns the number of cached objects of a kind.
     pub(crate) fn count<K: Listed>(&self) -> usize {
         K::table(&self.tables).len()
     }
 
-    /// The objects of a kind that refer to this one ([`Kind::refers`]), such as the pods of a node.
+    /// Returns the objects of kind `K` that refer to `to` ([`Kind::refers`]), such as the pods of a node.
     pub(crate) fn referring<K: Listed>(&self, to: &Name) -> impl Iterator<Item = &Object<K>> {
-        // Names begin with their kind, so that those of one stand together.
+        // Names start with their kind, so each kind is a contiguous range.
         let (from, until) = (format!("{}:", K::PREFIX), format!("{};", K::PREFIX));
         let kind = (Included(from.as_str()), Excluded(until.as_str()));
         let names = self.referring.get(to).map(|names| names.range::<str, _>(kind));
         names.into_iter().flatten().filter_map(|name| self.get(name))
     }
 
-    /// Whether all objects of a kind are known as they are. What is not there may otherwise still come.
+    /// Returns true if the cache of a kind is synced. Otherwise a missing object may still arrive.
     pub(crate) fn sees<K: Kind>(&self) -> bool {
         self.sights.sees(K::SERVED.plural)
     }
 
-    /// Takes in how an object is now. Gives those that may look otherwise.
+    /// Inserts or updates an object. Returns the objects to re-evaluate.
     pub(crate) fn put<K: Listed>(&mut self, mut object: Object<K>) -> BTreeSet<Name> {
         let name = object.name.clone();
         if let Some(former) = self.get::<K>(&name).filter(|former| former.uid == object.uid) {
@@ -154,7 +154,7 @@ impl World {
         self.changed(&name, former.as_deref())
     }
 
-    /// Forgets an object. Gives those that may look otherwise.
+    /// Removes an object. Returns the objects to re-evaluate.
     pub(crate) fn remove<K: Listed>(&mut self, name: &Name) -> BTreeSet<Name> {
         let Some(former) = K::table_mut(&mut self.tables).remove(name) else {
             return BTreeSet::new();
@@ -171,7 +171,7 @@ impl World {
         self.changed(name, Some(&*former))
     }
 
-    /// Takes in how much all objects of a kind use. Gives those of which that is news.
+    /// Updates the usage of all objects of a kind. Returns those whose reported usage has changed.
     pub(crate) fn measure<K: Listed>(&mut self, measured: &BTreeMap<Name, Amount>) -> Vec<Name> {
         let mut changed = Vec::new();
         for (name, object) in K::table_mut(&mut self.tables) {
@@ -212,7 +212,7 @@ impl World {
         others
     }
 
-    /// An object counts as something else than before. Gives those that may look otherwise, beside it.
+    /// Updates the cluster-wide counts for an object. Returns further objects to re-evaluate.
     fn recount(
         &mut self,
         name: &Name,
@@ -226,7 +226,7 @@ impl World {
         let was_deaf = self.tally.deaf_until().is_some();
         self.tally.change(name, former.as_ref(), now.as_ref());
         let mut others = Vec::new();
-        // Pods come and go: the cluster is looked at for them once a round.
+        // Pods change constantly, so they update the cluster resource only once per poll.
         if is_of_node {
             others.push(Name::cluster());
         }
@@ -236,7 +236,7 @@ impl World {
         others
     }
 
-    /// Until when silent nodes are the control plane's fault, if they are.
+    /// Returns until when unreachable nodes are attributed to the control plane, if they are.
     pub(crate) fn deaf_until(&self, now: WallTime) -> Option<WallTime> {
         self.tally.deaf_until().filter(|until| now < *until && self.sees::<Node>())
     }
@@ -250,7 +250,7 @@ impl World {
         }
     }
 
-    /// How a resource looks.
+    /// Returns the current view of a resource.
     pub(crate) fn look_at(&self, id: &ResourceId, now: WallTime) -> Look {
         let name = self.hashed.get(id).cloned().or_else(|| Name::read(id, &self.cluster));
         match name {
@@ -262,7 +262,7 @@ impl World {
         }
     }
 
-    /// How an object of a kind looks.
+    /// Returns the current view of an object of kind `K`.
     pub(crate) fn look<K: Listed>(&self, name: &Name, now: WallTime) -> Look {
         match (self.get::<K>(name), K::TYPE) {
             _ if !self.sees::<K>() => Look::Unsure,
@@ -273,7 +273,7 @@ impl World {
         }
     }
 
-    /// Nothing if people want it to be no resource.
+    /// Builds the resource for an object; `None` if it is annotated to be ignored.
     fn found<K: Kind>(&self, object: &Object<K>, of: ResourceType, now: WallTime) -> Option<Found> {
         let (name, id) = (&object.name, self.id(&object.name));
         let mut overrides = Overrides::read(&object.annotations, &id);
@@ -305,7 +305,7 @@ impl World {
     }
 }
 
-/// For how long an object has yet to be there before it becomes a resource.
+/// Returns the time left until the object is old enough to become a resource.
 fn early<K: Kind>(object: &Object<K>, now: WallTime) -> Option<Duration> {
     let settles = K::settles(object);
     let age = object.created.map_or(settles, |made| now.since(made));
@@ -313,7 +313,7 @@ fn early<K: Kind>(object: &Object<K>, now: WallTime) -> Option<Duration> {
     early.filter(|early| !early.is_zero())
 }
 
-/// No more labels than there is room for.
+/// Truncates the labels to at most `room`.
 fn few(labels: &Labels, room: usize) -> Labels {
     if labels.len() <= room {
         return labels.clone();

@@ -1,7 +1,7 @@
-//! Checks that Services and Ingresses ask for by `bellwether.dev/check: http:8080/healthz`. Each is a resource beside its
-//! object, and goes on while the API server is silent.
+//! Checks that Services and Ingresses request with `bellwether.dev/check: http:8080/healthz`. Each is a separate
+//! resource and continues to run while the API server is unreachable.
 //!
-//! Invariant: an annotation names no host, file or secret. A check goes to the address of its own object.
+//! Invariant: an annotation cannot name a host, file or secret. A check always targets its own object's address.
 
 #[cfg(test)]
 mod tests;
@@ -20,17 +20,17 @@ use crate::{Kind, Name, Object, World, ingresses::Ingress, kinds::Listed, servic
 
 const CHECK: &str = "bellwether.dev/check";
 const INTERVAL: &str = "bellwether.dev/interval";
-/// Between the kind of an object and the rest of its name, in the name of its check.
+/// Appended to an object's kind prefix to form the name of its check.
 const SUFFIX: &str = "-check";
-/// Whoever may annotate must not keep the monitor busy.
+/// Minimum interval, so that users who can annotate objects cannot overload the monitor.
 const SHORTEST: Millis = Millis::from_secs(1);
 const FORM: &str =
-    "write http, https, tcp or tls, with a port and a path if needed: http:8080/healthz";
+    "expected http, https, tcp or tls, optionally with a port and a path, such as http:8080/healthz";
 
-/// Where an object is reached.
+/// The address at which an object is checked.
 pub(crate) struct Address {
     pub(crate) host: String,
-    /// That of the protocol if absent.
+    /// `None` means the protocol's default port.
     pub(crate) port: Option<u16>,
 }
 
@@ -38,14 +38,14 @@ pub(crate) fn is_asked_for<K>(object: &Object<K>) -> bool {
     object.annotations.get(CHECK).is_some()
 }
 
-/// The name of an object's check, if its kind can have one.
+/// Returns the name of an object's check, if its kind supports checks.
 pub(crate) fn name_for(object: &Name) -> Option<Name> {
     let kind = object.prefix();
     matches!(kind, Service::PREFIX | Ingress::PREFIX)
         .then(|| Name::new(&format!("{kind}{SUFFIX}"), object.namespace(), object.short()))
 }
 
-/// How a check looks; nothing if the name is not that of a check.
+/// Returns the current view of a check; `None` if the name is not that of a check.
 pub(crate) fn look(world: &World, name: &Name, now: WallTime) -> Option<Look> {
     match name.prefix().strip_suffix(SUFFIX)? {
         Service::PREFIX => Some(look_beside::<Service>(world, name, now)),
@@ -60,11 +60,11 @@ fn look_beside<K: Listed>(world: &World, check: &Name, now: WallTime) -> Look {
         Look::There(found) => found.spec,
         other => return other,
     };
-    // The object itself says what is wrong with its annotations.
+    // Invalid annotations are reported on the object itself.
     let Some(Ok(Some(asked))) = world.get::<K>(&name).map(|object| read(object, world)) else {
         return Look::Gone;
     };
-    // A shop that is down while the API server is, too, has a cause of its own.
+    // Do not depend on the cluster: an application that is down during an API server outage has its own cause.
     let cluster = world.id(&Name::cluster());
     let parents = std::iter::once(of.id).chain(of.depends_on);
     Look::Checked(Box::new(ResourceSpec {
@@ -78,7 +78,7 @@ fn look_beside<K: Listed>(world: &World, check: &Name, now: WallTime) -> Look {
     }))
 }
 
-/// The check that an object asks for, not named yet, or what is wrong with its annotations.
+/// Returns the check that an object requests, still without its id, or the error in its annotations.
 pub(crate) fn read<K: Kind>(
     object: &Object<K>,
     world: &World,
@@ -97,7 +97,7 @@ pub(crate) fn read<K: Kind>(
     Ok(Some(spec))
 }
 
-/// `PROTOCOL[:PORT][/PATH]` as the `check` of a declaration.
+/// Converts `PROTOCOL[:PORT][/PATH]` to the `check` of a resource spec.
 fn check(written: &str, address: &Address) -> Result<Value, &'static str> {
     let (start, path) = written.split_at(written.find('/').unwrap_or(written.len()));
     let (protocol, port) = match start.split_once(':') {
@@ -116,7 +116,7 @@ fn check(written: &str, address: &Address) -> Result<Value, &'static str> {
     }
 }
 
-/// By the built-in defaults, so that it is the same whichever node watches.
+/// Decodes with the built-in defaults, so that the result is the same on every node.
 fn decode(declared: &Value, kinds: Kinds) -> Result<ResourceSpec, String> {
     let (defaults, secrets) = (&Defaults::default(), &BTreeSet::new());
     let decoder =

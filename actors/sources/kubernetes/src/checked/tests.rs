@@ -1,4 +1,4 @@
-//! What annotations make of Services and Ingresses.
+//! Tests of annotated checks on Services and Ingresses.
 
 use kit::source::Sight;
 

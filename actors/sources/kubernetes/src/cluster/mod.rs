@@ -1,6 +1,6 @@
-//! The cluster itself: its control plane, and how its nodes are as a whole.
+//! The cluster resource: the health of the control plane and of the nodes as a whole.
 //!
-//! It is no object of the API, and is seen while the API server is silent, too: that is what is wrong with it then.
+//! It is not an API object. It stays observable while the API server is unreachable, which is then its fault.
 
 mod round;
 mod rows;
@@ -18,29 +18,29 @@ pub(crate) use self::{
 };
 use crate::{Judgement, Name, World, kinds, reasons::Trouble, times::millis};
 
-/// The feed that it is seen by.
+/// The feed of the cluster resource.
 const FEED: &str = "clusters";
 
-/// What is known of the control plane, as of the last round.
+/// Status of the control plane as of the last poll.
 #[derive(Debug, Default)]
 pub(crate) struct Control {
     /// The version of the API server.
     version: Box<str>,
-    /// Checks of the API server's own that fail.
+    /// Failing `/readyz` checks of the API server.
     unready: Vec<Box<str>>,
-    /// Who does not renew its lease any more, and when it did last.
+    /// Components with a stale leader lease, and the time of its last renewal.
     idle: Vec<(&'static str, WallTime)>,
-    /// Who may not see those leases.
+    /// The user name, if access to these leases is forbidden.
     pub(crate) unseeing: Option<String>,
-    /// When the API server's certificate ends.
+    /// Expiry time of the API server's certificate.
     certificate: Option<WallTime>,
-    /// What is told of the cluster as a whole. Pods come and go: it changes no more often than this.
+    /// Cluster-wide metrics. Updated only once per poll, because pods change constantly.
     metrics: Metrics,
     pods: Option<usize>,
 }
 
 impl World {
-    /// Takes in what a round has found. Gives those that may look otherwise.
+    /// Stores the result of a poll. Returns the objects to re-evaluate.
     fn control(&mut self, found: Control) -> BTreeSet<Name> {
         let mut changed = BTreeSet::from([Name::cluster()]);
         if self.sights.sees("pods") {
@@ -72,7 +72,7 @@ impl World {
     }
 }
 
-/// Whether anything can be said of it.
+/// Returns the status of the cluster resource's feed.
 pub(crate) fn feed(world: &World) -> Feed {
     let sight = match (world.silence().map(|silence| &silence.trouble), world.sights.dark()) {
         (Some(Trouble::Theirs(_)), _) => Sight::Sees,
@@ -83,7 +83,7 @@ pub(crate) fn feed(world: &World) -> Feed {
     Feed { name: FEED.to_owned(), sight }
 }
 
-/// How it looks.
+/// Returns the current view of the cluster resource.
 pub(crate) fn look(world: &World, now: WallTime) -> Look {
     if feed(world).sight != Sight::Sees {
         return Look::Unsure;
@@ -104,7 +104,7 @@ pub(crate) fn look(world: &World, now: WallTime) -> Look {
 fn judge(world: &World, now: WallTime) -> Judgement {
     let note = Sighting::well(note(world));
     if let Some(silence) = world.silence() {
-        // Whatever else was known may be otherwise by now.
+        // All other cached data may be stale.
         return (note.with(rows::silent(silence, now)), None);
     }
     let none = Control::default();
@@ -123,7 +123,7 @@ fn judge(world: &World, now: WallTime) -> Judgement {
     )
 }
 
-/// `Kubernetes v1.35.4, 50 of 50 nodes ready, 500 pods`, as far as it is known.
+/// Formats the known parts of `Kubernetes v1.35.4, 50 of 50 nodes ready, 500 pods`.
 fn note(world: &World) -> String {
     let control = world.control.as_ref();
     let version = control.map(|control| &*control.version).filter(|version| !version.is_empty());
@@ -153,7 +153,7 @@ mod tests {
         named(None, name, json!({"status": {"conditions": [ready]}}))
     }
 
-    /// A cluster whose nodes say so of their readiness, each for so many minutes.
+    /// Builds a cluster whose nodes have had these Ready statuses for these numbers of minutes.
     fn cluster(nodes: &[(&str, u64)]) -> World {
         let mut world = World::new("prod");
         world.sights.set("nodes", None, Sight::Sees);
@@ -200,7 +200,7 @@ mod tests {
         let lost = cluster(&[("True", 3), ("Unknown", 8), ("Unknown", 7)]);
         assert_eq!(names(&lost), ["node/n1", "node/n2"]);
         let node = lost.judged::<Node>(&Name::of::<Node>(None, "n1")).0;
-        assert_eq!(node.faults[0].because, None, "it is its own fault by now");
+        assert_eq!(node.faults[0].because, None, "the fault is now the node's own");
     }
 
     #[test]
@@ -217,7 +217,7 @@ mod tests {
     fn all_that_is_in_a_cluster_depends_on_it() {
         let world = cluster(&[("True", 60)]);
         let Look::There(found) = world.look_at(&"node:prod:n0".parse().unwrap(), now()) else {
-            panic!("it is there");
+            panic!("the node exists");
         };
         assert_eq!(found.spec.depends_on, ["cluster:prod".parse().unwrap()]);
         assert!(matches!(world.look_at(&"cluster:prod".parse().unwrap(), now()), Look::There(_)));

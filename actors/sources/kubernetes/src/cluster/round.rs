@@ -1,4 +1,4 @@
-//! Asks after the control plane, again and again.
+//! Polls the control plane: version, `/readyz`, leader leases and certificate.
 
 use std::time::Duration;
 
@@ -23,15 +23,15 @@ use crate::{
 };
 
 const EVERY: Duration = Duration::from_secs(15);
-/// Certificates last long.
+/// Interval between certificate checks.
 const CERTIFICATE: Duration = Duration::from_secs(3_600);
 const ANSWER: Duration = Duration::from_secs(5);
-/// Parts of the control plane that hold a lease, where the cluster's users can see them.
+/// Control plane components with a leader lease, in clusters that expose it.
 const HOLDERS: [&str; 2] = ["kube-controller-manager", "kube-scheduler"];
-/// They renew it every few seconds.
+/// A lease older than this is stale; holders renew it every few seconds.
 const OVERDUE: Millis = Millis::from_secs(30);
 
-/// Asks for as long as it is polled.
+/// Polls until dropped.
 pub(crate) async fn run(cluster: &Cluster, listener: &dyn Listener) {
     let mut sessions = cluster.sessions.subscribe();
     let mut certificate: Option<(Instant, Option<WallTime>)> = None;
@@ -74,7 +74,7 @@ async fn ask(cluster: &Cluster, session: &Session) -> Control {
 }
 
 async fn get(session: &Session, path: &str) -> Result<String, Trouble> {
-    let request = Request::get(path).body(Vec::new()).expect("it is a path");
+    let request = Request::get(path).body(Vec::new()).expect("the path is valid");
     session.ask(request, ANSWER).await
 }
 
@@ -82,19 +82,19 @@ fn read(text: &str) -> Option<Value> {
     serde_json::from_str(text).ok()
 }
 
-/// The checks that fail, of a text such as `[+]ping ok [-]etcd failed: reason withheld`.
+/// Extracts the failing checks from text such as `[+]ping ok [-]etcd failed: reason withheld`.
 fn failing(said: &str) -> Vec<Box<str>> {
     let failing = said.split("[-]").skip(1);
     failing.filter_map(|check| check.split_whitespace().next()).map(Into::into).collect()
 }
 
-/// When a lease was last renewed. One that was given up has no holder.
+/// Returns the last renewal time of a lease; `None` if it was released and has no holder.
 fn renewed(lease: &Value) -> Option<WallTime> {
     lease["spec"]["holderIdentity"].as_str().filter(|holder| !holder.is_empty())?;
     WallTime::parse_rfc3339(lease["spec"]["renewTime"].as_str()?)
 }
 
-/// When the first certificate of the API server's chain ends, as a `tls` check finds it.
+/// Returns the earliest expiry time in the API server's certificate chain, as a `tls` check would.
 async fn certificate_end(session: &Session) -> Option<WallTime> {
     let endpoint = Endpoint::parse(session.address.as_ref()?)?;
     let identity = Identity::new(&endpoint.host.to_string()).ok()?;
@@ -128,10 +128,9 @@ mod tests {
 
     #[test]
     fn checks_that_fail_are_known_by_name() {
-        let said = "the API server answers 500: [+]ping ok\n[-]etcd failed: reason withheld\n\
-                    [+]log ok\n[-]poststarthook/rbac failed: not finished\nreadyz check failed";
+        let said = "the API server returned 500: [+]ping ok\n[-]etcd failed: reason withheld\n[+]log ok\n[-]poststarthook/rbac failed: not finished\nreadyz check failed";
         assert_eq!(failing(said), ["etcd".into(), "poststarthook/rbac".into()]);
-        assert_eq!(failing("the API server answers 503: unavailable"), []);
+        assert_eq!(failing("the API server returned 503: unavailable"), []);
     }
 
     #[tokio::test]

@@ -1,4 +1,4 @@
-//! What can be wrong with a cluster as a whole, each by itself.
+//! Health rules for the cluster as a whole.
 
 use model::{Millis, WallTime, sighting::Fault};
 
@@ -10,42 +10,42 @@ use crate::{
     times::{day, lasted, minutes, shown},
 };
 
-/// Of a kind of fault no more are told one by one.
+/// Maximum number of faults of one kind that are reported individually.
 const MOST: usize = 4;
-/// As `tls` checks have it.
+/// Warning period before a certificate expires; the same as for `tls` checks.
 const SOON: Millis = Millis::from_secs(14 * 86_400);
 
-/// Its API server does not answer.
+/// The API server is unreachable.
 pub(super) fn silent(silence: &Silence, now: WallTime) -> Fault {
     let fault = Fault::new("api", silence.trouble.text()).lasting(lasted(Some(silence.since), now));
-    // Before all that is seen by the API server turns UNKNOWN: nobody is to be paged for that.
+    // Fires before the objects behind the API server become UNKNOWN, so that those do not page.
     fault.warning(Millis::from_secs(5)).critical(Millis::from_secs(10))
 }
 
-/// No node is heard: the fault lies between the control plane and all of them.
+/// All nodes are unreachable, so the fault lies between them and the control plane.
 pub(super) fn deaf(tally: &Tally, until: Option<WallTime>, now: WallTime) -> Option<Fault> {
     let (_, since) = until.zip(tally.last_silent())?;
-    let reason = format!("the control plane hears no node: all were silent by {}", shown(since));
+    let reason = format!("the control plane has lost contact with all nodes: no kubelet has posted status since {}", shown(since));
     Some(Fault::new("deaf", reason).critical(Millis(0)).lasting(lasted(Some(since), now)))
 }
 
-/// Checks of the API server's own fail. Without its store it can do nothing.
+/// `/readyz` checks fail. An etcd failure becomes CRITICAL, because the API server cannot work without etcd.
 pub(super) fn unready(checks: &[Box<str>]) -> impl Iterator<Item = Fault> {
     checks.iter().take(MOST).map(|check| {
-        let reason = format!("the API server is not ready: its check {check} fails");
+        let reason = format!("the API server is not ready: readyz check {check} is failing");
         let fault = Fault::new(&format!("readyz/{check}"), reason).warning(minutes(1));
         if check.starts_with("etcd") { fault.critical(minutes(5)) } else { fault }
     })
 }
 
-/// A part of the control plane is not at work: nobody makes pods, finds nodes for them, or notices that nodes are silent.
+/// A control plane component is down: pods are not created or scheduled, or unreachable nodes go unnoticed.
 pub(super) fn idle(
     leases: &[(&'static str, WallTime)],
     now: WallTime,
 ) -> impl Iterator<Item = Fault> {
     leases.iter().map(move |(holder, renewed)| {
         let reason = format!(
-            "{holder} is not at work: its lease was last renewed at {}; delete the lease if nobody uses it",
+            "{holder} appears to be down: its lease was last renewed at {}; delete the lease if it is unused",
             shown(*renewed)
         );
         let fault = Fault::new(holder, reason).warning(minutes(1)).critical(minutes(5));
@@ -53,19 +53,19 @@ pub(super) fn idle(
     })
 }
 
-/// The API server's certificate ends soon.
+/// The API server's certificate expires soon.
 pub(super) fn certificate(end: Option<WallTime>, now: WallTime) -> Option<Fault> {
     let end = end.filter(|end| ends_soon(*end, now))?;
     let reason = format!("the API server's certificate expires on {}", day(end));
     Some(Fault::new("certificate", reason).warning(Millis(0)))
 }
 
-/// Whether a certificate has to be renewed.
+/// Returns true if a certificate is due for renewal.
 pub(crate) fn ends_soon(end: WallTime, now: WallTime) -> bool {
     end.since(now) < SOON
 }
 
-/// Nodes are down. Each pages for itself.
+/// Nodes are not ready. Each is marked as the cause, because it pages on its own.
 pub(super) fn nodes(world: &World, now: WallTime) -> Vec<Fault> {
     let down = world.tally.down();
     let fault = |name: &Name| {
@@ -101,10 +101,10 @@ mod tests {
 
     #[test]
     fn a_lease_that_is_not_renewed_says_since_when() {
-        let renewed = WallTime::parse_rfc3339(&ago(minutes(3))).expect("it is a time");
-        let fault = idle(&[("kube-scheduler", renewed)], now()).next().expect("there is one");
+        let renewed = WallTime::parse_rfc3339(&ago(minutes(3))).expect("the time is valid");
+        let fault = idle(&[("kube-scheduler", renewed)], now()).next().expect("there is a fault");
         let said =
-            "kube-scheduler is not at work: its lease was last renewed at 2026-12-22 11:57 UTC";
+            "kube-scheduler appears to be down: its lease was last renewed at 2026-12-22 11:57 UTC";
         assert!(fault.reason.starts_with(said), "{}", fault.reason);
         assert_eq!(fault.lasted, minutes(3));
     }

@@ -1,4 +1,4 @@
-//! What is counted of a cluster as a whole. It is kept up as objects change: nobody loops over all of them.
+//! Cluster-wide counts of nodes and pods, updated incrementally as objects change.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -6,52 +6,52 @@ use model::{Millis, WallTime};
 
 use crate::{Name, times::minutes};
 
-/// So few nodes may all be silent at once by themselves.
+/// Minimum number of nodes to blame the control plane; fewer may all fail independently.
 const FEWEST: usize = 3;
-/// Nodes that were all silent are heard again one by one, within so long.
+/// Grace period in which nodes report again after all were unreachable.
 const RETURN: Millis = minutes(2);
-/// Rounds that make up a minute, and the present one.
+/// Number of polls in a minute, plus the current one.
 const ROUNDS: usize = 5;
 
-/// What an object counts as.
+/// An object's contribution to the counts.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Counted {
-    /// A node, and whether it is ready.
+    /// A node, with its readiness and kubelet status.
     Node(bool, Voice),
-    /// A pod that runs on this node.
+    /// A pod that is running on this node.
     Runs(Name),
 }
 
-/// Whether a node is heard.
+/// Contact between a node's kubelet and the control plane.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Voice {
-    /// Its kubelet speaks, at least since then.
+    /// The kubelet has been posting status since at least this time.
     Heard(WallTime),
-    /// It has been silent since then.
+    /// The kubelet has not posted status since this time.
     Silent(WallTime),
-    /// Nobody waits for it: it is being removed, or has not begun.
+    /// No status is expected: the node is being removed or has not started.
     Unexpected,
 }
 
-/// See the module.
+/// Counts of nodes and pods.
 #[derive(Debug, Default)]
 pub(crate) struct Tally {
     ready: usize,
-    /// Nodes that ought to be ready, and are not.
+    /// Nodes that should be ready but are not.
     down: BTreeSet<Name>,
-    /// How many nodes are heard or silent since when, and how many these are.
+    /// Reporting and unreachable nodes, counted by the time of their last transition, and their total.
     heard: BTreeMap<WallTime, usize>,
     silent: BTreeMap<WallTime, usize>,
     expected: usize,
-    /// How many pods run on each node, now and as it was told last.
+    /// Running pods per node: current, and as last reported.
     running: BTreeMap<Name, usize>,
     told: BTreeMap<Name, usize>,
-    /// Pods that were gone before they became resources, by round, the present one first.
+    /// Pods that were deleted before they became resources, per poll, current poll first.
     short_lived: [usize; ROUNDS],
 }
 
 impl Tally {
-    /// An object counts as something else than before.
+    /// Updates the counts for an object that has changed.
     pub(crate) fn change(&mut self, name: &Name, former: Option<&Counted>, now: Option<&Counted>) {
         match former {
             Some(Counted::Node(is_ready, voice)) => {
@@ -81,7 +81,7 @@ impl Tally {
         }
     }
 
-    /// Where a node counts.
+    /// Returns the map and key under which a node is counted.
     fn times(&mut self, voice: Voice) -> Option<(&mut BTreeMap<WallTime, usize>, WallTime)> {
         match voice {
             Voice::Heard(since) => Some((&mut self.heard, since)),
@@ -90,12 +90,12 @@ impl Tally {
         }
     }
 
-    /// A pod was gone before it became a resource.
+    /// Counts a pod that was deleted before it became a resource.
     pub(crate) fn skip(&mut self) {
         self.short_lived[0] += 1;
     }
 
-    /// A round has ended: how many pods run on each node is told anew. Gives the nodes where that is news.
+    /// Ends a poll and publishes the pod counts. Returns the nodes whose count has changed.
     pub(crate) fn settle(&mut self) -> BTreeSet<Name> {
         self.short_lived.rotate_right(1);
         self.short_lived[0] = 0;
@@ -105,38 +105,38 @@ impl Tally {
         nodes.filter(is_news).cloned().collect()
     }
 
-    /// Nodes that are ready.
+    /// Number of ready nodes.
     pub(crate) fn ready(&self) -> usize {
         self.ready
     }
 
-    /// Nodes that ought to be ready, and are not.
+    /// Nodes that should be ready but are not.
     pub(crate) fn down(&self) -> &BTreeSet<Name> {
         &self.down
     }
 
-    /// How many pods run, as it was told last.
+    /// Number of running pods, as last reported.
     pub(crate) fn running(&self) -> usize {
         self.told.values().sum()
     }
 
-    /// The same on one node.
+    /// Number of running pods on one node, as last reported.
     pub(crate) fn running_on(&self, node: &Name) -> usize {
         self.told.get(node).copied().unwrap_or_default()
     }
 
-    /// Pods of the last minute that were gone before they became resources.
+    /// Number of pods in the last minute that were deleted before they became resources.
     pub(crate) fn short_lived(&self) -> usize {
         self.short_lived[1..].iter().sum()
     }
 
-    /// When the last node fell silent.
+    /// Time at which the last node became unreachable.
     pub(crate) fn last_silent(&self) -> Option<WallTime> {
         self.silent.last_key_value().map(|(since, _)| *since)
     }
 
-    /// Until when it is the control plane's fault, and not theirs, that nodes are silent: for as long as none is heard,
-    /// and for a while after the first one is again. `None` if they are silent by themselves.
+    /// Returns until when unreachable nodes are attributed to the control plane: while no node reports, and for a grace
+    /// period after the first one is back. `None` if the nodes have failed individually.
     pub(crate) fn deaf_until(&self) -> Option<WallTime> {
         let last = self.last_silent()?;
         match self.heard.first_key_value() {
@@ -179,7 +179,7 @@ mod tests {
     fn short_lived_pods_are_those_of_the_last_minute() {
         let mut tally = Tally::default();
         tally.skip();
-        assert_eq!(tally.short_lived(), 0, "the round goes on");
+        assert_eq!(tally.short_lived(), 0, "the poll has not ended");
         for _ in 1..ROUNDS {
             tally.settle();
             assert_eq!(tally.short_lived(), 1);

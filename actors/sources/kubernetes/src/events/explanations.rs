@@ -1,7 +1,7 @@
-//! What was said of each object.
+//! Cache of recent Event messages per object.
 //!
-//! Invariant: however much is said, no more than some megabytes of it are kept, and what is told of an object changes
-//! at most a few times in ten minutes.
+//! Invariant: whatever the Event rate, the cache is limited to a few megabytes, and an object's messages change at most
+//! a few times in ten minutes.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -13,24 +13,24 @@ use crate::{
     times::{hours, minutes},
 };
 
-/// The most objects of which something is kept.
+/// Maximum number of objects in the cache.
 const MOST_OBJECTS: usize = 4_000;
-/// The most that is kept of each.
+/// Maximum number of messages per object.
 const MOST_WORDS: usize = 3;
-/// What was said last so long ago is forgotten. The cluster does so, too.
+/// Events expire after this time, as they do in the cluster.
 const AGE: Millis = hours(1);
-/// What is said again within this time still holds, and nothing else takes its place.
+/// A message that recurs within this time is still current and is not replaced.
 const HOLDS: Millis = minutes(10);
 
-/// See the module.
+/// Recent Event messages by object.
 #[derive(Debug, Default)]
 pub(crate) struct Explanations {
     objects: BTreeMap<Name, Said>,
-    /// The same by when something was said of them last.
+    /// Index of the objects by the time of their last Event.
     by_age: BTreeSet<(WallTime, Name)>,
 }
 
-/// What was said of an object.
+/// The recent Events of one object.
 #[derive(Debug, Default)]
 struct Said {
     last: WallTime,
@@ -45,7 +45,7 @@ struct Word {
 }
 
 impl Explanations {
-    /// Takes in an Event. Gives its object if there is something new to tell of it.
+    /// Records an Event. Returns its object if that has a new message.
     pub(crate) fn take(&mut self, event: &Event, now: WallTime) -> Option<Name> {
         let at = event.at().map_or(now, |at| at.min(now));
         if now.since(at) >= AGE {
@@ -62,8 +62,8 @@ impl Explanations {
         said.take(event.about(), &clean(&event.message), at).then_some(name)
     }
 
-    /// Makes room for one more object, unless all that is kept still holds: in a storm the first ones stay explained,
-    /// rather than each for a moment.
+    /// Evicts the oldest object if the cache is full, unless its messages are still current: in an Event storm, the
+    /// first objects retain their messages instead of all objects losing them in turn.
     fn has_room(&mut self, at: WallTime) -> bool {
         if self.objects.len() < MOST_OBJECTS {
             return true;
@@ -82,7 +82,7 @@ impl Explanations {
         about.iter().find_map(of).map(|word| &*word.message)
     }
 
-    /// Forgets what is old.
+    /// Removes expired entries.
     pub(super) fn forget_old(&mut self, now: WallTime) {
         while self.by_age.first().is_some_and(|(last, _)| now.since(*last) >= AGE)
             && let Some((_, name)) = self.by_age.pop_first()
@@ -91,7 +91,7 @@ impl Explanations {
         }
     }
 
-    /// Forgets what was said of an object that is gone: the next one of its name is another.
+    /// Removes the Events of a deleted object, so that they are not attributed to a new one with the same name.
     pub(crate) fn forget(&mut self, name: &Name) {
         if let Some(said) = self.objects.remove(name) {
             self.by_age.remove(&(said.last, name.clone()));
@@ -100,7 +100,7 @@ impl Explanations {
 }
 
 impl Said {
-    /// Whether it says something new.
+    /// Records a message. Returns true if it is new.
     fn take(&mut self, about: &str, message: &str, at: WallTime) -> bool {
         let word = Word { about: about.into(), message: message.into(), at };
         let full = self.words.len() >= MOST_WORDS;
@@ -150,7 +150,7 @@ mod tests {
             let message = format!("Readiness probe failed: from port {n}");
             kept.take(&said_at("shop", "Unhealthy", &message, now()), now()).is_some()
         });
-        assert_eq!(of_one.count(), 1, "the same with other numbers is no news");
+        assert_eq!(of_one.count(), 1, "a message that differs only in numbers is not a change");
         let later = now().plus(minutes(9));
         for n in 0..50_000 {
             let long = said_at(&format!("job-{n}"), "FailedMount", &"x".repeat(5_000), later);
@@ -158,7 +158,7 @@ mod tests {
         }
         assert_eq!((kept.objects.len(), kept.by_age.len()), (MOST_OBJECTS, MOST_OBJECTS));
         let first = kept.of(&pod("shop"), &["Readiness probe failed"]);
-        assert_eq!(first, Some("Readiness probe failed: from port 0"), "it is still explained");
+        assert_eq!(first, Some("Readiness probe failed: from port 0"), "the first object is not evicted");
         let kept = kept.objects.values().flat_map(|said| &said.words);
         assert!(kept.map(|word| word.message.len()).sum::<usize>() < 2_000_000);
     }
@@ -175,7 +175,7 @@ mod tests {
                 assert_eq!(told, Some("secret \"db\" not found"));
             }
         }
-        // The first is over, and the other is not.
+        // The first message has stopped recurring; the second has not.
         at = at.plus(minutes(9));
         let news = kept.take(&said_at("shop", "FailedMount", "timed out", at), at);
         assert_eq!(news, Some(pod("shop")));
@@ -193,7 +193,7 @@ mod tests {
         assert_eq!(kept.of(&pod("shop"), &about), Some("Liveness probe failed: 500"));
         kept.forget_old(later.plus(minutes(61)));
         assert_eq!(kept.of(&pod("shop"), &about), None);
-        assert_eq!(kept.take(&mount, later.plus(minutes(61))), None, "nor when they are listed");
+        assert_eq!(kept.take(&mount, later.plus(minutes(61))), None, "expired Events are ignored in a list, too");
         assert!(kept.objects.is_empty() && kept.by_age.is_empty());
     }
 }

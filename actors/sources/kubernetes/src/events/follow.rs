@@ -1,6 +1,6 @@
-//! Follows Events for as long as the source watches.
+//! Watches Events while the source runs.
 //!
-//! Unlike other objects they are never listed to the end: there may be millions.
+//! Unlike other objects, Events are not listed completely, because there may be millions.
 
 use std::{pin::pin, time::Duration};
 
@@ -20,32 +20,33 @@ use crate::{
     watch::{Page, Round, built},
 };
 
-/// Those that tell of trouble, but for the most frequent ones: they only repeat what their pod's status says.
+/// Selects warnings, except `BackOff`: those are the most frequent and only repeat the pod's status.
 const CHOSEN: &str = "type!=Normal,reason!=BackOff";
-/// At first so many are read at a time, and so many times, for no longer than this.
+/// Page size, page limit and time limit of the initial list.
 const PAGE: u32 = 500;
 const MOST_PAGES: usize = 20;
 const READING: Duration = Duration::from_secs(10);
-/// How long an answer may take.
+/// Timeout for a request.
 const ANSWER: Duration = Duration::from_secs(10);
-/// How long the API server may keep a watch open, in seconds.
+/// `timeoutSeconds` of a watch.
 const OPEN: u32 = 60;
 const LOST: Duration = Duration::from_secs(65);
-/// Before a watch goes on that the API server has closed.
+/// Delay before resuming a watch that the API server has closed.
 const BREATH: Duration = Duration::from_secs(1);
-/// Before everything begins anew, and how often in a row it may before somebody is told.
+/// Delay before listing again after a failure, and the number of consecutive failures after which the error is
+/// reported.
 const PAUSE: Duration = Duration::from_secs(10);
 const MOST_FAILURES: u32 = 3;
 
-/// The Events of one namespace, or of all.
+/// Watches the Events of one namespace or of all.
 struct Following<'a> {
     round: Round<'a>,
     namespace: Option<&'a str>,
-    /// The state from which to go on, once some were read.
+    /// The resource version to resume from, after the initial list.
     version: Option<Box<str>>,
 }
 
-/// Follows them in each of the namespaces if some are named, for ever.
+/// Returns one endless watch per configured namespace, or one for all.
 pub(crate) fn follow<'a>(round: &Round<'a>) -> Vec<BoxFuture<'a, ()>> {
     let named = &round.cluster.settings.namespaces;
     let follow = |namespace| -> BoxFuture<'a, ()> {
@@ -82,7 +83,7 @@ impl Following<'_> {
         }
     }
 
-    /// Takes in what is new until the API server ends the watch.
+    /// Processes new Events until the API server closes the watch.
     async fn go_on(&mut self, session: &Session) -> Result<(), Trouble> {
         let version = match self.version.take() {
             Some(version) => version,
@@ -94,7 +95,7 @@ impl Following<'_> {
         let events = session.events(request, ANSWER / self.round.cluster.haste).await?;
         self.turn(Sight::Sees);
         let (mut events, end) = (pin!(events), Instant::now() + LOST / self.round.cluster.haste);
-        // What is open for longer has lost its connection.
+        // A watch that stays open longer has lost its connection.
         while let Ok(event) = timeout_at(end, events.try_next()).await {
             let Some(event) = event? else { break };
             self.version = Some(match event {
@@ -113,7 +114,7 @@ impl Following<'_> {
         Ok(())
     }
 
-    /// Reads some of what there is. Gives the state from which to go on.
+    /// Lists a limited number of existing Events. Returns the resource version to watch from.
     async fn begin(&self, session: &Session) -> Result<Box<str>, Trouble> {
         let haste = self.round.cluster.haste;
         let mut asked = ListParams::default().fields(CHOSEN).limit(PAGE);
@@ -187,7 +188,7 @@ mod tests {
         })
     }
 
-    /// What a server with nothing in it says.
+    /// Responses of an API server without objects.
     fn nothing(path: &str) -> Answer {
         match path {
             "/livez" => Answer::Whole(200, "ok".to_owned()),
@@ -246,6 +247,6 @@ mod tests {
         let Finding::Concluded { outcome: Outcome::Passed { message }, .. } = finding else {
             panic!("{finding:?}");
         };
-        assert!(message.contains("unexplained: events are forbidden: bw needs"), "{message}");
+        assert!(message.contains("Events are unavailable: events are forbidden: bw needs"), "{message}");
     }
 }

@@ -1,7 +1,7 @@
-//! Events: what the cluster says of its objects in passing.
+//! Kubernetes Events, used to add detail to health reasons.
 //!
-//! Invariant: they explain, and decide nothing. They may be missing, late or old, and a source that cannot see them
-//! sees all else as before.
+//! Invariant: Events never determine health. They may be missing, late or old, and a source without access to them
+//! works as usual.
 
 mod explanations;
 mod follow;
@@ -12,7 +12,7 @@ use serde::Deserialize;
 pub(crate) use self::{explanations::Explanations, follow::follow};
 use crate::{Kind, Name, Scope, Served, World};
 
-/// An Event, as far as it is looked at.
+/// The fields of an Event that are used.
 #[derive(Debug, Clone, Default, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 pub(crate) struct Event {
@@ -24,7 +24,7 @@ pub(crate) struct Event {
     series: Option<Series>,
 }
 
-/// What it is about.
+/// The object that an Event is about.
 #[derive(Debug, Clone, Default, Deserialize)]
 #[serde(default)]
 struct Involved {
@@ -57,13 +57,13 @@ impl Event {
         Name::referred(kind, namespace.as_deref().filter(|name| !name.is_empty()), name)
     }
 
-    /// When it was said last.
+    /// Returns when the Event last occurred.
     fn at(&self) -> Option<WallTime> {
         let series = self.series.as_ref().and_then(|series| series.last_observed_time);
         series.max(self.last_timestamp).max(self.event_time)
     }
 
-    /// Its reason. `Unhealthy` stands for several: there it is what the message begins with, such as
+    /// Returns the Event's reason. For `Unhealthy`, which covers all probes, returns the message prefix, such as
     /// `Liveness probe failed`.
     fn about(&self) -> &str {
         match &*self.reason {
@@ -74,10 +74,10 @@ impl Event {
 }
 
 impl World {
-    /// What the cluster has said lately of an object, for a fault that has no good reason of its own: the message of the
-    /// first of these Events that there is, each named by its reason, such as `FailedMount`.
+    /// Returns a recent Event message for an object, to explain a fault that has no useful reason of its own. `about`
+    /// lists Event reasons, such as `FailedMount`, in order of preference.
     ///
-    /// The object is looked at again once there is something new. What is said by turns does not change by turns.
+    /// The object is re-evaluated when there is a new message. Alternating messages do not cause flapping.
     pub(crate) fn explained(&self, name: &Name, about: &[&str]) -> Option<&str> {
         self.explanations.of(name, about)
     }

@@ -1,4 +1,4 @@
-//! How limits are declared.
+//! Configuration keys of `limits`.
 
 use model::{
     Millis,
@@ -9,13 +9,13 @@ use serde_json::{Value, json};
 
 use crate::declared::SELECTOR;
 
-/// The most that one source has.
+/// Maximum number of limits per source.
 pub(crate) const MOST: usize = 100;
 const LONGEST: Millis = Millis::from_secs(366 * 86_400);
-/// In place of a time: it may last for ever.
+/// Used in place of a duration to disable a step.
 pub(super) const NEVER: &str = "never";
 
-/// What can be wrong with an object: what the ids of its kind begin with, and the name of the fault.
+/// All health rules, each as the kind's id prefix and the fault name.
 pub(super) const RULES: &[&str] = &[
     "node.ready",
     "node.memory",
@@ -53,28 +53,28 @@ pub(super) const RULES: &[&str] = &[
     "hpa.measure",
     "namespace.terminating",
 ];
-/// Those that go by a share.
+/// The rules that take a percentage.
 const FULL: [&str; 2] = ["pvc.filling", "pvc.full"];
 
-/// One of them, as it is declared.
+/// Schema of one limit.
 pub(crate) const LIMIT: Takes = Takes::Object(&[
-    Key::new("rule", Takes::OneOf("rule", RULES), "What is wrong, by the kind of object.")
+    Key::new("rule", Takes::OneOf("rule", RULES), "The health rule to override, as KIND.FAULT.")
         .required(),
-    Key::new("selector", Takes::Own(&SELECTOR), "The labels of the objects; all if absent."),
+    Key::new("selector", Takes::Own(&SELECTOR), "Label selector for the objects. Default: all."),
     Key::new(
         "after",
         Takes::Own(&PATIENCE),
-        "How long it may last before it counts, such as 1h; \"never\" switches it off.",
+        "How long the fault may last before it affects health, such as 1h; \"never\" disables the rule.",
     ),
     Key::new(
         "critical_after",
         Takes::Own(&PATIENCE),
-        "How long it may last before it is CRITICAL, or \"never\".",
+        "How long the fault may last before it is CRITICAL, or \"never\".",
     ),
     Key::new(
         "percent",
         Takes::Whole(1, 100),
-        "How full a volume may be, for pvc.filling and pvc.full.",
+        "Volume usage threshold in percent, for pvc.filling and pvc.full.",
     ),
 ]);
 
@@ -86,18 +86,18 @@ const PATIENCE: Form = Form {
     schema: || json!({"anyOf": [{"const": NEVER}, {"type": "string", "pattern": DURATION}]}),
 };
 
-/// Refuses limits that say nothing, or nothing that is known.
+/// Rejects limits that set nothing or name an unknown rule.
 pub(crate) fn refuse(limits: &Value, found: &mut Findings) {
     for (n, limit) in limits.as_array().into_iter().flatten().enumerate() {
         let place = format!("limits/{n}");
         let has = |key: &str| limit.get(key).is_some();
         if limit.get("rule").is_some_and(Value::is_null) {
-            found.add(&place, format!("the rules are {}", RULES.join(", ")));
+            found.add(&place, format!("valid rules are {}", RULES.join(", ")));
         } else if has("percent") && !FULL.iter().any(|rule| limit["rule"] == *rule) {
-            found.add(&place, format!("`percent` is for {}", FULL.join(" and ")));
+            found.add(&place, format!("`percent` applies only to {}", FULL.join(" and ")));
         }
         if !has("after") && !has("critical_after") && !has("percent") {
-            found.add(&place, "changes nothing; set `after`");
+            found.add(&place, "has no effect; set `after`");
         }
     }
 }

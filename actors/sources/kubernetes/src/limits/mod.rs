@@ -1,8 +1,7 @@
-//! Limits that people set in place of the usual ones: how long a fault may last before it counts, and how full a volume
-//! may be.
+//! User overrides for health rules: how long a fault may last before it affects health, and how full a volume may be.
 //!
-//! Invariant: they hold where a fault is found. Whatever takes it over, such as the workload of a pod, has it by the
-//! same limits.
+//! Invariant: limits apply where a fault originates. An object that inherits the fault, such as a pod's workload, gets
+//! the same limits.
 
 mod keys;
 #[cfg(test)]
@@ -33,7 +32,7 @@ struct Limit {
     percent: Option<u64>,
 }
 
-/// How long something may last.
+/// How long a fault may last.
 #[derive(Debug, Clone, Copy, Deserialize)]
 #[serde(try_from = "String")]
 enum Patience {
@@ -41,7 +40,7 @@ enum Patience {
     For(Millis),
 }
 
-/// Those of a source. Each value is that of the first one which has it, and is for the object.
+/// The limits of a source. Each value comes from the first limit that sets it and matches the object.
 #[derive(Debug, Clone, Default, Deserialize)]
 pub(crate) struct Limits(Vec<Limit>);
 
@@ -64,7 +63,7 @@ where
 }
 
 impl Limits {
-    /// How full a volume may be, in per cent, if people have said so.
+    /// Returns the configured volume usage threshold in percent, if any.
     pub(crate) fn percent<K: Kind>(&self, object: &Object<K>, rule: &str) -> Option<u64> {
         self.of(object, rule).find_map(|limit| limit.percent)
     }
@@ -77,13 +76,13 @@ impl Limits {
         self.0.iter().filter(is_its)
     }
 
-    /// A fault by its limits; nothing if it never counts.
+    /// Applies the limits to a fault; `None` if they disable it.
     fn apply<K: Kind>(&self, object: &Object<K>, mut fault: Fault) -> Option<Fault> {
-        // What follows tells faults of one rule apart.
+        // The rest of the name distinguishes faults of the same rule.
         let rule = fault.name.split([' ', '/']).next().unwrap_or_default();
         debug_assert!(
             fault.because.is_some() || RULES.contains(&&*format!("{}.{rule}", K::PREFIX)),
-            "{}.{rule} is missing among the rules",
+            "{}.{rule} is missing from RULES",
             K::PREFIX
         );
         let after = self.of(object, rule).find_map(|limit| limit.after);
@@ -98,7 +97,7 @@ impl Limits {
 }
 
 impl<K: Kind> Object<K> {
-    /// What is wrong with it by itself, by the limits in force.
+    /// Returns the object's own faults with the configured limits applied.
     pub(crate) fn faults(&self, world: &World, now: WallTime) -> Faults {
         let (faults, again) = K::faults(self, world, now);
         let limited = faults.into_iter().filter_map(|fault| world.limits.apply(self, fault));
@@ -110,7 +109,7 @@ fn counts(step: &Step) -> bool {
     matches!(step.status, HealthStatus::Warning | HealthStatus::Critical)
 }
 
-/// It counts after so long, and becomes worse no sooner.
+/// Makes the fault take effect after `after`, and escalate no earlier.
 fn delay(steps: &mut Vec<Step>, after: Patience) {
     let Patience::For(after) = after else { return steps.retain(|step| !counts(step)) };
     let mut counting = steps.iter_mut().filter(|step| counts(step));
@@ -118,7 +117,7 @@ fn delay(steps: &mut Vec<Step>, after: Patience) {
     counting.for_each(|step| step.after = step.after.max(after));
 }
 
-/// It is CRITICAL after so long, and stays so.
+/// Makes the fault CRITICAL from `after` on.
 fn escalate(steps: &mut Vec<Step>, after: Patience) {
     steps.retain(|step| step.status != HealthStatus::Critical);
     if let Patience::For(after) = after {

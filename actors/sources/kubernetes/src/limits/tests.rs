@@ -1,4 +1,4 @@
-//! What limits make of faults, and what is no limit.
+//! Tests of applying and validating limits.
 
 use serde_json::{Value, json};
 
@@ -12,14 +12,14 @@ use crate::{
     workloads::StatefulSet,
 };
 
-/// What becomes of a node that is not ready, by these limits.
+/// Returns the fault steps of a NotReady node under these limits.
 fn steps(declared: &Value) -> Vec<(Millis, HealthStatus)> {
     let metadata =
         json!({"name": "n1", "labels": {"pool": "spot"}, "creationTimestamp": ago(hours(9))});
     let ready = json!({"type": "Ready", "status": "False", "lastTransitionTime": ago(minutes(1))});
     let node = json!({"metadata": metadata, "status": {"conditions": [ready]}});
     let mut world = World::new("prod").with::<Node>(&node);
-    world.limits = limits(declared).expect("they are limits");
+    world.limits = limits(declared).expect("the limits are valid");
     let faults = world.judged::<Node>(&Name::new("node", None, "n1")).0.faults;
     faults.iter().flat_map(|fault| &fault.steps).map(|step| (step.after, step.status)).collect()
 }
@@ -58,7 +58,7 @@ fn what_pods_may_their_workload_may_too() {
     let mut world =
         World::new("prod").with::<StatefulSet>(&set).with::<Pod>(&json!({"metadata": metadata}));
     let limit = json!([{"rule": "pod.scheduling", "selector": "team=batch", "after": "1h"}]);
-    world.limits = limits(&limit).expect("they are limits");
+    world.limits = limits(&limit).expect("the limits are valid");
     let of_pod = world.judged::<Pod>(&Name::new("pod", Some("web"), "db-0")).0.faults;
     let of_set = world.judged::<StatefulSet>(&Name::new("statefulset", Some("web"), "db")).0.faults;
     assert_eq!((&*of_pod[0].name, &*of_set[0].name), ("scheduling", "pods scheduling"));
@@ -73,12 +73,12 @@ fn a_limit_that_says_nothing_is_refused() {
         unknown.contains("/limits/0/rule: unknown rule, did you mean `pod.scheduling`?"),
         "{unknown}"
     );
-    assert!(unknown.contains("/limits/0: the rules are node.ready, node.memory, "), "{unknown}");
+    assert!(unknown.contains("/limits/0: valid rules are node.ready, node.memory, "), "{unknown}");
     for (limit, expected) in [
-        (json!({"rule": "node.ready"}), "/limits/0: changes nothing; set `after`"),
+        (json!({"rule": "node.ready"}), "/limits/0: has no effect; set `after`"),
         (
             json!({"rule": "node.ready", "percent": 9}),
-            "/limits/0: `percent` is for pvc.filling and pvc.full",
+            "/limits/0: `percent` applies only to pvc.filling and pvc.full",
         ),
         (
             json!({"rule": "node.ready", "after": 5}),

@@ -1,4 +1,4 @@
-//! An API server that a test plays on loopback, and a cluster that is watched there.
+//! A mock API server on loopback, and a source that watches it.
 
 use std::{io, sync::Arc, time::Duration};
 
@@ -18,16 +18,16 @@ use tokio::{
 
 use crate::{access::Access, probe::Overview, source::Cluster};
 
-/// Long enough for a busy machine.
+/// Timeout for waiting; long enough for a busy machine.
 const LIMIT: Duration = Duration::from_secs(30);
 
-/// What is said to one question.
+/// The mock response to one request.
 pub(crate) enum Answer {
     /// A status and a body.
     Whole(u16, String),
-    /// These events, and nothing more for as long as somebody listens.
+    /// These watch events; the connection then stays open.
     Watch(Vec<Value>),
-    /// Nothing.
+    /// No response.
     Silence,
 }
 
@@ -36,7 +36,7 @@ impl Answer {
         Self::Whole(200, body.to_string())
     }
 
-    /// A refusal as an API server words it.
+    /// An error `Status` in the API server's format.
     pub(crate) fn refusal(code: u16, message: &str) -> Self {
         Self::Whole(code, status(code, message).to_string())
     }
@@ -46,7 +46,7 @@ pub(crate) fn status(code: u16, message: &str) -> Value {
     json!({"kind": "Status", "apiVersion": "v1", "status": "Failure", "message": message, "code": code})
 }
 
-/// A cluster that is watched until the value is dropped.
+/// A source that watches a mock cluster until it is dropped.
 pub(crate) struct Watched {
     pub(crate) cluster: Arc<Cluster>,
     news: Arc<News>,
@@ -67,18 +67,18 @@ impl Listener for News {
 }
 
 impl Watched {
-    /// Watches a cluster whose API server answers so to each path.
+    /// Watches a mock API server that responds to each path with `answer`.
     pub(crate) async fn at(answer: impl Fn(&str) -> Answer + Send + Sync + 'static) -> Self {
         Self::by(|url| Access::Server { url, token: None, authority: None }, answer).await
     }
 
-    /// The same with this access to the server's URL.
+    /// Like [`Self::at`], with custom access to the server's URL.
     pub(crate) async fn by(
         access: impl FnOnce(String) -> Access,
         answer: impl Fn(&str) -> Answer + Send + Sync + 'static,
     ) -> Self {
-        let listener = TcpListener::bind("127.0.0.1:0").await.expect("loopback has ports");
-        let access = access(format!("http://{}", listener.local_addr().expect("it is bound")));
+        let listener = TcpListener::bind("127.0.0.1:0").await.expect("a loopback port is free");
+        let access = access(format!("http://{}", listener.local_addr().expect("the listener is bound")));
         let cluster = Cluster { haste: 20, ..Cluster::new("prod", access, Default::default()) };
         let (cluster, news) = (Arc::new(cluster), Arc::new(News::default()));
         let mut parts = JoinSet::new();
@@ -88,7 +88,7 @@ impl Watched {
         Self { cluster, news, _parts: parts }
     }
 
-    /// What is said of the source itself.
+    /// Returns the outcome of the source's own health check.
     pub(crate) async fn outcome(&self) -> Outcome {
         let overview = Overview(Arc::clone(&self.cluster));
         match overview.run(Instant::now()).await {
@@ -97,7 +97,7 @@ impl Watched {
         }
     }
 
-    /// Waits until the cluster is seen so.
+    /// Waits until the predicate holds.
     pub(crate) async fn until(&self, what: &str, is_so: impl Fn(&Cluster) -> bool) {
         let wait = async {
             while !is_so(&self.cluster) {
@@ -116,12 +116,12 @@ async fn serve(listener: TcpListener, answers: Answers) {
     let mut connections = JoinSet::new();
     while let Ok((stream, _)) = listener.accept().await {
         let answers = Arc::clone(&answers);
-        // Whoever listens no more ends a connection, and not the test.
+        // A client that disconnects must not fail the test.
         connections.spawn(async move { drop(converse(stream, &*answers).await) });
     }
 }
 
-/// Answers all questions of one connection.
+/// Serves all requests of one connection.
 pub(crate) async fn converse(
     stream: impl AsyncRead + AsyncWrite + Unpin,
     answers: &(dyn Fn(&str) -> Answer + Send + Sync),
@@ -150,7 +150,7 @@ pub(crate) async fn converse(
     Ok(())
 }
 
-/// The path of the next request, with its body behind it; `None` once there are no more.
+/// Returns the path of the next request followed by its body; `None` at the end of the stream.
 async fn question(
     stream: &mut BufReader<impl AsyncRead + AsyncWrite + Unpin>,
 ) -> io::Result<Option<String>> {

@@ -1,4 +1,4 @@
-//! Servers that a test plays on loopback, each with a certificate of its own.
+//! Mock TLS servers on loopback, each with its own certificate.
 
 use std::{net::SocketAddr, sync::Arc};
 
@@ -13,21 +13,22 @@ use tokio_rustls::TlsAcceptor;
 
 use super::server::{Answer, converse};
 
-/// A server whose certificate is for this name, and that certificate as PEM. It serves for as long as the tasks live.
+/// Starts a server with a certificate for `name`, and returns its address and that certificate as PEM. It runs until
+/// the tasks are dropped.
 pub(crate) async fn secured(
     name: &str,
     answer: impl Fn(&str) -> Answer + Send + Sync + 'static,
 ) -> (SocketAddr, String, JoinSet<()>) {
     let (acceptor, certificate) = acceptor(name);
-    let listener = TcpListener::bind("127.0.0.1:0").await.expect("loopback has ports");
-    let address = listener.local_addr().expect("it is bound");
+    let listener = TcpListener::bind("127.0.0.1:0").await.expect("a loopback port is free");
+    let address = listener.local_addr().expect("the listener is bound");
     let (mut tasks, answer) = (JoinSet::new(), Arc::new(answer));
     tasks.spawn(async move {
         let mut connections = JoinSet::new();
         while let Ok((stream, _)) = listener.accept().await {
             let (acceptor, answer) = (acceptor.clone(), Arc::clone(&answer));
             connections.spawn(async move {
-                // Whoever does not trust the certificate ends the connection, and not the test.
+                // A client that rejects the certificate must not fail the test.
                 if let Ok(stream) = acceptor.accept(stream).await {
                     drop(converse(stream, &*answer).await);
                 }
@@ -38,13 +39,13 @@ pub(crate) async fn secured(
 }
 
 fn acceptor(name: &str) -> (TlsAcceptor, String) {
-    let key = KeyPair::generate().expect("there is chance");
-    let params = CertificateParams::new([name.to_owned()]).expect("it is a name");
-    let certificate = params.self_signed(&key).expect("it is its own key");
+    let key = KeyPair::generate().expect("a key can be generated");
+    let params = CertificateParams::new([name.to_owned()]).expect("the name is valid");
+    let certificate = params.self_signed(&key).expect("the certificate can be signed");
     let der = PrivateKeyDer::from(PrivatePkcs8KeyDer::from(key.serialize_der()));
     let config = ServerConfig::builder_with_provider(Arc::new(aws_lc_rs::default_provider()));
-    let config = config.with_safe_default_protocol_versions().expect("they are known");
+    let config = config.with_safe_default_protocol_versions().expect("the default versions are supported");
     let config =
         config.with_no_client_auth().with_single_cert(vec![certificate.der().clone()], der);
-    (TlsAcceptor::from(Arc::new(config.expect("they fit"))), certificate.pem())
+    (TlsAcceptor::from(Arc::new(config.expect("the key matches the certificate"))), certificate.pem())
 }

@@ -1,4 +1,4 @@
-//! Amounts of CPU and memory: what is there, what may be used, and what is.
+//! CPU and memory amounts: capacity, limits and usage.
 
 use std::{fmt, iter::Sum};
 
@@ -10,7 +10,7 @@ use serde::{
 
 const MEBIBYTE: f64 = 1_048_576.0;
 
-/// CPU in thousandths of a core, and memory in mebibytes, as far as they are known or limited.
+/// CPU in millicores and memory in mebibytes; `None` if unknown or unlimited.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Deserialize)]
 #[serde(default)]
 pub(crate) struct Amount {
@@ -20,20 +20,20 @@ pub(crate) struct Amount {
     pub(crate) memory: Option<u32>,
 }
 
-/// How finely a figure is told.
+/// The resolution at which a value is reported.
 struct Grain {
-    /// Into so many steps what may be used is divided.
+    /// Number of steps into which the limit is divided.
     parts: u32,
-    /// No step is smaller.
+    /// Minimum step size.
     least: u32,
 }
 
-/// The use of CPU jumps about.
+/// CPU usage is noisy, so its steps are coarser.
 const CPU: Grain = Grain { parts: 20, least: 10 };
 const MEMORY: Grain = Grain { parts: 100, least: 1 };
 
 impl Amount {
-    /// What is told of this much, after `former` was told: the same, unless it has moved by a step.
+    /// Returns the value to report: `former`, unless the usage has moved by at least one step.
     pub(crate) fn told(self, former: Self, room: Self) -> Self {
         Self {
             cpu: CPU.told(self.cpu, former.cpu, room.cpu),
@@ -41,7 +41,7 @@ impl Amount {
         }
     }
 
-    /// Adds it to metrics: in per cent of what may be used, or as it is where nothing limits it.
+    /// Adds the usage to `metrics`: in percent of the limit, or as an absolute value if there is none.
     pub(crate) fn show(self, room: Self, metrics: &mut Metrics) {
         let percent = |used, room: Option<u32>| {
             let share = f64::from(used) / f64::from(room.filter(|room| *room > 0)?);
@@ -67,7 +67,7 @@ impl Grain {
         let now = now?;
         let step = match room {
             Some(room) => room / self.parts,
-            // A power of two, about a tenth of the figure.
+            // A power of two, about a tenth of the value.
             None => (now / 8).checked_ilog2().map_or(0, |power| 1 << power),
         };
         let step = step.max(self.least);
@@ -76,7 +76,7 @@ impl Grain {
     }
 }
 
-/// Of the containers of a pod. One without a limit leaves the pod without one.
+/// Sums the containers of a pod. If one has no limit, the pod has none.
 impl Sum for Amount {
     fn sum<I: Iterator<Item = Self>>(amounts: I) -> Self {
         let plus = |one: Option<u32>, other: Option<u32>| Some(one?.saturating_add(other?));
@@ -96,19 +96,19 @@ fn mebibytes<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<u32>, 
     deserializer.deserialize_any(Quantity).map(|bytes| whole(bytes? / MEBIBYTE))
 }
 
-#[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "it is clamped")]
+#[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "the value is clamped")]
 fn whole(amount: f64) -> Option<u32> {
     Some(amount.round().clamp(0.0, f64::from(u32::MAX)) as u32)
 }
 
-/// Reads a quantity, such as `250m`, `1Gi` or `12e6`. What is none is not known.
+/// Parses a quantity such as `250m`, `1Gi` or `12e6`. An invalid one is treated as unknown.
 struct Quantity;
 
 impl Visitor<'_> for Quantity {
     type Value = Option<f64>;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("a quantity of Kubernetes")
+        f.write_str("a Kubernetes quantity")
     }
 
     fn visit_str<E: de::Error>(self, text: &str) -> Result<Self::Value, E> {

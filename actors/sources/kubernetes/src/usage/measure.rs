@@ -1,4 +1,4 @@
-//! Reads what was measured from `metrics.k8s.io`, which an aggregated API serves: it may be absent or down.
+//! Reads usage from `metrics.k8s.io`, an aggregated API that may be missing or down.
 //!
 //! Invariant: no resource's health depends on it.
 
@@ -20,10 +20,10 @@ use crate::{
     watch::Round,
 };
 
-/// Between two looks, unless the source's interval is longer.
+/// Poll interval, unless the source's interval is longer.
 const EVERY: Duration = Duration::from_secs(30);
 const ANSWER: Duration = Duration::from_secs(20);
-/// After so many looks in vain, what was measured last says nothing any more.
+/// The last values are dropped after this many consecutive failures.
 const PATIENCE: u32 = 3;
 
 #[derive(Deserialize)]
@@ -31,7 +31,7 @@ struct List {
     items: Vec<Measured>,
 }
 
-/// What was measured of a node, or of the containers of a pod.
+/// Usage of a node, or of the containers of a pod.
 #[derive(Deserialize)]
 struct Measured {
     metadata: Metadata,
@@ -52,7 +52,7 @@ struct Container {
 }
 
 impl<'a> Round<'a> {
-    /// Measures a kind, if it is measured at all.
+    /// Returns the usage polling task of a kind, if it has usage metrics.
     pub(crate) fn measures<K: Listed>(&self) -> Option<BoxFuture<'a, ()>> {
         K::IS_MEASURED.then(|| Box::pin(run::<K>(*self)) as _)
     }
@@ -108,10 +108,10 @@ async fn list<K: Listed>(
     session: &Session,
     path: &str,
 ) -> Result<BTreeMap<Name, Amount>, Trouble> {
-    let request = Request::get(path).body(Vec::new()).expect("it is a path");
+    let request = Request::get(path).body(Vec::new()).expect("the path is valid");
     let text = session.ask(request, ANSWER / cluster.haste).await?;
     let list: List = serde_json::from_str(&text)
-        .map_err(|error| Trouble::Theirs(format!("the answer cannot be read: {error}")))?;
+        .map_err(|error| Trouble::Theirs(format!("the response cannot be read: {error}")))?;
     let named = list.items.into_iter().map(|one| {
         let name = Name::of::<K>(one.metadata.namespace.as_deref(), &one.metadata.name);
         let sum = || one.containers.iter().map(|container| container.usage).sum();
@@ -136,7 +136,7 @@ mod tests {
         testing::server::{Answer, Watched},
     };
 
-    /// An API server with one node, which uses half of its four cores for as long as somebody measures it.
+    /// Responses for a cluster with one node that uses half of its four cores while the metrics API is up.
     fn answer(path: &str, is_down: bool) -> Answer {
         let metadata = json!({"name": "n1", "resourceVersion": "2"});
         match path {
@@ -174,7 +174,7 @@ mod tests {
         watched.until("unmeasured", |cluster| cpu(cluster).is_none()).await;
         let Outcome::Failed { severity: Severity::Warning, reason } = watched.outcome().await
         else {
-            panic!("it is told");
+            panic!("expected a warning");
         };
         assert!(reason.contains("metrics.k8s.io") && reason.contains("503"), "{reason}");
     }

@@ -1,7 +1,7 @@
-//! How much CPU and memory nodes and pods use.
+//! CPU and memory usage of nodes and pods.
 //!
-//! Invariant: a figure is told anew only once it has moved by a step, so that what idles writes nothing, however often
-//! it is measured.
+//! Invariant: a value is reported again only after it has moved by a step, so idle objects cause no writes, however
+//! often they are polled.
 
 mod amount;
 mod measure;

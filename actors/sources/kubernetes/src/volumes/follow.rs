@@ -1,4 +1,4 @@
-//! Asks the kubelets again and again, a few at a time.
+//! Polls the kubelets for volume usage, a few at a time.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -28,15 +28,16 @@ use crate::{
 };
 
 const EVERY: Duration = Duration::from_secs(60);
-/// So many kubelets are asked at the same time, each for so long.
+/// Number of concurrent kubelet requests, and the timeout of each.
 const AT_ONCE: usize = 8;
 const ANSWER: Duration = Duration::from_secs(10);
-/// Whoever was not asked by then is the first in the next round. Claims are not seen before the end of the first one.
+/// Time limit of a round; the next round starts with the kubelets that were skipped. PVCs are not synced until the
+/// first round ends.
 const LONGEST: Duration = Duration::from_secs(30);
-/// Between two looks whether it is known who mounts what.
+/// Poll interval while waiting for nodes, pods and PVCs to sync.
 const MOMENT: Duration = Duration::from_secs(1);
 
-/// Asks for as long as it is polled.
+/// Polls until dropped.
 pub(crate) async fn follow(round: Round<'_>) {
     let haste = round.cluster.haste;
     let mut sessions = round.cluster.sessions.subscribe();
@@ -47,7 +48,7 @@ pub(crate) async fn follow(round: Round<'_>) {
             look(round, &session, &mut turn).await;
             sleep(EVERY / haste).await;
         };
-        // After a silence of the API server claims wait for the next round.
+        // After an API server outage, PVCs wait for the next round, so start it as soon as possible.
         tokio::select! {
             biased;
             () = session::silent(&mut sessions) => {}
@@ -56,7 +57,7 @@ pub(crate) async fn follow(round: Round<'_>) {
     }
 }
 
-/// One round, which begins with this node.
+/// Runs one round, starting with the node at index `turn`.
 async fn look(round: Round<'_>, session: &Session, turn: &mut usize) {
     let Round { cluster, listener, .. } = round;
     while cluster.world.read().is_opening() {
@@ -77,7 +78,7 @@ async fn look(round: Round<'_>, session: &Session, turn: &mut usize) {
     }
 }
 
-/// Asks each, and counts them. Says why there is no answer if nobody has one.
+/// Queries each kubelet and advances `turn`. Returns an error only if no kubelet responded.
 async fn ask(
     session: &Session,
     places: &[Place],
@@ -115,24 +116,24 @@ async fn ask_one(
     limit: Duration,
 ) -> Result<BTreeMap<Name, Room>, Trouble> {
     let node = place.0.short();
-    let silent = |_| Trouble::Theirs(format!("the kubelet of node {node} does not answer"));
+    let silent = |_| Trouble::Theirs(format!("the kubelet on node {node} is not responding"));
     let answer = timeout(limit, way.ask(place)).await.map_err(silent)??;
-    // It may be long, and watches go on meanwhile.
+    // The response may be large, and parsing it must not block the watches.
     let read = spawn_blocking(move || summary::read(&answer)).await;
     let unreadable = |error: &dyn std::fmt::Display| {
-        Trouble::Theirs(format!("what the kubelet of node {node} says cannot be read: {error}"))
+        Trouble::Theirs(format!("the response of the kubelet on node {node} cannot be read: {error}"))
     };
     read.map_err(|crash| unreadable(&crash))?.map_err(|error| unreadable(&error))
 }
 
 impl World {
-    /// Whether it is not known yet who mounts what.
+    /// Returns true until nodes, pods and PVCs have been listed.
     fn is_opening(&self) -> bool {
         let kinds = [Node::SERVED, Pod::SERVED, Claim::SERVED];
         kinds.iter().any(|served| self.sights.alone(served.plural) == Sight::Opening)
     }
 
-    /// The nodes that mount claims.
+    /// Returns the nodes that mount PVCs.
     fn mounting(&self) -> Vec<Place> {
         let pods = self.all::<Claim>().flat_map(|claim| self.referring::<Pod>(&claim.name));
         let names: BTreeSet<Name> = pods.filter_map(|pod| pod.mounts_on()).collect();

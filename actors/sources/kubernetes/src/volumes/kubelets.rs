@@ -1,6 +1,6 @@
-//! The way to kubelets.
+//! Requests to kubelets.
 //!
-//! Invariant: credentials go to a kubelet only once it has shown a certificate of the cluster's authority.
+//! Invariant: credentials are sent to a kubelet only after it has presented a certificate from the cluster CA.
 
 use std::net::SocketAddr;
 
@@ -16,24 +16,24 @@ use crate::{
     session::Session,
 };
 
-/// The longest answer, in bytes.
+/// Maximum response size in bytes.
 const LONGEST: usize = 8 * 1024 * 1024;
 const SUMMARY: &str = "/stats/summary";
 
-/// A node, and where its kubelet listens.
+/// A node and the address of its kubelet.
 pub(super) type Place = (Name, Option<SocketAddr>);
 
-/// How kubelets are asked.
+/// The route by which kubelets are reached.
 pub(super) enum Way<'a> {
-    /// By the API server, which reaches each, and has its own reasons to trust it.
+    /// Through the API server's proxy, which can reach each kubelet and verifies it by its own rules.
     Server(&'a Session),
-    /// By this node.
+    /// Directly from this node.
     Direct(&'a Config),
 }
 
 impl<'a> Way<'a> {
-    /// Rights decide: only an administrator gives that to have the API server ask, since it is one to run programs in
-    /// pods, too. Whoever has it need not reach any node.
+    /// Chooses the route by RBAC permissions. `nodes/proxy` also allows running commands in pods, so it is granted only
+    /// deliberately; with it, this node needs no network access to kubelets.
     pub(super) async fn open(session: &'a Session) -> Result<Self, Trouble> {
         if session.may_read("nodes/proxy").await? {
             return Ok(Self::Server(session));
@@ -49,7 +49,7 @@ impl<'a> Way<'a> {
         Err(Trouble::Ours(format!("{role} is missing for {}", session.credentials)))
     }
 
-    /// What the kubelet of a node says.
+    /// Fetches the stats summary from a node's kubelet.
     pub(super) async fn ask(&self, (node, address): &Place) -> Result<Bytes, Trouble> {
         let node = node.short();
         let answer = match (self, address) {
@@ -58,7 +58,7 @@ impl<'a> Way<'a> {
                 read(&session.client, &path).await.map_err(|error| session.trouble(&error))?
             }
             (Self::Direct(_), None) => {
-                return Err(Trouble::Theirs(format!("node {node} has no address")));
+                return Err(Trouble::Theirs(format!("node {node} has no InternalIP address")));
             }
             (Self::Direct(config), Some(address)) => {
                 let client = client(config, *address).await?;
@@ -72,17 +72,17 @@ impl<'a> Way<'a> {
     }
 }
 
-/// Reads the files of the credentials: others go on meanwhile.
+/// Builds the client on a blocking thread, because that reads credential files.
 async fn client(config: &Config, address: SocketAddr) -> Result<Client, Trouble> {
     let mut config = config.clone();
-    config.cluster_url = format!("https://{address}").parse().expect("it is a URL");
+    config.cluster_url = format!("https://{address}").parse().expect("the URL is valid");
     let client = spawn_blocking(move || Client::try_from(config)).await;
     let unread = |error: &dyn std::fmt::Display| Trouble::Ours(format!("no credentials: {error}"));
     client.map_err(|error| unread(&error))?.map_err(|error| unread(&error))
 }
 
 async fn read(client: &Client, path: &str) -> kube::Result<(StatusCode, Bytes)> {
-    let request = Request::get(path).body(Body::empty()).expect("it is a path");
+    let request = Request::get(path).body(Body::empty()).expect("the path is valid");
     let (head, body) = client.send(request).await?.into_parts();
     let body = Limited::new(body, LONGEST).collect().await.map_err(kube::Error::Service)?;
     Ok((head.status, body.to_bytes()))
@@ -91,18 +91,19 @@ async fn read(client: &Client, path: &str) -> kube::Result<(StatusCode, Bytes)> 
 fn failed(error: &kube::Error, address: SocketAddr) -> Trouble {
     if let Some(TlsError::InvalidCertificate(_)) = cause::<TlsError>(error) {
         return Trouble::Ours(format!(
-            "the certificate of the kubelet at {address} is not from the cluster's authority; set `serverTLSBootstrap` \
-             for kubelets, or permit `get` of nodes/proxy, so that the API server asks them"
+            "the certificate of the kubelet at {address} is not signed by the cluster CA; set \
+             `serverTLSBootstrap` for kubelets, or grant `get` on nodes/proxy to reach them through the API \
+             server"
         ));
     }
-    Trouble::Theirs(format!("the kubelet at {address} does not answer: {}", root(error)))
+    Trouble::Theirs(format!("the kubelet at {address} is not responding: {}", root(error)))
 }
 
 fn refused(node: &str, status: StatusCode, body: &[u8]) -> Trouble {
-    // An API server that cannot reach it says so in JSON.
+    // An API server that cannot reach the kubelet returns a JSON `Status`.
     let said = serde_json::from_slice::<Status>(body).map(|status| status.message);
     let said = said.unwrap_or_else(|_| String::from_utf8_lossy(body).into_owned());
-    let text = format!("the kubelet of node {node} answers {status}: {}", said.trim());
+    let text = format!("the kubelet on node {node} returned {status}: {}", said.trim());
     match status {
         StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN => Trouble::Ours(text),
         _ => Trouble::Theirs(text),

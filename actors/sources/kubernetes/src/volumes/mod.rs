@@ -1,6 +1,6 @@
-//! How full volumes are: the kubelets know that mount them.
+//! Volume usage, as reported by the kubelets that mount the volumes.
 //!
-//! Invariant: a kubelet that does not answer changes no health.
+//! Invariant: a kubelet that does not respond changes no health.
 
 mod follow;
 mod kubelets;
@@ -14,17 +14,17 @@ use std::collections::BTreeMap;
 pub(crate) use self::{follow::follow, room::Room};
 use crate::{Name, World, claims::Claim, reasons::Trouble};
 
-/// What claims need to be seen: whoever begins to watch would otherwise take a full one for well.
+/// A feed that PVCs require: otherwise a new watcher would report a full volume as healthy.
 pub(crate) const FEED: &str = "volumes";
-/// After so many rounds without it, a figure says nothing any more. A round may be too short for a large cluster.
+/// A value expires after this many rounds without an update. One round may not cover a large cluster.
 const PATIENCE: u32 = 5;
 
-/// What is told of volumes.
+/// The reported usage of all volumes.
 #[derive(Debug, Default)]
 pub(crate) struct Rooms {
-    /// By claim, each with the rounds since it was measured.
+    /// Usage by PVC, with the number of rounds since it was measured.
     told: BTreeMap<Name, (Room, u32)>,
-    /// Why no kubelet has said anything, and for how many rounds.
+    /// The error if no kubelet has responded, and the number of such rounds.
     silence: Option<(Trouble, u32)>,
 }
 
@@ -37,14 +37,14 @@ impl Rooms {
         self.told.remove(claim);
     }
 
-    /// Why nobody knows how full volumes are, if that is so.
+    /// Returns the error if volume usage is unavailable.
     pub(crate) fn unknown(&self) -> Option<&Trouble> {
         let (trouble, rounds) = self.silence.as_ref()?;
         let may_pass = matches!(trouble, Trouble::Theirs(_)) && *rounds < PATIENCE;
         (!may_pass).then_some(trouble)
     }
 
-    /// Takes in what was measured. Gives the claims of which that is news.
+    /// Applies new measurements. Returns the PVCs whose reported usage has changed.
     fn measure(&mut self, measured: &BTreeMap<Name, Room>) -> Vec<Name> {
         let mut changed = Vec::new();
         self.told.retain(|claim, (_, rounds)| {
@@ -73,9 +73,9 @@ impl Rooms {
 }
 
 impl World {
-    /// Takes in what a round has found, or why it has found nothing. Gives the claims of which that is news.
+    /// Applies the result of a round. Returns the PVCs whose reported usage has changed.
     fn fill(&mut self, mut found: BTreeMap<Name, Room>, trouble: Option<Trouble>) -> Vec<Name> {
-        // A node has those of all namespaces.
+        // A kubelet reports the PVCs of all namespaces, including unwatched ones.
         found.retain(|claim, _| self.get::<Claim>(claim).is_some());
         self.rooms.fail(trouble);
         self.rooms.measure(&found)

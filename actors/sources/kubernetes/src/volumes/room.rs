@@ -1,11 +1,11 @@
-//! The room in a volume.
+//! The usage of one volume.
 
 use model::Metrics;
 
-/// Into so many steps the size of a volume is divided: it is told anew once it has moved by one.
+/// Number of steps into which the capacity is divided. A value is reported again after it has moved by one step.
 const STEPS: u64 = 400;
 
-/// How much of a volume is used, in bytes. What only its administrator may fill counts as used.
+/// Usage of a volume in bytes. Space reserved for root counts as used.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Room {
     used: u64,
@@ -14,13 +14,13 @@ pub(crate) struct Room {
 }
 
 impl Room {
-    /// What a kubelet has measured. Of a volume without a file system, it knows the size alone.
+    /// Builds the usage from a kubelet's stats; `None` for a raw block volume, which has only a capacity.
     pub(super) fn measured(used: u64, available: u64, capacity: u64) -> Option<Self> {
         let has_files = capacity > 0 && (used, available) != (0, 0);
         has_files.then(|| Self { used, available: available.min(capacity), capacity })
     }
 
-    /// What is told after `former` was told: the same, unless it has moved by a step.
+    /// Returns the value to report: `former`, unless the usage has moved by at least one step.
     pub(super) fn told(self, former: Option<Self>) -> Self {
         let step = (self.capacity / STEPS).max(1);
         let former = former.filter(|former| former.capacity == self.capacity);
@@ -35,13 +35,13 @@ impl Room {
         }
     }
 
-    /// How full it is, in per cent: more than 97 as soon as less than 3 are left.
+    /// Returns the usage in percent, rounded up: above 97 as soon as less than 3 % is free.
     pub(crate) fn full(self) -> u64 {
         let free = u128::from(self.available) * 100 / u128::from(self.capacity);
         100_u64.saturating_sub(u64::try_from(free).unwrap_or(u64::MAX))
     }
 
-    /// Adds it to metrics.
+    /// Adds the usage to `metrics`.
     #[expect(clippy::cast_precision_loss, reason = "a volume has far less than 2^53 bytes")]
     pub(crate) fn show(self, metrics: &mut Metrics) {
         let [used, available, capacity] =
@@ -60,7 +60,7 @@ mod tests {
     const GIB: u64 = 1 << 30;
 
     fn room(available: u64) -> Room {
-        Room::measured(100 * GIB - available, available, 100 * GIB).expect("it has files")
+        Room::measured(100 * GIB - available, available, 100 * GIB).expect("the volume has a file system")
     }
 
     #[test]

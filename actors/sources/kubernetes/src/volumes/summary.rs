@@ -1,4 +1,4 @@
-//! What a kubelet answers at `/stats/summary`, as far as it is looked at.
+//! The fields of a kubelet's `/stats/summary` response that are used.
 
 use std::collections::BTreeMap;
 
@@ -22,7 +22,7 @@ struct Pod {
 #[derive(Default, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 struct Volume {
-    /// The claim that it is of, if it is of one.
+    /// The PVC that the volume belongs to, if any.
     pvc_ref: Option<Reference>,
     used_bytes: u64,
     available_bytes: u64,
@@ -35,10 +35,11 @@ struct Reference {
     namespace: Box<str>,
 }
 
-/// Reads the room in the volumes of claims.
+/// Parses the usage of PVC volumes.
 ///
 /// # Errors
-/// It is no such answer.
+///
+/// Fails if the response is not a stats summary.
 pub(super) fn read(answer: &[u8]) -> serde_json::Result<BTreeMap<Name, Room>> {
     let summary: Summary = serde_json::from_slice(answer)?;
     let volumes = summary.pods.into_iter().flat_map(|pod| pod.volume);

@@ -1,4 +1,4 @@
-//! What is made of what kubelets say, and of those that cannot be asked.
+//! Tests of volume usage, including unreachable and untrusted kubelets.
 
 use std::{
     fs,
@@ -26,7 +26,7 @@ use crate::{
     times::hours,
 };
 
-/// What the kubelet of a node says with one pod, which has a claim with files, one without, and a token.
+/// The summary of a node with one pod, which has a file system PVC, a block PVC and a token volume.
 fn summary() -> Value {
     let volume = |name: &str, claim: Value, [used, available, capacity]: [u64; 3]| {
         json!({"time": "2026-12-22T11:59:30Z", "name": name, "pvcRef": claim, "usedBytes": used,
@@ -50,7 +50,7 @@ fn summary() -> Value {
     })
 }
 
-/// An API server with that node and what is on it, which permits this part of nodes alone.
+/// Responses of an API server with that node and its objects, which permits only the given node subresource.
 fn answer(path: &str, kubelet: SocketAddr, permitted: &str) -> Answer {
     let metadata = |name: &str| json!({"name": name, "namespace": "web", "resourceVersion": "2"});
     let items = match path.split('?').next().unwrap_or_default() {
@@ -80,15 +80,15 @@ fn answer(path: &str, kubelet: SocketAddr, permitted: &str) -> Answer {
     Answer::json(&json!({"metadata": {"resourceVersion": "5"}, "items": items}))
 }
 
-/// Watches that cluster, whose authority has this certificate.
+/// Watches that cluster with the given CA certificate.
 async fn watch(
     kubelet: SocketAddr,
     authority: &str,
     permitted: &'static str,
 ) -> (Watched, TempDir) {
-    let directory = tempfile::tempdir().expect("there is room");
+    let directory = tempfile::tempdir().expect("a temporary directory can be created");
     let [config, trusted] = ["config", "ca.pem"].map(|name| directory.path().join(name));
-    fs::write(&trusted, authority).expect("there is room");
+    fs::write(&trusted, authority).expect("the file can be written");
     let access = |url: String| {
         let file = json!({
             "clusters": [{"name": "c", "cluster": {"server": url, "certificate-authority": trusted}}],
@@ -96,7 +96,7 @@ async fn watch(
             "contexts": [{"name": "prod", "context": {"cluster": "c", "user": "u"}}],
             "current-context": "prod",
         });
-        fs::write(&config, file.to_string()).expect("there is room");
+        fs::write(&config, file.to_string()).expect("the file can be written");
         Access::File { path: Some(config.clone()), context: None }
     };
     let watched = Watched::by(access, move |path| answer(path, kubelet, permitted)).await;
@@ -140,8 +140,8 @@ async fn a_kubelet_of_another_authority_gets_no_token() {
     let (watched, _files) = watch(address, &authority, "stats").await;
     watched.until("seen", |cluster| claim(cluster, "data").is_some()).await;
     assert_eq!(claim(&watched.cluster, "data").unwrap().sighting.faults, []);
-    let Outcome::Passed { message } = watched.outcome().await else { panic!("it sees the rest") };
-    assert!(message.contains("is not from the cluster's authority"), "{message}");
+    let Outcome::Passed { message } = watched.outcome().await else { panic!("the source is healthy otherwise") };
+    assert!(message.contains("is not signed by the cluster CA"), "{message}");
     assert_eq!(asked.load(SeqCst), 0);
 }
 
@@ -160,7 +160,7 @@ async fn a_right_that_lacks_is_named() {
     drop(tasks);
     let (watched, _files) = watch(nobody, &authority, "log").await;
     watched.until("seen", |cluster| claim(cluster, "data").is_some()).await;
-    let Outcome::Passed { message } = watched.outcome().await else { panic!("it sees the rest") };
+    let Outcome::Passed { message } = watched.outcome().await else { panic!("the source is healthy otherwise") };
     assert!(message.contains("resources [nodes/stats], verbs [get]"), "{message}");
 }
 
@@ -191,10 +191,10 @@ fn a_volume_may_be_as_full_as_people_say() {
 #[test]
 fn a_figure_outlasts_some_rounds_that_lack_it() {
     let (mut rooms, claim) = (Rooms::default(), Name::new("pvc", Some("web"), "data"));
-    let room = Room::measured(91, 9, 100).expect("it has files");
+    let room = Room::measured(91, 9, 100).expect("the volume has a file system");
     let measured = BTreeMap::from([(claim.clone(), room)]);
     let changes = [(); 2].map(|()| rooms.measure(&measured).len());
-    assert_eq!(changes, [1, 0], "the same again is no news");
+    assert_eq!(changes, [1, 0], "an unchanged value is not reported again");
     let none = BTreeMap::new();
     assert!((1..PATIENCE).all(|_| rooms.measure(&none).is_empty()));
     assert_eq!((rooms.measure(&none), rooms.of(&claim)), (vec![claim], None));

@@ -1,4 +1,4 @@
-//! What a watch makes of what an API server can do to it.
+//! Tests of watches against a misbehaving API server.
 
 use std::sync::{
     Arc, Mutex,
@@ -27,7 +27,7 @@ fn added(object: &Value) -> Value {
     json!({"type": "ADDED", "object": object})
 }
 
-/// What a server with nothing in it says.
+/// Responses of an API server without objects.
 fn nothing(path: &str) -> Answer {
     match path {
         "/livez" => Answer::Whole(200, "ok".to_owned()),
@@ -47,7 +47,7 @@ fn is_gone(cluster: &Cluster, node: &str) -> bool {
 
 fn sight(cluster: &Cluster, feed: &str) -> Sight {
     let feeds = cluster.feeds().into_iter();
-    feeds.filter(|known| known.name == feed).map(|feed| feed.sight).next().expect("it is fed")
+    feeds.filter(|known| known.name == feed).map(|feed| feed.sight).next().expect("the feed exists")
 }
 
 fn blind(cluster: &Cluster, feed: &str) -> Option<String> {
@@ -104,7 +104,7 @@ async fn a_kind_that_may_not_be_read_is_blind_and_the_others_see() {
     let reason = blind(&watched.cluster, "nodes").unwrap();
     assert!(reason.starts_with("nodes are forbidden: bw needs a ClusterRole"), "{reason}");
     let id = "node:prod:n1".parse().unwrap();
-    assert_eq!(watched.cluster.look(&id), Look::Unsure, "it is not said to be gone");
+    assert_eq!(watched.cluster.look(&id), Look::Unsure, "the node is not reported as deleted");
 }
 
 #[tokio::test]
@@ -140,12 +140,12 @@ async fn a_silent_api_server_blinds_all_kinds_and_watches_go_on_where_they_were(
     silent.store(true, SeqCst);
     watched.until("blind", |cluster| blind(cluster, "nodes").is_some()).await;
     let reason = blind(&watched.cluster, "namespaces").unwrap();
-    assert!(reason.ends_with("does not answer"), "{reason}");
-    // The cluster is what is CRITICAL then.
-    assert_eq!(watched.outcome().await, Outcome::warning(format!("sees nothing: {reason}")));
+    assert!(reason.ends_with("is not responding"), "{reason}");
+    // The cluster resource is CRITICAL; the source only warns.
+    assert_eq!(watched.outcome().await, Outcome::warning(format!("cannot watch the cluster: {reason}")));
     silent.store(false, SeqCst);
-    watched.until("seen again", |cluster| is_there(cluster, "n1")).await;
-    assert_eq!(lists.load(SeqCst), 1, "nothing was listed anew");
+    watched.until("synced again", |cluster| is_there(cluster, "n1")).await;
+    assert_eq!(lists.load(SeqCst), 1, "there was no relist");
 }
 
 #[tokio::test]
@@ -157,14 +157,14 @@ async fn a_store_that_was_restored_is_listed_anew() {
             let broken = status(500, "etcdserver: no leader");
             Answer::Watch(vec![json!({"type": "ERROR", "object": broken})])
         }
-        // It waits for a state that is yet to come.
+        // The watch waits for a resource version that lies in the future.
         watch if watch.contains("watch=true") => Answer::Watch(Vec::new()),
         _ if is_restored.load(SeqCst) => list(30, &[node("n1", 20)]),
         _ => list(900, &[node("n1", 800), node("n2", 850)]),
     });
     let watched = watched.await;
     watched.until("seen", |cluster| sight(cluster, "nodes") == Sight::Sees).await;
-    watched.until("listed anew", |cluster| is_gone(cluster, "n2")).await;
+    watched.until("relisted", |cluster| is_gone(cluster, "n2")).await;
     assert!(is_there(&watched.cluster, "n1"));
 }
 
@@ -193,7 +193,7 @@ async fn credentials_that_are_refused_are_told_and_read_again() {
     let watched = watched.await;
     watched.until("blind", |cluster| blind(cluster, "nodes").is_some()).await;
     let reason = blind(&watched.cluster, "nodes").unwrap();
-    assert!(reason.contains("does not accept the token of `token_secret` (401)"), "{reason}");
+    assert!(reason.contains("rejected the token in `token_secret` (401)"), "{reason}");
     assert_eq!(watched.outcome().await, Outcome::critical(reason));
     *accepted.lock().unwrap() = true;
     watched.until("seen", |cluster| sight(cluster, "nodes") == Sight::Sees).await;
