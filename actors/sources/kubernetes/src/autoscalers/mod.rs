@@ -1,4 +1,4 @@
-//! HorizontalPodAutoscalers: they choose how many pods a workload has.
+//! HorizontalPodAutoscalers.
 
 mod rows;
 
@@ -9,7 +9,7 @@ use crate::{
     Judgement, Kind, Name, Object, Scope, Served, World, conditions::Conditions, kind::Faults,
 };
 
-/// An autoscaler, as far as it is looked at.
+/// The fields of a HorizontalPodAutoscaler that are used.
 #[derive(Debug, Clone, Default, Deserialize)]
 #[serde(default)]
 pub(crate) struct Autoscaler {
@@ -21,12 +21,12 @@ pub(crate) struct Autoscaler {
 #[serde(default, rename_all = "camelCase")]
 struct Spec {
     scale_target_ref: Target,
-    /// 1 if it does not say.
+    /// Defaults to 1.
     min_replicas: Option<u32>,
     max_replicas: u32,
 }
 
-/// What it scales.
+/// The scale target.
 #[derive(Debug, Clone, Default, Deserialize)]
 #[serde(default)]
 struct Target {
@@ -53,7 +53,8 @@ impl Kind for Autoscaler {
     const PREFIX: &'static str = "hpa";
     const TYPE: Option<ResourceType> = Some(ResourceType::Workload);
 
-    /// What it scales: while no pod of that runs, there is nothing to measure. The workload can do without it.
+    /// Depends on its scale target, which has no metrics while none of its pods runs. The target does not depend on the
+    /// autoscaler.
     fn parents(autoscaler: &Object<Self>, _world: &World) -> Vec<Name> {
         let Target { kind, name } = &autoscaler.spec.scale_target_ref;
         let prefix = match &**kind {
@@ -76,13 +77,13 @@ impl Kind for Autoscaler {
     fn judge(autoscaler: &Object<Self>, world: &World, now: WallTime) -> Judgement {
         let (faults, again) = autoscaler.faults(world, now);
         let (min, max) = (autoscaler.least(), autoscaler.spec.max_replicas);
-        let note = format!("{} of {min} to {max}", autoscaler.status.current_replicas);
+        let note = format!("{} replicas (min {min}, max {max})", autoscaler.status.current_replicas);
         (Sighting { faults, ..Sighting::well(note) }, again)
     }
 }
 
 impl Autoscaler {
-    /// The fewest pods that it leaves.
+    /// Returns `minReplicas`.
     fn least(&self) -> u32 {
         self.spec.min_replicas.unwrap_or(1)
     }

@@ -1,4 +1,4 @@
-//! What can be wrong with an autoscaler, each by itself.
+//! Health rules for HorizontalPodAutoscalers.
 
 use model::{Millis, WallTime, sighting::Fault};
 
@@ -9,34 +9,34 @@ use crate::{
     times::{lasted, minutes},
 };
 
-/// Metrics are missing for a while after each start of a workload.
+/// Grace period, because metrics are missing for a while after each start of a workload.
 const PATIENCE: Millis = minutes(15);
 
-/// It would like to have more pods than it may, or soon will.
+/// The autoscaler is at `maxReplicas`, so it needs more pods than allowed, or soon will.
 pub(super) fn at_maximum(autoscaler: &Object<Autoscaler>, now: WallTime) -> Option<Fault> {
     let (status, max) = (&autoscaler.status, autoscaler.spec.max_replicas);
     let is_fixed = autoscaler.least() >= max;
     if status.current_replicas < max || is_fixed || is_off(autoscaler) {
         return None;
     }
-    let fault = Fault::new("maximum", format!("at its maximum, {max}")).warning(minutes(15));
+    let fault = Fault::new("maximum", format!("at maxReplicas ({max})")).warning(minutes(15));
     Some(fault.lasting(lasted(status.last_scale_time, now)))
 }
 
-/// It cannot read or set the size of its workload.
+/// The autoscaler cannot read or update the scale of its target.
 pub(super) fn cannot_scale(autoscaler: &Object<Autoscaler>, now: WallTime) -> Option<Fault> {
     let able = autoscaler.status.conditions.get("AbleToScale")?;
     (able.status == Holds::False).then(|| fault("scale", able, now))
 }
 
-/// It does not know how many pods there should be.
+/// The autoscaler cannot compute the desired number of replicas.
 pub(super) fn cannot_measure(autoscaler: &Object<Autoscaler>, now: WallTime) -> Option<Fault> {
     let active = autoscaler.status.conditions.get("ScalingActive")?;
     let is_blind = active.status == Holds::False && !is_off(autoscaler);
     is_blind.then(|| fault("measure", active, now))
 }
 
-/// Somebody has scaled the workload to 0, and it leaves it there.
+/// Returns true if the target was scaled to 0, which disables autoscaling.
 fn is_off(autoscaler: &Autoscaler) -> bool {
     let active = autoscaler.status.conditions.get("ScalingActive");
     active.is_some_and(|active| &*active.reason == "ScalingDisabled")
@@ -59,7 +59,7 @@ mod tests {
     const ABLE: (&str, &str, &str) = ("AbleToScale", "True", "ReadyForNewScale");
     const ACTIVE: (&str, &str, &str) = ("ScalingActive", "True", "ValidMetricFound");
 
-    /// One for 2 to 10 pods of the Deployment `shop`, which has so many.
+    /// An autoscaler for 2 to 10 replicas of the Deployment `shop`, which has `current` replicas.
     fn autoscaler(current: u32, conditions: [(&str, &str, &str); 2]) -> Value {
         let conditions = conditions.map(|(about, status, reason)| {
             json!({"type": about, "status": status, "reason": reason,
@@ -74,11 +74,11 @@ mod tests {
 
     #[test]
     fn an_autoscaler_that_stays_at_its_maximum_says_so() {
-        let expected = Fault::new("maximum", "at its maximum, 10").warning(minutes(15));
+        let expected = Fault::new("maximum", "at maxReplicas (10)").warning(minutes(15));
         let sent = autoscaler(10, [ABLE, ACTIVE]);
         assert_eq!(faults::<Autoscaler>(&sent), [expected.lasting(minutes(20))]);
         let (sighting, _) = judged::<Autoscaler>(&autoscaler(9, [ABLE, ACTIVE]));
-        assert_eq!((sighting.faults, &*sighting.note), (vec![], "9 of 2 to 10"));
+        assert_eq!((sighting.faults, &*sighting.note), (vec![], "9 replicas (min 2, max 10)"));
     }
 
     #[test]

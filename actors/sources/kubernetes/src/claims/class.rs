@@ -1,21 +1,21 @@
-//! StorageClasses: they say when a claim gets its volume.
+//! StorageClasses, which determine when a PVC is bound.
 
 use model::ResourceType;
 use serde::Deserialize;
 
 use crate::{Kind, Scope, Served};
 
-/// A class, as far as it is looked at.
+/// The fields of a StorageClass that are used.
 #[derive(Debug, Clone, Default, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 pub(crate) struct StorageClass {
     pub(super) volume_binding_mode: Binding,
 }
 
-/// When a claim gets its volume.
+/// The volume binding mode.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Deserialize)]
 pub(super) enum Binding {
-    /// Once a pod that uses it has a node.
+    /// Bind once a pod that uses the PVC is scheduled.
     #[serde(rename = "WaitForFirstConsumer")]
     Late,
     #[default]

@@ -1,4 +1,4 @@
-//! PersistentVolumeClaims: what pods keep their data on.
+//! PersistentVolumeClaims (PVCs).
 
 mod class;
 mod rows;
@@ -13,14 +13,14 @@ use crate::{
     Judgement, Kind, Name, Object, Scope, Served, World, kind::Faults, object::nullable, volumes,
 };
 
-/// Names the program that is to make the volume. It stands there once that has been asked.
+/// Annotation that names the provisioner. It is set once provisioning has been requested.
 const PROVISIONER: &str = "volume.kubernetes.io/storage-provisioner";
-/// Names the class in claims that are older than the field for it.
+/// Legacy annotation for the storage class, which predates `storageClassName`.
 const CLASS: &str = "volume.beta.kubernetes.io/storage-class";
-/// When to look again at a claim whose class cannot be seen.
+/// Re-evaluation interval for a Pending PVC while StorageClasses are not synced.
 const PAUSE: Duration = Duration::from_secs(60);
 
-/// A claim, as far as it is looked at.
+/// The fields of a PVC that are used.
 #[derive(Debug, Clone, Default, Deserialize)]
 #[serde(default)]
 pub(crate) struct Claim {
@@ -32,13 +32,13 @@ pub(crate) struct Claim {
 #[serde(default, rename_all = "camelCase")]
 struct Spec {
     storage_class_name: Option<Box<str>>,
-    /// The volume that it has, or is to have.
+    /// The PersistentVolume that is bound or requested.
     volume_name: Box<str>,
     #[serde(deserialize_with = "nullable")]
     access_modes: Box<[Access]>,
 }
 
-/// How its volume may be used.
+/// An access mode.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
 enum Access {
     #[serde(rename = "ReadOnlyMany")]
@@ -53,7 +53,7 @@ struct Status {
     phase: Phase,
     #[serde(deserialize_with = "nullable")]
     capacity: Capacity,
-    /// What its driver says of the volume, if anything: since Kubernetes 1.37.
+    /// Volume health reported by the CSI driver, if any (since Kubernetes 1.37).
     health_status: Option<Box<VolumeHealth>>,
 }
 
@@ -72,7 +72,7 @@ struct Capacity {
     storage: Box<str>,
 }
 
-/// What is wrong with a volume, as its driver reports it.
+/// Volume health as reported by the CSI driver.
 #[derive(Debug, Clone, Default, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 struct VolumeHealth {
@@ -81,7 +81,7 @@ struct VolumeHealth {
     last_transition_time: Option<WallTime>,
 }
 
-/// One such thing. Together `status` and `reason` say which.
+/// A volume health condition, identified by `status` and `reason`.
 #[derive(Debug, Clone, Default, Deserialize)]
 #[serde(default)]
 struct HealthCondition {
@@ -91,18 +91,18 @@ struct HealthCondition {
 }
 
 impl Claim {
-    /// What there is to say while all is well.
+    /// Returns the status message for a healthy PVC.
     fn note(&self) -> String {
         let class = self.spec.storage_class_name.as_deref().unwrap_or_default();
         match self.status.phase {
-            Phase::Pending => "waits for a pod that uses it".to_owned(),
+            Phase::Pending => "Pending, waiting for first consumer".to_owned(),
             _ => format!("{} {class}", self.status.capacity.storage).trim().to_owned(),
         }
     }
 }
 
 impl Object<Claim> {
-    /// The name of its storage class, if it has one.
+    /// Returns the name of the storage class, if any.
     fn class(&self) -> Option<&str> {
         let named = self.annotations.get(CLASS).or(self.spec.storage_class_name.as_ref());
         named.map(|name| &**name).filter(|name| !name.is_empty())

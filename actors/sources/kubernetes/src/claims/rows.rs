@@ -1,4 +1,4 @@
-//! What can be wrong with a claim, each by itself.
+//! Health rules for PVCs.
 
 use model::{Millis, WallTime, sighting::Fault};
 
@@ -9,15 +9,15 @@ use crate::{
     volumes::Room,
 };
 
-/// Volumes with this label set to `disabled` are full by design, such as disk images of virtual machines. Those who
-/// make them set it, for the alert of this name of the kubernetes-mixin.
+/// PVCs with this label set to `disabled` are full by design, such as VM disk images. Their operators set it to disable
+/// the kubernetes-mixin alert of this name.
 const FULL_BY_DESIGN: &str = "alerts.k8s.io/KubePersistentVolumeFillingUp";
-/// In per cent: a volume that is fuller will soon be full.
+/// Usage in percent above which a volume is filling up.
 const FILLING: u64 = 85;
-/// In per cent: one that is fuller is as good as full.
+/// Usage in percent above which a volume counts as full.
 const FULL: u64 = 97;
 
-/// It gets no volume.
+/// The PVC is Pending.
 pub(super) fn pending(claim: &Object<Claim>, world: &World, now: WallTime) -> Option<Fault> {
     if claim.status.phase != Phase::Pending {
         return None;
@@ -26,15 +26,15 @@ pub(super) fn pending(claim: &Object<Claim>, world: &World, now: WallTime) -> Op
     let known = class.as_ref().and_then(|name| world.get::<StorageClass>(name));
     let binding = known.map(|class| class.volume_binding_mode);
     let wanted = missing(claim, class.as_ref().map(Name::short), binding, world)?;
-    // Whoever failed to make or find the volume knows best.
+    // An Event from the provisioner or the binder has the most precise reason.
     let said = world.explained(&claim.name, &["ProvisioningFailed", "FailedBinding"]);
     let reason = said.map_or(wanted, str::to_owned);
-    // Nobody knows since when a volume is wanted that only a pod has asked for.
+    // With `WaitForFirstConsumer`, it is unknown since when the volume has been needed.
     let since = claim.created.filter(|_| binding == Some(Binding::Immediate));
     Some(Fault::new("pending", reason).warning(minutes(10)).lasting(lasted(since, now)))
 }
 
-/// What a claim waits for, unless that is its first pod.
+/// Describes what a PVC is waiting for; `None` if it is waiting for its first consumer.
 fn missing(
     claim: &Object<Claim>,
     class: Option<&str>,
@@ -42,30 +42,30 @@ fn missing(
     world: &World,
 ) -> Option<String> {
     if let Some(provisioner) = claim.annotations.get(PROVISIONER) {
-        return Some(format!("waits for {provisioner} to make its volume"));
+        return Some(format!("Pending: waiting for {provisioner} to provision a volume"));
     }
     if !claim.spec.volume_name.is_empty() {
-        return Some(format!("waits for the volume {}", claim.spec.volume_name));
+        return Some(format!("Pending: waiting for PersistentVolume {}", claim.spec.volume_name));
     }
     let Some(class) = class else {
-        return Some("no volume fits, and it names no storage class".to_owned());
+        return Some("Pending: no matching PersistentVolume, and no storage class is set".to_owned());
     };
     match binding {
         Some(Binding::Late) => None,
-        Some(Binding::Immediate) => Some(format!("no volume of the class {class} fits")),
-        None => world.sees::<StorageClass>().then(|| format!("there is no storage class {class}")),
+        Some(Binding::Immediate) => Some(format!("Pending: no matching PersistentVolume in storage class {class}")),
+        None => world.sees::<StorageClass>().then(|| format!("Pending: storage class {class} does not exist")),
     }
 }
 
-/// Its volume was deleted.
+/// The PVC's PersistentVolume was deleted.
 pub(super) fn lost(claim: &Object<Claim>) -> Option<Fault> {
     let is_lost = claim.status.phase == Phase::Lost;
-    let reason = || format!("its volume {} is gone", claim.spec.volume_name);
+    let reason = || format!("Lost: PersistentVolume {} no longer exists", claim.spec.volume_name);
     is_lost.then(|| Fault::new("lost", reason()).critical(Millis(0)))
 }
 
-/// Its volume has little room left, or next to none. Each has a timer of its own: what has been nearly full for days
-/// is not full at once.
+/// The volume is filling up or full. The faults have separate timers, so a volume that has been filling for days does
+/// not become CRITICAL the moment it is full.
 pub(super) fn full(claim: &Object<Claim>, world: &World) -> impl Iterator<Item = Fault> {
     let modes = &claim.spec.access_modes;
     let is_read = !modes.is_empty() && modes.iter().all(|mode| *mode == Access::ReadOnly);
@@ -81,7 +81,7 @@ pub(super) fn full(claim: &Object<Claim>, world: &World) -> impl Iterator<Item =
     [full, filling].into_iter().flatten()
 }
 
-/// Its driver says that something is wrong with the volume. Most drivers say nothing, whatever is wrong.
+/// The CSI driver reports a volume health problem. Most drivers report none, whatever the volume's state.
 pub(super) fn unhealthy(claim: &Object<Claim>, now: WallTime) -> impl Iterator<Item = Fault> {
     claim.status.health_status.iter().flat_map(move |health| {
         let lasted = lasted(health.last_transition_time, now);
@@ -107,7 +107,7 @@ mod tests {
             "spec": spec, "status": status})
     }
 
-    /// A claim without a volume: how it is where there are the classes `now` and `late`.
+    /// Returns the faults of an unbound PVC in a cluster with the storage classes `now` and `late`.
     fn unbound(class: &str, provisioner: Option<&str>) -> Vec<Fault> {
         let mut sent = claim(&json!({"storageClassName": class}), &json!({"phase": "Pending"}));
         sent["metadata"]["annotations"] = provisioner.map(|name| json!({PROVISIONER: name})).into();
@@ -126,15 +126,15 @@ mod tests {
     #[test]
     fn a_claim_that_gets_no_volume_says_what_it_waits_for() {
         let pending = |reason: &str| Fault::new("pending", reason).warning(minutes(10));
-        let asked = pending("waits for ebs.csi.aws.com to make its volume");
+        let asked = pending("Pending: waiting for ebs.csi.aws.com to provision a volume");
         assert_eq!(unbound("now", Some("ebs.csi.aws.com")), [asked.clone().lasting(minutes(60))]);
         assert_eq!(unbound("late", Some("ebs.csi.aws.com")), [asked]);
-        assert_eq!(unbound("fast", None), [pending("there is no storage class fast")]);
-        let none = pending("no volume fits, and it names no storage class");
+        assert_eq!(unbound("fast", None), [pending("Pending: storage class fast does not exist")]);
+        let none = pending("Pending: no matching PersistentVolume, and no storage class is set");
         assert_eq!(unbound("", None), [none]);
         let fixed = json!({"storageClassName": "manual", "volumeName": "nfs-1"});
         let found = faults::<Claim>(&claim(&fixed, &json!({"phase": "Pending"})));
-        assert_eq!(found, [pending("waits for the volume nfs-1")]);
+        assert_eq!(found, [pending("Pending: waiting for PersistentVolume nfs-1")]);
     }
 
     #[test]
@@ -142,15 +142,15 @@ mod tests {
         assert_eq!(unbound("late", None), []);
         let unseen = claim(&json!({"storageClassName": "late"}), &json!({"phase": "Pending"}));
         let (sighting, again) = judged::<Claim>(&unseen);
-        assert_eq!((sighting.faults, &*sighting.note), (vec![], "waits for a pod that uses it"));
-        assert!(again.is_some(), "its class may be unknown");
+        assert_eq!((sighting.faults, &*sighting.note), (vec![], "Pending, waiting for first consumer"));
+        assert!(again.is_some(), "StorageClasses are not synced yet");
     }
 
     #[test]
     fn a_claim_without_its_volume_is_lost() {
         let spec = json!({"volumeName": "pvc-1", "storageClassName": "now"});
         let found = faults::<Claim>(&claim(&spec, &json!({"phase": "Lost"})));
-        assert_eq!(found, [Fault::new("lost", "its volume pvc-1 is gone").critical(Millis(0))]);
+        assert_eq!(found, [Fault::new("lost", "Lost: PersistentVolume pvc-1 no longer exists").critical(Millis(0))]);
         let bound = claim(&spec, &json!({"phase": "Bound", "capacity": {"storage": "10Gi"}}));
         let (sighting, _) = judged::<Claim>(&bound);
         assert_eq!((sighting.faults, &*sighting.note), (vec![], "10Gi now"));

@@ -1,5 +1,4 @@
-//! Ingresses: names by which the world reaches Services. The API says nothing of their health, so that one is a resource
-//! only if it asks for a check.
+//! Ingresses. The API reports no health for them, so an Ingress is a resource only if it requests a check.
 
 use model::{ResourceType, WallTime, sighting::Sighting};
 use serde::Deserialize;
@@ -10,7 +9,7 @@ use crate::{
     object::nullable,
 };
 
-/// An Ingress, as far as it is looked at.
+/// The fields of an Ingress that are used.
 #[derive(Debug, Clone, Default, Deserialize)]
 #[serde(default)]
 pub(crate) struct Ingress {
@@ -31,7 +30,7 @@ struct Rule {
 }
 
 impl Ingress {
-    /// The first of its hosts that is no wildcard.
+    /// Returns the first host that is not a wildcard.
     fn host(&self) -> Option<&str> {
         let mut hosts = self.spec.rules.iter().map(|rule| &*rule.host);
         hosts.find(|host| !host.is_empty() && !host.starts_with('*'))
@@ -54,7 +53,7 @@ impl Kind for Ingress {
     }
 
     fn address(ingress: &Object<Self>, _world: &World) -> Result<Address, &'static str> {
-        let host = ingress.host().ok_or("needs a rule with a host that is no wildcard")?;
+        let host = ingress.host().ok_or("requires an Ingress rule with a host that is not a wildcard")?;
         Ok(Address { host: host.to_owned(), port: None })
     }
 

@@ -15,7 +15,7 @@ use crate::{
     workloads::Rollup,
 };
 
-/// What keeps a namespace that is being deleted, the cause before its effects.
+/// Conditions that block the deletion of a namespace, causes before their effects.
 const HELD: [&str; 5] = [
     "NamespaceDeletionDiscoveryFailure",
     "NamespaceDeletionGroupVersionParsingFailure",
@@ -24,7 +24,7 @@ const HELD: [&str; 5] = [
     "NamespaceContentRemaining",
 ];
 
-/// A namespace, as far as it is looked at.
+/// The fields of a Namespace that are used.
 #[derive(Debug, Clone, Default, Deserialize)]
 #[serde(default)]
 pub(crate) struct Namespace {
@@ -49,7 +49,7 @@ impl Kind for Namespace {
     const PREFIX: &'static str = "namespace";
     const TYPE: Option<ResourceType> = Some(ResourceType::Namespace);
 
-    /// It has the health of its workloads, and they have nothing of it.
+    /// A namespace inherits the health of its workloads, but does not affect them.
     fn stirs(_former: Option<&Object<Self>>, _now: Option<&Object<Self>>) -> bool {
         false
     }
@@ -67,7 +67,7 @@ impl Kind for Namespace {
     }
 }
 
-/// It is being deleted, and does not go.
+/// The namespace is stuck in Terminating.
 fn terminating(namespace: &Object<Namespace>, now: WallTime) -> Option<Fault> {
     if &*namespace.status.phase != "Terminating" {
         return None;
@@ -75,7 +75,7 @@ fn terminating(namespace: &Object<Namespace>, now: WallTime) -> Option<Fault> {
     let conditions = &namespace.status.conditions;
     let held = HELD.iter().find_map(|about| conditions.holding(about));
     let reason =
-        held.map_or("being deleted".to_owned(), |held| format!("being deleted: {}", held.text()));
+        held.map_or("Terminating".to_owned(), |held| format!("Terminating: {}", held.text()));
     let lasted: Millis = lasted(namespace.deleted, now);
     Some(Fault::new("terminating", reason).warning(minutes(15)).lasting(lasted))
 }
@@ -97,7 +97,7 @@ mod tests {
                 {"type": "NamespaceDeletionContentFailure", "status": "False", "message": "all is well"},
             ]},
         });
-        let expected = Fault::new("terminating", "being deleted: metrics.k8s.io/v1beta1 is down");
+        let expected = Fault::new("terminating", "Terminating: metrics.k8s.io/v1beta1 is down");
         assert_eq!(
             faults::<Namespace>(&sent),
             [expected.warning(minutes(15)).lasting(minutes(20))]

@@ -1,13 +1,13 @@
-//! Nodes that nobody can expect to run a pod.
+//! Identifies nodes that cannot be expected to run DaemonSet pods.
 
 use super::{Node, rows::removal};
 use crate::Object;
 
-/// The labels of what is no machine: each of its pods has one of its own, and no DaemonSet gets there.
+/// Labels of virtual nodes, where each pod gets its own machine and DaemonSets do not run.
 const VIRTUAL: [(&str, &str); 2] =
     [("type", "virtual-kubelet"), ("eks.amazonaws.com/compute-type", "fargate")];
 
-/// Whether a node is down, about to be removed, or no machine at all.
+/// Returns true if a node is not ready, being removed or virtual.
 pub(crate) fn is_away(node: &Object<Node>) -> bool {
     let is =
         |(label, value): &(&str, &str)| node.labels.get(label).is_some_and(|own| **own == **value);

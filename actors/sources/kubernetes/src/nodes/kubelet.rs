@@ -1,4 +1,4 @@
-//! Where the kubelet of a node listens.
+//! The address of a node's kubelet.
 
 use std::net::{IpAddr, SocketAddr};
 
@@ -6,10 +6,10 @@ use serde::Deserialize;
 
 use super::Status;
 
-/// Its port, unless the node says otherwise.
+/// The default kubelet port.
 const PORT: u16 = 10_250;
 
-/// The first address that a node has within its cluster.
+/// The first `InternalIP` address of a node.
 #[derive(Debug, Clone, Default, Deserialize)]
 #[serde(from = "Option<Vec<Address>>")]
 pub(crate) struct Within(Option<IpAddr>);
@@ -28,7 +28,7 @@ impl From<Option<Vec<Address>>> for Within {
     }
 }
 
-/// What runs on a node itself.
+/// The `daemonEndpoints` of a node.
 #[derive(Debug, Clone, Default, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 pub(crate) struct Daemons {
@@ -42,7 +42,7 @@ struct Endpoint {
 }
 
 impl Status {
-    /// Where the kubelet listens, if that is known.
+    /// Returns the kubelet's address, if known.
     pub(crate) fn kubelet(&self) -> Option<SocketAddr> {
         let port = u16::try_from(self.daemon_endpoints.kubelet_endpoint.port).ok();
         let port = port.filter(|port| *port > 0).unwrap_or(PORT);

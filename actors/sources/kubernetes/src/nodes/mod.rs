@@ -1,4 +1,4 @@
-//! Nodes: machines that run pods.
+//! Nodes.
 
 mod away;
 mod kubelet;
@@ -18,7 +18,7 @@ use crate::{
     usage::Amount,
 };
 
-/// A node, as far as it is looked at.
+/// The fields of a Node that are used.
 #[derive(Debug, Clone, Default, Deserialize)]
 #[serde(default)]
 pub(crate) struct Node {
@@ -26,20 +26,18 @@ pub(crate) struct Node {
     pub(crate) status: Status,
 }
 
-/// What it is to do.
 #[derive(Debug, Clone, Default, Deserialize)]
 #[serde(default)]
 pub(crate) struct Spec {
-    /// Whether it is to get no new pods.
+    /// True if the node is cordoned.
     pub(crate) unschedulable: bool,
     #[serde(deserialize_with = "nullable")]
     pub(crate) taints: Box<[Taint]>,
-    /// What its cloud calls the machine.
+    /// The cloud provider's id of the instance.
     #[serde(rename = "providerID")]
     provider_id: Box<str>,
 }
 
-/// What keeps pods away.
 #[derive(Debug, Clone, Default, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 pub(crate) struct Taint {
@@ -48,19 +46,18 @@ pub(crate) struct Taint {
     pub(crate) time_added: Option<WallTime>,
 }
 
-/// How it is.
 #[derive(Debug, Clone, Default, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 pub(crate) struct Status {
     pub(crate) conditions: Conditions,
     pub(crate) node_info: Info,
-    /// What pods may use.
+    /// CPU and memory available to pods.
     pub(crate) allocatable: Amount,
     addresses: Within,
     daemon_endpoints: Daemons,
 }
 
-/// What runs on it.
+/// The `nodeInfo` of a node.
 #[derive(Debug, Clone, Default, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 pub(crate) struct Info {

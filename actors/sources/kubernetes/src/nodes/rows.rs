@@ -1,4 +1,4 @@
-//! What can be wrong with a node, each by itself.
+//! Health rules for nodes.
 
 use model::{HealthStatus, Millis, ResourceId, WallTime, sighting::Fault};
 
@@ -10,7 +10,7 @@ use crate::{
     times::{hours, lasted, minutes, shown},
 };
 
-/// What autoscalers put on a node that they are about to remove, by what the key begins with.
+/// Key prefixes of the taints that autoscalers put on a node that they are about to remove.
 const LEAVING: [&str; 4] = [
     "ToBeDeletedByClusterAutoscaler",
     "karpenter.sh/disrupted",
@@ -18,14 +18,14 @@ const LEAVING: [&str; 4] = [
     "aws-node-termination-handler/",
 ];
 const CORDONED: &str = "node.kubernetes.io/unschedulable";
-/// A removal that takes longer does not come to an end by itself.
+/// A removal that takes longer than this is stuck.
 const REMOVAL: Millis = minutes(30);
-/// How long a node may take to become ready for the first time.
+/// Grace period for a node to become Ready for the first time.
 const JOINING: Millis = minutes(5);
-/// A condition that is no older than this beside its node has never been otherwise.
+/// A condition that last changed within this time of the node's creation has never changed.
 const AT_ONCE: Millis = Millis::from_secs(60);
 
-/// Its kubelet is not ready, or says nothing.
+/// The node is NotReady, or its kubelet has stopped posting status.
 pub(super) fn ready(node: &Object<Node>, now: WallTime) -> Option<Fault> {
     let ready = node.status.conditions.get("Ready");
     let since = ready.map_or(node.created, |ready| ready.since());
@@ -33,13 +33,13 @@ pub(super) fn ready(node: &Object<Node>, now: WallTime) -> Option<Fault> {
         Some((Holds::True, _)) => return None,
         Some((Holds::False, text)) => text.to_owned(),
         Some((Holds::Unknown, _)) => match since {
-            Some(since) => format!("silent since {}", shown(since)),
-            None => "silent".to_owned(),
+            Some(since) => format!("unreachable since {}: kubelet stopped posting node status", shown(since)),
+            None => "unreachable: kubelet stopped posting node status".to_owned(),
         },
-        None => "its kubelet has not reported yet".to_owned(),
+        None => "kubelet has not posted node status yet".to_owned(),
     };
     let fault = Fault::new("ready", reason).lasting(lasted(since, now));
-    // One that has fallen silent has been heard before, unless it says otherwise.
+    // An unreachable node has posted status before, unless its reason is `NodeStatusNeverUpdated`.
     let was_heard = ready.is_some_and(|ready| {
         ready.status == Holds::Unknown && &*ready.reason != "NodeStatusNeverUpdated"
     });
@@ -52,20 +52,20 @@ pub(super) fn ready(node: &Object<Node>, now: WallTime) -> Option<Fault> {
     })
 }
 
-/// It is silent as all nodes are: the control plane is to blame, and nobody knows how the node is.
+/// All nodes are unreachable, so the control plane is the cause and this node's health is UNKNOWN.
 pub(super) fn unheard(fault: Fault, cluster: ResourceId) -> Fault {
-    let reason = format!("{}, as all nodes are", fault.reason);
+    let reason = format!("{} (all nodes are affected)", fault.reason);
     let fault = Fault { reason, steps: Vec::new(), ..fault };
     fault.then(Millis(0), HealthStatus::Unknown).because(cluster)
 }
 
-/// Whether its kubelet is heard.
+/// Returns the state of contact with the node's kubelet.
 pub(super) fn voice(node: &Object<Node>) -> Voice {
     let ready = node.status.conditions.get("Ready");
     match ready.and_then(|ready| Some((ready.status, ready.since()?))) {
         _ if removal(node).is_some() => Voice::Unexpected,
         Some((Holds::Unknown, since)) => Voice::Silent(since),
-        // One that has been heard since it joined has not come back from anywhere.
+        // A node that has reported ever since it joined has not recovered from an outage.
         Some((_, since)) if node.created.is_some_and(|made| since.since(made) <= JOINING) => {
             Voice::Heard(WallTime(0))
         }
@@ -74,12 +74,12 @@ pub(super) fn voice(node: &Object<Node>) -> Voice {
     }
 }
 
-/// It lacks memory, disk or process ids.
+/// The node has memory, disk or PID pressure.
 pub(super) fn pressures(node: &Object<Node>, now: WallTime) -> impl Iterator<Item = Fault> {
     let known = [
-        ("MemoryPressure", "memory", "memory pressure, evicting"),
-        ("DiskPressure", "disk", "disk pressure, evicting"),
-        ("PIDPressure", "pids", "too many processes"),
+        ("MemoryPressure", "memory", "MemoryPressure: the kubelet may evict pods"),
+        ("DiskPressure", "disk", "DiskPressure: the kubelet may evict pods"),
+        ("PIDPressure", "pids", "PIDPressure: too many processes"),
     ];
     known.into_iter().filter_map(move |(about, name, reason)| {
         let condition = node.status.conditions.holding(about)?;
@@ -87,7 +87,7 @@ pub(super) fn pressures(node: &Object<Node>, now: WallTime) -> impl Iterator<Ite
     })
 }
 
-/// Somebody keeps new pods from it.
+/// The node is cordoned.
 pub(super) fn cordoned(node: &Object<Node>, now: WallTime) -> Option<Fault> {
     if !node.spec.unschedulable || removal(node).is_some() {
         return None;
@@ -97,20 +97,20 @@ pub(super) fn cordoned(node: &Object<Node>, now: WallTime) -> Option<Fault> {
     Some(fault.warning(hours(24)).lasting(lasted(taint.and_then(|taint| taint.time_added), now)))
 }
 
-/// It is about to be removed.
+/// The node is being removed.
 pub(super) fn leaving(node: &Object<Node>, now: WallTime) -> Option<Fault> {
     let since = removal(node)?;
     let fault = Fault::new("leaving", "being removed").then(Millis(0), HealthStatus::Maintenance);
     Some(fault.warning(REMOVAL).lasting(lasted(since, now)))
 }
 
-/// Since when it is being removed, as far as that is known; `None` if it is not.
+/// Returns `Some` if the node is being removed, with the start time if known.
 pub(super) fn removal(node: &Object<Node>) -> Option<Option<WallTime>> {
     let is_sign = |taint: &&Taint| LEAVING.iter().any(|key| taint.key.starts_with(key));
     let Some(taint) = node.spec.taints.iter().find(is_sign) else {
         return node.deleted.map(Some);
     };
-    // The cluster autoscaler writes the time in seconds.
+    // Cluster Autoscaler stores the Unix time in seconds as the taint's value.
     let written =
         taint.value.parse::<i64>().ok().map(|seconds| WallTime(seconds.saturating_mul(1_000)));
     Some(taint.time_added.or(written))
@@ -123,7 +123,7 @@ mod tests {
     use super::*;
     use crate::testing::{ago, faults, now};
 
-    /// A node that was made a day ago, with one condition and this `spec`.
+    /// A node created a day ago, with one condition and this `spec`.
     fn node(condition: (&str, &str, Millis), spec: &Value) -> Value {
         let (about, status, lasted) = condition;
         let condition = json!({"type": about, "status": status, "reason": "KubeletNotReady",
@@ -146,7 +146,7 @@ mod tests {
     #[test]
     fn a_silent_node_is_told_with_the_time() {
         let found = faults::<Node>(&node(("Ready", "Unknown", minutes(118)), &json!({})));
-        assert_eq!(found[0].reason, "silent since 2026-12-22 10:02 UTC");
+        assert_eq!(found[0].reason, "unreachable since 2026-12-22 10:02 UTC: kubelet stopped posting node status");
         assert_eq!(found[0].lasted, minutes(118));
     }
 
@@ -155,12 +155,12 @@ mod tests {
         let found = faults::<Node>(&node(("Ready", "False", hours(24)), &json!({})));
         assert_eq!(found[0].steps[0].after, JOINING);
         let found = faults::<Node>(&node(("Ready", "Unknown", hours(24)), &json!({})));
-        assert_eq!(found[0].steps[0].after, Millis(0), "it was heard and has fallen silent");
+        assert_eq!(found[0].steps[0].after, Millis(0), "the node has posted status before");
         let unheard = json!({"metadata": {"name": "n1", "creationTimestamp": ago(minutes(1))}});
         let found = faults::<Node>(&unheard);
         assert_eq!(
             (&*found[0].reason, found[0].steps[0].after),
-            ("its kubelet has not reported yet", JOINING)
+            ("kubelet has not posted node status yet", JOINING)
         );
     }
 
@@ -169,7 +169,7 @@ mod tests {
         let mut sent = node(("DiskPressure", "True", minutes(2)), &json!({}));
         let ready = json!({"type": "Ready", "status": "True"});
         sent["status"]["conditions"].as_array_mut().unwrap().push(ready);
-        let expected = Fault::new("disk", "disk pressure, evicting").warning(minutes(10));
+        let expected = Fault::new("disk", "DiskPressure: the kubelet may evict pods").warning(minutes(10));
         assert_eq!(faults::<Node>(&sent), [expected.lasting(minutes(2))]);
     }
 

@@ -1,4 +1,4 @@
-//! A container of a pod, with what is remembered of its former runs.
+//! A container of a pod, with the history of its terminations.
 
 use model::{Millis, WallTime};
 
@@ -7,17 +7,17 @@ use crate::{
     usage::Amount,
 };
 
-/// So many restarts within this time are a crash loop.
+/// This many restarts within `WINDOW` are a crash loop.
 pub(super) const RESTARTS: u32 = 3;
 const WINDOW: Millis = minutes(15);
-/// A container that has been up for so long has recovered. The kubelet thinks so, too, and holds it back no more.
+/// A container that has run this long has recovered. The kubelet resets its back-off after the same time.
 const UP: Millis = minutes(10);
-/// The most ends that are remembered: as many as three restarts have, and one that no restart has followed yet.
+/// Number of terminations retained: those of three restarts, plus one that has not been followed by a restart yet.
 const MOST_ENDS: usize = 4;
-/// A container that is killed for want of memory a second time within this time counts as short of it for as long.
+/// A second OOM kill within this time raises a fault, which lasts for the same time.
 const STARVING: Millis = hours(1);
 
-/// See the module.
+/// Status and history of a container.
 #[derive(Debug, Clone)]
 pub(super) struct Container {
     pub(super) name: Box<str>,
@@ -25,58 +25,58 @@ pub(super) struct Container {
     pub(super) is_ready: bool,
     pub(super) restarts: u32,
     pub(super) state: State,
-    /// What it may use.
+    /// Its resource limits.
     pub(super) limits: Amount,
-    /// How its last runs ended, the latest first.
+    /// Its last terminations, newest first.
     pub(super) ends: Box<[End]>,
-    /// Whether it was in a crash loop when it was seen last.
+    /// True if it was in a crash loop at the last update.
     pub(super) is_looping: bool,
 }
 
-/// What a container is for.
+/// The type of a container.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Role {
-    /// The pod's work.
+    /// An app container.
     Main,
-    /// To run beside it from the beginning.
+    /// A sidecar: an init container with `restartPolicy: Always`.
     Sidecar,
-    /// To be done before it.
+    /// An init container.
     Init,
 }
 
-/// How a container is.
+/// The state of a container.
 #[derive(Debug, Clone)]
 pub(super) enum State {
-    /// It runs, since then.
+    /// Running since this time.
     Runs(Option<WallTime>),
-    /// It has done what it was for.
+    /// Completed successfully.
     Done,
-    /// It has ended otherwise.
+    /// Terminated in any other way.
     Ended,
-    /// It does not run yet, or not again yet.
+    /// Waiting to start or restart.
     Waits(Box<Wait>),
 }
 
-/// What a container waits for.
+/// Details of a waiting container.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Wait {
-    /// The kubelet's word for it, such as `ContainerCreating`.
+    /// The kubelet's reason, such as `ContainerCreating`.
     pub(super) reason: Box<str>,
-    /// What went wrong.
+    /// The error message.
     pub(super) why: Box<str>,
-    /// The image, if that cannot be had.
+    /// The image, if it cannot be pulled.
     pub(super) image: Box<str>,
 }
 
-/// How a run ended.
+/// A termination of a container.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct End {
     pub(super) began: Option<WallTime>,
     pub(super) at: WallTime,
     pub(super) exit: i32,
-    /// Why it could not even begin.
+    /// The error, if the container could not be started.
     pub(super) why: Option<Box<str>>,
-    /// Whether it was killed for want of memory.
+    /// True if the reason is `OOMKilled`.
     pub(super) is_starved: bool,
 }
 
@@ -96,14 +96,14 @@ impl Wait {
 }
 
 impl End {
-    /// For people, such as `exit 1`.
+    /// Formats the termination for messages, such as `exit code 1`.
     pub(super) fn text(&self) -> String {
-        self.why.as_ref().map_or_else(|| format!("exit {}", self.exit), ToString::to_string)
+        self.why.as_ref().map_or_else(|| format!("exit code {}", self.exit), ToString::to_string)
     }
 }
 
 impl Container {
-    /// Takes over what is known of its former runs.
+    /// Carries over the history of the previous version.
     pub(super) fn remember(&mut self, former: &Self) {
         let is_new = |end: &&End| self.ends.iter().all(|own| own.at != end.at);
         let older = former.ends.iter().filter(is_new);
@@ -114,12 +114,12 @@ impl Container {
             && wait.is_for_image()
             && wait.why.is_empty()
         {
-            // Older kubelets say why only in the moment after an attempt.
+            // Older kubelets report the cause only briefly after a pull attempt.
             wait.why.clone_from(&before.why);
         }
     }
 
-    /// How it ended, if that is why it does not run.
+    /// Returns the last termination, if the container is down because of it.
     pub(super) fn crash(&self) -> Option<&End> {
         let is_crash = match &self.state {
             State::Ended => true,
@@ -133,26 +133,26 @@ impl Container {
         matches!(self.state, State::Runs(_))
     }
 
-    /// Whether it had recovered before it ended the last time.
+    /// Returns true if the last terminated run was long enough to count as recovered.
     pub(super) fn was_up(&self) -> bool {
         let lasted = |end: &End| end.began.map_or(Millis(0), |began| end.at.since(began));
         self.ends.first().is_some_and(|end| lasted(end) >= UP)
     }
 
-    /// Whether its last three restarts were close together.
+    /// Returns true if the last three restarts were within [`WINDOW`].
     fn restarts_often(&self) -> bool {
-        // No restart has followed its last end yet.
+        // If the container is down, its last termination has not been followed by a restart.
         let followed = self.ends.get(usize::from(!self.is_up())..).unwrap_or_default();
         matches!(followed, [last, _, third, ..] if last.at.since(third.at) <= WINDOW)
     }
 
-    /// Whether it crashes again and again. In between it runs, and may even be ready.
+    /// Returns true if the container is in a crash loop. Between crashes it runs and may even be ready.
     pub(super) fn loops(&self, now: WallTime) -> bool {
         let has_recovered = self.recovers_at().is_some_and(|at| at <= now);
         self.is_looping && !matches!(self.state, State::Done) && !has_recovered
     }
 
-    /// When it will have recovered from a crash loop, if it goes on as it does.
+    /// Returns when the crash loop will count as over if the container keeps running.
     pub(super) fn recovers_at(&self) -> Option<WallTime> {
         match self.state {
             State::Runs(since) if self.is_looping => since.map(|since| since.plus(UP)),
@@ -160,14 +160,14 @@ impl Container {
         }
     }
 
-    /// Until when it counts as short of memory.
+    /// Returns when the fault for repeated OOM kills expires.
     pub(super) fn starves_until(&self) -> Option<WallTime> {
         let mut starved = self.ends.iter().filter(|end| end.is_starved);
         let last = starved.next()?;
         let runs = self.restarts + u32::from(!self.is_up());
         let before = match starved.next() {
             Some(before) => Some(before.at),
-            // Nobody who watches now has seen how the run before ended: the same way, in all likelihood.
+            // This watcher has not seen the previous termination; most likely it was an OOM kill, too.
             None if self.ends.len() == 1 && runs >= 2 => last.began,
             None => None,
         };

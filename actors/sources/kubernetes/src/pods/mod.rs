@@ -1,6 +1,6 @@
-//! Pods: what runs, where, and what keeps it from doing so.
+//! Pods.
 //!
-//! A pod is at most WARNING: whether anything is lost without it is for its workload to say.
+//! A pod is at most WARNING: its workload determines whether the service is affected.
 
 mod container;
 mod rows;
@@ -29,54 +29,55 @@ use crate::{
     workloads::{teller, workload_of},
 };
 
-/// A pod that is gone sooner is only counted. Those of a Job may be done by then, as they should.
+/// Minimum age at which a pod becomes a resource; shorter-lived pods are only counted. Job pods get longer, since they
+/// are expected to finish.
 const SETTLES: Millis = Millis::from_secs(10);
 const SETTLES_OF_JOB: Millis = Millis::from_secs(60);
 
-/// A pod, as far as it is looked at.
+/// The fields of a Pod that are used.
 #[derive(Debug, Clone, Default, Deserialize)]
 #[serde(from = "sent::Sent")]
 pub(crate) struct Pod {
-    /// Where it runs, once it has a node.
+    /// The node, once the pod is scheduled.
     pub(crate) node: Option<Box<str>>,
-    /// The one node that it can run on, if it is made for one by a DaemonSet.
+    /// The node that a DaemonSet pod is intended for.
     pub(crate) target: Option<Box<str>>,
     pub(crate) phase: Phase,
     claims: Box<[Claim]>,
     containers: Box<[Container]>,
-    /// What else has to hold before it is ready, if that does not.
+    /// The first readiness gate that is not satisfied, if any.
     gate: Option<Box<str>>,
-    /// Whether it was kept from being scheduled on purpose: its conditions do not say until when.
+    /// True if the pod had a scheduling gate. Its conditions do not show when the gate was removed.
     was_gated: bool,
-    /// Why it has failed.
+    /// The reason, if the pod has failed.
     end: Option<Box<str>>,
-    /// Those that do not hold.
+    /// The conditions that are not True, and `DisruptionTarget`.
     conditions: Conditions,
 }
 
-/// Where a pod is in its life.
+/// The phase of a pod.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Deserialize)]
 pub(crate) enum Phase {
-    /// Not all of its containers have been started.
+    /// Not all containers have been started.
     #[default]
     Pending,
-    /// They have.
+    /// All containers have been started.
     Running,
-    /// All of them have done their work.
+    /// All containers have completed successfully.
     Succeeded,
-    /// They have ended otherwise, for good.
+    /// All containers have terminated for good, at least one with a failure.
     Failed,
-    /// Nobody can say.
+    /// Unknown, or an unrecognised value.
     #[serde(other)]
     Unknown,
 }
 
-/// A claim to storage.
+/// A PVC that the pod uses.
 #[derive(Debug, Clone)]
 enum Claim {
-    /// By its name.
+    /// A PVC referenced by name.
     Named(Box<str>),
-    /// Made for this pod alone, by the name of its volume.
+    /// The PVC of a generic ephemeral volume, by volume name.
     Own(Box<str>),
 }
 
@@ -137,7 +138,7 @@ impl Kind for Pod {
     }
 }
 
-/// What is wrong with it, less what only follows from that.
+/// Returns the pod's faults, omitting those that are only consequences of others.
 fn faults(pod: &Object<Pod>, world: &World, now: WallTime) -> Vec<Fault> {
     let is_over = pod.is_over();
     if !is_over && let Some(silent) = rows::unheard(pod, world) {
@@ -157,7 +158,7 @@ fn faults(pod: &Object<Pod>, world: &World, now: WallTime) -> Vec<Fault> {
         starts::crash(pod, world, now),
     ];
     let found: Vec<Fault> = found.into_iter().flatten().collect();
-    // The API server's copy of what a kubelet runs from a file may say for ever that it is yet to start.
+    // The mirror pod of a static pod may stay Pending although it is running.
     let is_copy = pod.annotations.contains_key("kubernetes.io/config.mirror");
     let is_to_start = pod.node.is_some() && !(is_copy && pod.phase == Phase::Pending);
     if !found.is_empty() || !is_to_start {
@@ -167,23 +168,23 @@ fn faults(pod: &Object<Pod>, world: &World, now: WallTime) -> Vec<Fault> {
 }
 
 impl Object<Pod> {
-    /// The node that lacks it.
+    /// Returns the pod's node or target node if the pod is not ready.
     pub(crate) fn is_missing_on(&self) -> Option<&str> {
         let is_ready = self.phase == Phase::Running && self.conditions.get("Ready").is_none();
         self.node.as_deref().or(self.target.as_deref()).filter(|_| !is_ready)
     }
 
-    /// The node that has mounted its volumes, if one has.
+    /// Returns the node that has the pod's volumes mounted, if any.
     pub(crate) fn mounts_on(&self) -> Option<Name> {
         self.at().filter(|_| !self.is_over())
     }
 
-    /// Its node.
+    /// Returns the name of the pod's node.
     fn at(&self) -> Option<Name> {
         self.node.as_deref().map(|node| Name::of::<Node>(None, node))
     }
 
-    /// The claims that it needs.
+    /// Returns the PVCs that the pod uses.
     fn claimed(&self) -> impl Iterator<Item = Name> {
         self.claims.iter().map(|claim| {
             let name = match claim {
@@ -194,11 +195,11 @@ impl Object<Pod> {
         })
     }
 
-    /// What people look for first. While a container comes and goes, what would do so, too, is left out.
+    /// Returns the status message. During a crash loop, the parts that would flap are omitted.
     fn note(&self, now: WallTime) -> String {
         let phase = match self.phase {
-            _ if self.deleted.is_some() => "being deleted".to_owned(),
-            Phase::Pending if self.is_gated() => "Pending, held by a scheduling gate".to_owned(),
+            _ if self.deleted.is_some() => "Terminating".to_owned(),
+            Phase::Pending if self.is_gated() => "Pending, blocked by a scheduling gate".to_owned(),
             Phase::Failed => self.failure(),
             phase => format!("{phase:?}"),
         };
@@ -214,7 +215,7 @@ impl Object<Pod> {
         parts.join(", ")
     }
 
-    /// Why it has failed.
+    /// Returns the reason why the pod failed.
     fn failure(&self) -> String {
         if let Some(end) = &self.end {
             return end.to_string();
@@ -224,7 +225,7 @@ impl Object<Pod> {
         end.map_or("failed".to_owned(), |end| format!("failed: {}", end.text()))
     }
 
-    /// When it may look otherwise though nothing happens.
+    /// Returns the delay after which the pod's health may change through time alone.
     fn again(&self, now: WallTime) -> Option<Duration> {
         let of_container = |one: &Container| [one.recovers_at(), one.starves_until()];
         let times = self.containers.iter().flat_map(of_container).flatten().chain(self.deleted);
@@ -233,19 +234,19 @@ impl Object<Pod> {
 }
 
 impl Pod {
-    /// Whether its containers have ended for good.
+    /// Returns true if the pod is in a terminal phase.
     fn is_over(&self) -> bool {
         matches!(self.phase, Phase::Succeeded | Phase::Failed)
     }
 
-    /// Whether somebody keeps it from being scheduled on purpose.
+    /// Returns true if a scheduling gate blocks the pod.
     fn is_gated(&self) -> bool {
         let scheduled = self.conditions.get("PodScheduled");
         scheduled.is_some_and(|scheduled| &*scheduled.reason == "SchedulingGated")
     }
 }
 
-/// A count of restarts for people. From ten on it is rounded down: a number that always changes is always written anew.
+/// Formats a restart count. From ten on it is rounded down, because every change of the text causes a write.
 fn restarts(count: u32) -> String {
     if count == 1 {
         return "1 restart".to_owned();

@@ -1,4 +1,4 @@
-//! Pods as an API server sends them, and what is kept of them.
+//! Wire format of a Pod, and its conversion to the cached form.
 
 use model::{Millis, WallTime, outcome::clean};
 use serde::Deserialize;
@@ -14,13 +14,13 @@ use crate::{
     usage::Amount,
 };
 
-/// Before the second restart in a row the kubelet waits for 10 s, and before each further one twice as long. A longer
-/// wait than this means that there were three.
+/// The kubelet's back-off is 10 s before the second consecutive restart and doubles after that. A longer back-off than
+/// this implies three restarts.
 const HELD_BACK: Millis = Millis::from_secs(30);
-/// Where a DaemonSet writes which node its pod is for.
+/// JSON pointer to the node affinity by which a DaemonSet assigns its pod to a node.
 const TARGET: &str = "/nodeAffinity/requiredDuringSchedulingIgnoredDuringExecution/nodeSelectorTerms/0/matchFields/0";
 
-/// A pod, as far as it is read.
+/// The fields of a Pod that are parsed.
 #[derive(Default, Deserialize)]
 #[serde(default)]
 pub(super) struct Sent {
@@ -103,7 +103,7 @@ struct Reported {
     last_state: States,
 }
 
-/// One of them, or none.
+/// A container state; at most one field is set.
 #[derive(Default, Deserialize)]
 #[serde(default)]
 struct States {
@@ -162,7 +162,7 @@ impl From<Sent> for Pod {
     }
 }
 
-/// What does not hold, and what says why a pod was ended.
+/// Retains the conditions that are not True, and `DisruptionTarget`, which gives the reason for an eviction.
 fn is_looked_at(condition: &Condition) -> bool {
     condition.status != Holds::True || &*condition.about == "DisruptionTarget"
 }
@@ -184,7 +184,7 @@ fn target(affinity: &Value) -> Option<Box<str>> {
     field["values"][0].as_str().map(Into::into)
 }
 
-/// Why it has failed, if it has.
+/// Returns the reason if the pod has failed.
 fn end(status: &Status) -> Option<Box<str>> {
     if status.phase != Phase::Failed {
         return None;
@@ -231,8 +231,8 @@ fn container(role: Role, declared: Declared, status: Reported, policy: &str) -> 
     container
 }
 
-/// For how long the kubelet held a container back before it started it the last time, or does so now. It remembers
-/// crashes, so that whoever begins to watch need not.
+/// Returns the container's current or last restart back-off. It reflects the kubelet's crash history, which a new
+/// watcher does not have.
 fn held_back(status: &Reported) -> Millis {
     let began = match &status.state {
         States { waiting: Some(waiting), .. } if &*waiting.reason == "CrashLoopBackOff" => {
@@ -272,7 +272,7 @@ fn wait(waiting: Option<&Waiting>, image: &str) -> Wait {
     wait
 }
 
-/// What went wrong with an image, less the calls that it came through, each with the image in quotes.
+/// Extracts the root cause of an image pull error, without the wrapping messages that each quote the image.
 fn of_image<'a>(message: &'a str, image: &str) -> &'a str {
     let message = message.rsplit_once("ErrImagePull: ").map_or(message, |(_, message)| message);
     let why = match message.rsplit_once("\": ") {

@@ -1,4 +1,4 @@
-//! Pods as an API server sends them, and what is said of them.
+//! Tests of pod health with objects in the API server's format.
 
 mod starts;
 
@@ -11,7 +11,7 @@ use crate::{
     times::{hours, minutes},
 };
 
-/// A pod that has been well for a day, but for what is set here by JSON pointers.
+/// A pod that has been healthy for a day, with the given changes applied by JSON pointer.
 fn pod(changes: &[(&str, Value)]) -> Value {
     let holds = |about: &str| {
         json!({"type": about, "status": "True", "lastProbeTime": null,
@@ -40,8 +40,8 @@ fn pod(changes: &[(&str, Value)]) -> Value {
         },
     });
     for (pointer, value) in changes {
-        let (parent, key) = pointer.rsplit_once('/').expect("it is a pointer");
-        match (sent.pointer_mut(parent).expect("there is one"), key.parse::<usize>()) {
+        let (parent, key) = pointer.rsplit_once('/').expect("the pointer is valid");
+        match (sent.pointer_mut(parent).expect("the parent exists"), key.parse::<usize>()) {
             (list, Ok(place)) => list[place] = value.clone(),
             (object, Err(_)) => object[key] = value.clone(),
         }
@@ -49,7 +49,7 @@ fn pod(changes: &[(&str, Value)]) -> Value {
     sent
 }
 
-/// Conditions of a pod that is not ready for this reason.
+/// Conditions of a pod that has not been ready for this long.
 fn unready(lasted: Millis) -> Value {
     let not = |about: &str| {
         json!({"type": about, "status": "False", "reason": "ContainersNotReady",
@@ -58,7 +58,7 @@ fn unready(lasted: Millis) -> Value {
     json!([not("Ready"), not("ContainersReady"), {"type": "PodScheduled", "status": "True"}])
 }
 
-/// Conditions of a pod that has no node for this reason.
+/// Conditions of a pod that is unscheduled for this reason.
 fn unscheduled(reason: &str, message: &str) -> Value {
     json!([{"type": "PodScheduled", "status": "False", "reason": reason, "message": message,
         "lastTransitionTime": ago(hours(3))}])
@@ -113,9 +113,9 @@ fn a_pod_that_no_node_takes_says_why() {
     let expected = Fault::new("scheduling", "0/3 nodes are available: 3 Insufficient cpu.");
     let expected = expected.warning(minutes(10));
     assert_eq!(found(&changes("Unschedulable")), [expected.clone().lasting(hours(3))]);
-    assert_eq!(found(&changes("SchedulingGated")), [], "somebody wants it so");
-    assert_eq!(note(&changes("SchedulingGated")), "Pending, held by a scheduling gate");
-    // Its condition has been false for as long as the gate was there, which is no fault.
+    assert_eq!(found(&changes("SchedulingGated")), [], "a scheduling gate is intentional");
+    assert_eq!(note(&changes("SchedulingGated")), "Pending, blocked by a scheduling gate");
+    // The condition was also False while the gate was present, which must not count.
     let mut freed = pod(&changes("Unschedulable"));
     freed["metadata"]["resourceVersion"] = json!("8");
     let world =
@@ -136,7 +136,7 @@ fn a_pod_of_a_daemon_set_names_the_node_that_it_waits_for() {
         ("/spec/affinity", affinity),
         ("/status/conditions", conditions),
     ]);
-    assert_eq!(found[0].reason, "waits for node n7: 0/9 nodes are available: 1 Too many pods.");
+    assert_eq!(found[0].reason, "cannot be scheduled on node n7: 0/9 nodes are available: 1 Too many pods.");
 }
 
 #[test]
@@ -148,8 +148,8 @@ fn a_closed_gate_keeps_a_pod_from_being_ready() {
         ("/status/conditions/3", not),
     ];
     let fault = |reason: &str| Fault::new("ready", reason).warning(minutes(10)).lasting(minutes(4));
-    assert_eq!(found(&changes), [fault("gate target-health.elbv2.k8s.aws/web closed")]);
-    assert_eq!(found(&changes[1..]), [fault("not ready, though its containers are")]);
+    assert_eq!(found(&changes), [fault("readiness gate target-health.elbv2.k8s.aws/web is not satisfied")]);
+    assert_eq!(found(&changes[1..]), [fault("pod is not Ready although all its containers are")]);
 }
 
 #[test]
@@ -158,9 +158,9 @@ fn a_pod_that_does_not_go_says_what_holds_it() {
     let held = [deleted(ago(minutes(2))), ("/metadata/finalizers", json!(["example.com/backup"]))];
     let fault =
         |reason: &str| Fault::new("deletion", reason).warning(minutes(10)).lasting(minutes(2));
-    assert_eq!(found(&held), [fault("being deleted: held by example.com/backup")]);
-    assert_eq!(found(&held[..1]), [fault("being deleted: node n1 has not ended it")]);
-    // Its containers have until then to end, and are not ready meanwhile.
+    assert_eq!(found(&held), [fault("stuck in Terminating: blocked by finalizer example.com/backup")]);
+    assert_eq!(found(&held[..1]), [fault("stuck in Terminating: the kubelet on node n1 has not stopped the pod")]);
+    // During the grace period, containers are terminating and not ready.
     let due = deleted(now().plus(minutes(5)).to_string());
     let (sighting, again) = judged::<Pod>(&pod(&[due, ("/status/conditions", unready(hours(1)))]));
     assert_eq!((sighting.faults, again), (Vec::new(), Some(minutes(5).as_duration())));
@@ -186,7 +186,7 @@ fn an_evicted_pod_matters_if_nobody_makes_another_one() {
         ("/status/containerStatuses/0/state", ended),
         ("/metadata/ownerReferences", Value::Null),
     ];
-    assert_eq!(found(&failed), [fault("failed: exit 3")]);
+    assert_eq!(found(&failed), [fault("failed: exit code 3")]);
 }
 
 #[test]
@@ -220,7 +220,7 @@ fn the_copy_of_a_static_pod_may_say_pending_while_it_runs() {
         ("/metadata/annotations", json!({"kubernetes.io/config.mirror": "a1b2"})),
     ];
     assert_eq!(found(&changes), []);
-    assert_eq!(found(&changes[..4])[0].reason, "init prepare: not started", "others do not");
+    assert_eq!(found(&changes[..4])[0].reason, "init container prepare: not started", "only mirror pods are exempt");
 }
 
 #[test]
@@ -232,13 +232,13 @@ fn nobody_knows_how_a_pod_on_a_silent_node_is() {
              "lastTransitionTime": ago(minutes(118))}]}})
     };
     let name = Name::new("pod", Some("web"), "shop-1");
-    // The node's controller takes its pods for unready, and has them deleted later.
+    // The node controller marks the node's pods as not ready, and later evicts them.
     let left = pod(&[
         ("/status/conditions", unready(minutes(118))),
         ("/metadata/deletionTimestamp", json!(ago(minutes(110)))),
     ]);
     let world = World::new("prod").with::<Node>(&node("Unknown")).with::<Pod>(&left);
-    let fault = Fault::new("node", "node n1 silent since 2026-12-22 10:02 UTC");
+    let fault = Fault::new("node", "node n1 unreachable since 2026-12-22 10:02 UTC");
     let fault =
         fault.then(Millis(0), HealthStatus::Unknown).because("node:prod:n1".parse().unwrap());
     assert_eq!(world.judged::<Pod>(&name).0.faults, [fault]);
@@ -246,7 +246,7 @@ fn nobody_knows_how_a_pod_on_a_silent_node_is() {
     let done = World::new("prod")
         .with::<Node>(&node("Unknown"))
         .with::<Pod>(&pod(&[("/status/phase", json!("Succeeded"))]));
-    assert_eq!(done.judged::<Pod>(&name).0.faults, [], "what is done stays so");
+    assert_eq!(done.judged::<Pod>(&name).0.faults, [], "a completed pod stays healthy");
     let heard = World::new("prod").with::<Node>(&node("True")).with::<Pod>(&pod(&[]));
     assert_eq!(heard.judged::<Pod>(&name).0.faults, []);
 }

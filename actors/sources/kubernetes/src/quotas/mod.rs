@@ -1,5 +1,5 @@
-//! ResourceQuotas: how much a namespace may use. One that is used up is often meant to be, and its namespace only says
-//! so. It harms a workload that gets no pods because of it.
+//! ResourceQuotas. An exhausted quota is often intentional, so it only appears in its namespace's message. It is a
+//! fault for a workload that cannot create pods because of it.
 
 use model::{Pairs, ResourceType, WallTime, sighting::Fault};
 use serde::Deserialize;
@@ -9,14 +9,14 @@ use crate::{
     object::nullable, times::minutes,
 };
 
-/// How the API server begins to say that a quota refuses a pod: it is used up, or asks for limits that the pod lacks.
+/// Prefixes of the API server's quota errors: the quota is exhausted, or it requires limits that the pod does not set.
 const REFUSALS: [&str; 2] = ["exceeded quota: ", "failed quota: "];
 
-/// A quota, as far as it is looked at.
+/// The fields of a ResourceQuota that are used.
 #[derive(Debug, Clone, Default, Deserialize)]
 #[serde(from = "Sent")]
 pub(crate) struct Quota {
-    /// What is used up, such as `pods=10`.
+    /// The exhausted resources, such as `pods=10`.
     used_up: Box<[Box<str>]>,
 }
 
@@ -39,7 +39,7 @@ struct Amounts {
 impl From<Sent> for Quota {
     fn from(Sent { status: Amounts { hard, used } }: Sent) -> Self {
         let used_up = hard.iter().filter_map(|(name, most)| {
-            // What may not be used at all is forbidden, and not used up.
+            // A limit of 0 forbids the resource; it does not count as exhausted.
             let is_used_up = &**most != "0" && used.get(name) == Some(most);
             is_used_up.then(|| format!("{name}={most}").into())
         });
@@ -63,20 +63,20 @@ impl Kind for Quota {
     }
 }
 
-/// What is used up of the quotas of a namespace, for its note.
+/// Describes the exhausted quotas of a namespace, for its status message.
 pub(crate) fn used_up(namespace: &Name, world: &World) -> Option<String> {
     let quotas = world.referring::<Quota>(namespace).filter(|quota| !quota.used_up.is_empty());
     let told = quotas.map(|quota| {
-        format!("quota {} is used up: {}", quota.name.short(), quota.used_up.join(", "))
+        format!("quota {} is exhausted: {}", quota.name.short(), quota.used_up.join(", "))
     });
     told.reduce(|all, one| format!("{all}; {one}"))
 }
 
-/// A quota keeps a workload with these conditions from its pods.
+/// A quota prevents the workload with these conditions from creating pods.
 pub(crate) fn refuses(conditions: &Conditions, now: WallTime) -> Option<Fault> {
     let failure = conditions.holding("ReplicaFailure")?;
     let begins = REFUSALS.iter().find_map(|refusal| failure.message.find(refusal))?;
-    // A rollout may find no room for one more pod before an old one has gone.
+    // During a rollout, a new pod may exceed the quota until an old one is gone.
     let fault = Fault::new("quota", &failure.message[begins..]).warning(minutes(2));
     Some(fault.lasting(failure.lasted(now)))
 }
@@ -103,7 +103,7 @@ mod tests {
         let (sighting, _) = world.judged::<Namespace>(&Name::new("namespace", None, "web"));
         assert_eq!(
             (sighting.faults, &*sighting.note),
-            (vec![], "no workloads; quota team is used up: pods=10")
+            (vec![], "no workloads; quota team is exhausted: pods=10")
         );
     }
 

@@ -1,4 +1,4 @@
-//! Where a Service is reached by a check.
+//! The address at which a Service is checked.
 
 use serde::Deserialize;
 
@@ -41,7 +41,8 @@ struct Entrance {
     ip: Option<String>,
 }
 
-/// Outside its cluster the name of a Service leads nowhere, or to a namesake: that would be a false alarm.
+/// Returns the load balancer's address, or the Service's DNS name. Outside the cluster that name resolves to nothing or
+/// to another Service, which would cause false alerts.
 pub(super) fn of(service: &Object<Service>, world: &World) -> Result<Address, &'static str> {
     let entrance = service.status.load_balancer.ingress.first();
     let public = entrance.and_then(|entrance| entrance.hostname.as_ref().or(entrance.ip.as_ref()));
@@ -51,7 +52,7 @@ pub(super) fn of(service: &Object<Service>, world: &World) -> Result<Address, &'
             format!("{}.{namespace}.svc", service.name.short())
         }
         _ => {
-            return Err("from outside its cluster, a Service needs the address of a load balancer");
+            return Err("a Service needs a load balancer address to be checked from outside its cluster");
         }
     };
     let first = service.spec.ports.iter().find(|port| port.protocol == Protocol::Tcp);

@@ -1,14 +1,14 @@
-//! EndpointSlices: the addresses behind a Service, up to a thousand in each. Only their number is kept.
+//! EndpointSlices, each with up to a thousand endpoints of a Service. Only the counts are stored.
 
 use model::ResourceType;
 use serde::Deserialize;
 
 use crate::{Kind, Name, Object, Scope, Served, World};
 
-/// Names the Service that a slice belongs to.
+/// Label that names the Service of an EndpointSlice.
 const SERVICE: &str = "kubernetes.io/service-name";
 
-/// A slice, as far as it is looked at.
+/// The fields of an EndpointSlice that are used.
 #[derive(Debug, Clone, Default, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 pub(crate) struct EndpointSlice {
@@ -16,7 +16,7 @@ pub(crate) struct EndpointSlice {
     endpoints: Endpoints,
 }
 
-/// What addresses a slice has.
+/// The address type of a slice.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Deserialize)]
 enum Family {
     #[serde(rename = "IPv6")]
@@ -26,13 +26,13 @@ enum Family {
     Other,
 }
 
-/// How many endpoints there are.
+/// Endpoint counts.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Deserialize)]
 #[serde(from = "Option<Vec<Endpoint>>")]
 pub(super) struct Endpoints {
-    /// Those that take traffic.
+    /// Ready endpoints.
     pub(super) ready: u32,
-    /// These, and those that should.
+    /// Endpoints that are ready or should be; excludes terminating ones that are not ready.
     pub(super) all: u32,
 }
 
@@ -45,7 +45,7 @@ struct Endpoint {
 #[derive(Default, Deserialize)]
 #[serde(default)]
 struct Conditions {
-    /// Nothing said means that it is.
+    /// A missing value means ready.
     ready: Option<bool>,
     terminating: Option<bool>,
 }
@@ -64,7 +64,7 @@ impl From<Option<Vec<Endpoint>>> for Endpoints {
 }
 
 impl Endpoints {
-    /// Those of a Service. One with addresses of two families has each of its pods twice.
+    /// Counts the endpoints of a Service. A dual-stack Service lists each pod once per address family.
     pub(super) fn of(service: &Name, world: &World) -> Self {
         let (mut six, mut others) = (Self::default(), Self::default());
         for slice in world.referring::<EndpointSlice>(service) {

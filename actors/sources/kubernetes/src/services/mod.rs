@@ -1,4 +1,4 @@
-//! Services: one address for many pods.
+//! Services.
 
 mod address;
 mod endpoints;
@@ -14,7 +14,7 @@ use crate::{
     object::nullable,
 };
 
-/// A Service, as far as it is looked at.
+/// The fields of a Service that are used.
 #[derive(Debug, Clone, Default, Deserialize)]
 #[serde(default)]
 pub(crate) struct Service {
@@ -27,35 +27,35 @@ pub(crate) struct Service {
 struct Spec {
     #[serde(rename = "type")]
     routing: Routing,
-    /// Another name, if it leads to one.
+    /// The target of an `ExternalName` Service.
     external_name: Box<str>,
     #[serde(rename = "clusterIP")]
     cluster_ip: ClusterIp,
-    /// The labels of its pods.
+    /// The pod selector.
     #[serde(deserialize_with = "nullable")]
     selector: Labels,
     #[serde(deserialize_with = "nullable")]
     ports: Vec<address::Port>,
 }
 
-/// Where it leads.
+/// The Service type, reduced to the distinction that matters here.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Deserialize)]
 enum Routing {
-    /// To another name.
+    /// An alias for an external DNS name.
     ExternalName,
-    /// To endpoints.
+    /// Any type that routes to endpoints.
     #[default]
     #[serde(other)]
     Endpoints,
 }
 
-/// Whether it has an address of its own.
+/// Distinguishes headless Services.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Deserialize)]
 enum ClusterIp {
-    /// No: clients are given those of its pods.
+    /// No cluster IP: clients get the pods' addresses.
     #[serde(rename = "None")]
     Headless,
-    /// Yes.
+    /// A cluster IP is assigned.
     #[default]
     #[serde(other)]
     Assigned,
@@ -74,7 +74,7 @@ impl Kind for Service {
     const NEEDS: &'static [&'static str] = &[EndpointSlice::SERVED.plural];
 
     fn slim(&mut self) {
-        // The API server lets it have one, and nobody reads it.
+        // The API server allows a selector here, but it has no effect.
         if self.spec.routing == Routing::ExternalName {
             self.spec.selector = Labels::default();
         }
@@ -84,12 +84,12 @@ impl Kind for Service {
         Some(&service.spec.selector)
     }
 
-    /// Its EndpointSlices are no resources.
+    /// Only EndpointSlices refer to a Service, and they are not resources.
     fn stirs(_former: Option<&Object<Self>>, _now: Option<&Object<Self>>) -> bool {
         false
     }
 
-    /// The workloads that make its pods.
+    /// Depends on the workloads whose pods it selects.
     fn parents(service: &Object<Self>, world: &World) -> Vec<Name> {
         let makers = world.selection.makers(&service.name, &service.spec.selector);
         makers.map(|(name, _)| name.clone()).collect()

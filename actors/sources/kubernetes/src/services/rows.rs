@@ -1,14 +1,14 @@
-//! What can be wrong with a Service.
+//! Health rules for Services.
 
 use model::sighting::Fault;
 
 use super::{ClusterIp, Endpoints, Routing, Service};
 use crate::{Object, World, times::minutes};
 
-/// What is behind a Service.
+/// The endpoints and workloads behind a Service.
 pub(super) struct Behind {
     pub(super) endpoints: Endpoints,
-    /// How many pods there are to be, if it is known who makes them.
+    /// Desired number of pods, if their workloads are known.
     pub(super) wanted: Option<u32>,
 }
 
@@ -19,38 +19,38 @@ impl Behind {
         Self { endpoints: Endpoints::of(&service.name, world), wanted }
     }
 
-    /// What there is to say while all is well.
+    /// Returns the status message for a healthy Service.
     pub(super) fn note(&self, service: &Object<Service>) -> String {
         let Endpoints { ready, all } = self.endpoints;
         match service.spec.routing {
-            Routing::ExternalName => format!("leads to {}", service.spec.external_name),
-            Routing::Endpoints if all > 0 => format!("{ready} of {all} ready"),
+            Routing::ExternalName => format!("ExternalName for {}", service.spec.external_name),
+            Routing::Endpoints if all > 0 => format!("{ready} of {all} endpoints ready"),
             Routing::Endpoints if self.wanted == Some(0) => "scaled to 0".to_owned(),
             Routing::Endpoints => "no endpoints".to_owned(),
         }
     }
 }
 
-/// Nobody answers.
+/// The Service has no ready endpoints.
 pub(super) fn unready(service: &Object<Service>, behind: &Behind) -> Option<Fault> {
     let (spec, Endpoints { ready, all }) = (&service.spec, behind.endpoints);
     let is_over = behind.wanted == Some(0) || service.deleted.is_some();
     if ready > 0 || is_over || spec.routing == Routing::ExternalName {
         return None;
     }
-    // Pods have no endpoint before they have an address.
+    // Pods have no endpoint until they have an IP address.
     let expected = all.max(behind.wanted.unwrap_or_default());
     if expected > 0 {
-        let reason = format!("0 of {expected} ready");
+        let reason = format!("0 of {expected} endpoints ready");
         return Some(Fault::new("endpoints", reason).critical(minutes(2)));
     }
     if spec.selector.is_empty() || spec.cluster_ip == ClusterIp::Headless {
         return None;
     }
-    // It may wait for pods that are made now and then, or by somebody who is not watched.
+    // Only a warning: the pods may be created on demand, or by a controller that is not watched.
     let labels: Vec<_> =
         spec.selector.iter().map(|(key, value)| format!("{key}={value}")).collect();
-    let reason = format!("no pod has the labels that it selects: {}", labels.join(","));
+    let reason = format!("no endpoints: no pod matches the selector {}", labels.join(","));
     Some(Fault::new("endpoints", reason).warning(minutes(10)))
 }
 
@@ -65,7 +65,7 @@ mod tests {
         services::{EndpointSlice, Service},
     };
 
-    /// `web/shop`, less its status.
+    /// The Service `web/shop`, without a status.
     fn service(spec: &Value) -> Value {
         json!({"metadata": {"name": "shop", "namespace": "web", "uid": "1", "resourceVersion": "7"}, "spec": spec})
     }
@@ -75,7 +75,7 @@ mod tests {
             "ports": [{"port": 80, "protocol": "TCP", "targetPort": 8080}]})
     }
 
-    /// A slice of it with endpoints in these conditions.
+    /// An EndpointSlice of that Service, whose endpoints have these conditions.
     fn slice(name: &str, family: &str, conditions: &[&Value]) -> Value {
         let endpoint = |conditions: &&Value| {
             json!({"addresses": ["10.1.0.9"], "conditions": conditions, "nodeName": "n1",
@@ -87,7 +87,7 @@ mod tests {
                 "labels": {"kubernetes.io/service-name": "shop"}}})
     }
 
-    /// The same cluster with a Deployment that makes so many pods for it.
+    /// Adds a Deployment with this many replicas for that Service.
     fn scaled(mut world: World, wanted: u32) -> World {
         let labels: Labels = [("app", "shop".into()), ("tier", "web".into())].into_iter().collect();
         let maker = Name::new("deployment", Some("web"), "shop");
@@ -99,7 +99,7 @@ mod tests {
         Name::new("service", Some("web"), "shop")
     }
 
-    /// What is said of it: the note, or each fault with its first step.
+    /// Returns the Service's status message, or each fault with its first step.
     fn said(world: &World) -> String {
         let (sighting, _) = world.judged::<Service>(&name());
         let faults = sighting.faults.iter().map(|fault| {
@@ -122,15 +122,15 @@ mod tests {
             let slices = [slice("a", "IPv4", first), slice("b", "IPv4", &[&not])];
             said(&with(&usual(), &[&slices[0], &slices[1]]))
         };
-        assert_eq!(behind(&[&not, &ready]), "1 of 3 ready");
-        assert_eq!(behind(&[&not, &not, &leaving]), "CRITICAL after 2m: 0 of 3 ready");
+        assert_eq!(behind(&[&not, &ready]), "1 of 3 endpoints ready");
+        assert_eq!(behind(&[&not, &not, &leaving]), "CRITICAL after 2m: 0 of 3 endpoints ready");
     }
 
     #[test]
     fn an_endpoint_that_does_not_say_is_ready() {
         for conditions in [json!({}), json!({"ready": null})] {
             let world = with(&usual(), &[&slice("a", "IPv4", &[&conditions])]);
-            assert_eq!(said(&world), "1 of 1 ready");
+            assert_eq!(said(&world), "1 of 1 endpoints ready");
         }
     }
 
@@ -139,13 +139,13 @@ mod tests {
         let not = &json!({"ready": false});
         let slices = ["IPv4", "IPv6"].map(|family| slice(family, family, &[not, not]));
         let world = with(&usual(), &[&slices[0], &slices[1]]);
-        assert_eq!(said(&world), "CRITICAL after 2m: 0 of 2 ready");
+        assert_eq!(said(&world), "CRITICAL after 2m: 0 of 2 endpoints ready");
     }
 
     #[test]
     fn a_service_that_is_empty_on_purpose_is_well() {
         let elsewhere = json!({"type": "ExternalName", "externalName": "db.example.com", "selector": {"app": "shop"}});
-        assert_eq!(said(&with(&elsewhere, &[])), "leads to db.example.com");
+        assert_eq!(said(&with(&elsewhere, &[])), "ExternalName for db.example.com");
         let headless = json!({"clusterIP": "None", "selector": {"component": "etcd"}});
         let by_hand = json!({"clusterIP": "10.0.0.7", "selector": null});
         let empty = json!({"addressType": "IPv4", "endpoints": null, "ports": null, "metadata":
@@ -162,12 +162,12 @@ mod tests {
     #[test]
     fn pods_that_have_no_address_yet_are_missed() {
         let world = scaled(with(&usual(), &[]), 3);
-        assert_eq!(said(&world), "CRITICAL after 2m: 0 of 3 ready");
+        assert_eq!(said(&world), "CRITICAL after 2m: 0 of 3 endpoints ready");
     }
 
     #[test]
     fn a_selector_that_finds_nothing_is_told() {
-        let told = "WARNING after 10m: no pod has the labels that it selects: app=shop";
+        let told = "WARNING after 10m: no endpoints: no pod matches the selector app=shop";
         assert_eq!(said(&with(&usual(), &[])), told);
     }
 

@@ -15,14 +15,14 @@ use crate::{
     times::minutes,
 };
 
-/// Between two looks at the nodes while pods are missing: no change of a node leads here.
+/// Re-evaluation interval while pods are unavailable, because node changes do not trigger one.
 const AGAIN: Duration = Duration::from_secs(60);
-/// The most nodes that are named.
+/// Maximum number of nodes named in the reason.
 const MOST_NAMED: usize = 3;
-/// Taints that each DaemonSet tolerates, by what they begin with.
+/// Prefix of the taints that every DaemonSet tolerates.
 const TOLERATED: &str = "node.kubernetes.io/";
 
-/// A DaemonSet, as far as it is looked at.
+/// The fields of a DaemonSet that are used.
 #[derive(Debug, Clone, Default, Deserialize)]
 #[serde(default)]
 pub(crate) struct DaemonSet {
@@ -55,7 +55,7 @@ struct PodSpec {
 #[derive(Debug, Clone, Default, Deserialize)]
 #[serde(default)]
 struct Toleration {
-    /// All taints if it is empty.
+    /// An empty key tolerates all taints.
     key: Box<str>,
 }
 
@@ -89,7 +89,7 @@ impl Kind for DaemonSet {
         super::namespace(set).into_iter().collect()
     }
 
-    /// It changes with each of its pods, of which there may be many, and they have nothing of it.
+    /// A DaemonSet changes with each of its possibly many pods, and does not affect them.
     fn stirs(_former: Option<&Object<Self>>, _now: Option<&Object<Self>>) -> bool {
         false
     }
@@ -117,7 +117,7 @@ impl Workload for DaemonSet {
 
     fn note(&self) -> String {
         match self.status.desired_number_scheduled {
-            0 => "wanted on no node".to_owned(),
+            0 => "no eligible nodes".to_owned(),
             _ => self.replicas().to_string(),
         }
     }
@@ -136,7 +136,7 @@ impl DaemonSet {
         }
     }
 
-    /// Whether it wants a pod on a node, by its selector and its tolerations.
+    /// Returns true if the node selector and tolerations allow a pod on this node.
     fn wants(&self, node: &Object<Node>) -> bool {
         let PodSpec { node_selector, tolerations } = &self.spec.template.spec;
         let tolerates = |taint: &str| {
@@ -148,8 +148,8 @@ impl DaemonSet {
     }
 }
 
-/// Nodes lack its pod that ought to have one: those that are away are wanted, too, and nobody can do anything there.
-/// In a rollout each step has a timer of its own.
+/// Pods are unavailable on nodes that should run them. Nodes that are down, being removed or virtual count as desired,
+/// too, but are subtracted because nothing can be done there. Each step of a rollout has its own timer.
 fn missing(set: &Object<DaemonSet>, world: &World) -> Option<Fault> {
     let Status {
         desired_number_scheduled: wanted,
@@ -157,7 +157,7 @@ fn missing(set: &Object<DaemonSet>, world: &World) -> Option<Fault> {
         updated_number_scheduled: updated,
         ..
     } = set.status;
-    // There are few DaemonSets, and this is asked only while pods are missing: an index would cost more.
+    // A scan is cheaper than an index: there are few DaemonSets, and this runs only while pods are unavailable.
     let away = world.all::<Node>().filter(|node| is_away(node) && set.wants(node)).count();
     let missing = number_unavailable - i32::try_from(away).unwrap_or(i32::MAX);
     if missing <= 0 {
@@ -166,11 +166,11 @@ fn missing(set: &Object<DaemonSet>, world: &World) -> Option<Fault> {
     let is_rolling = updated + number_unavailable < wanted;
     let name =
         if is_rolling { format!("missing after {updated} updates") } else { "missing".to_owned() };
-    let reason = format!("missing on {missing} of {wanted} nodes{}", named(set, world));
+    let reason = format!("pod unavailable on {missing} of {wanted} nodes{}", named(set, world));
     Some(Fault::new(&name, reason).warning(minutes(15)))
 }
 
-/// The first of the nodes that lack its pod, as far as there are pods that are to run there.
+/// Names the first few nodes on which the DaemonSet has a pod that is not ready.
 fn named(set: &Object<DaemonSet>, world: &World) -> String {
     let lacking = world.referring::<Pod>(&set.name).filter_map(Object::is_missing_on);
     let is_there = |name: &&str| {
@@ -188,7 +188,7 @@ mod tests {
     use super::*;
     use crate::testing::{ago, judged};
 
-    /// A DaemonSet that lacks so many of ten pods, and tolerates these taints.
+    /// A DaemonSet with `unavailable` of ten pods and these tolerations.
     fn set(unavailable: i32, tolerations: &Value) -> Value {
         let available = 10 - unavailable;
         json!({"apiVersion": "apps/v1", "kind": "DaemonSet",
@@ -208,7 +208,7 @@ mod tests {
             "status": {"conditions": [condition]}})
     }
 
-    /// How the set looks among a node that is well, one that is silent, and a virtual one.
+    /// Evaluates the DaemonSet in a cluster with a ready, an unreachable and a virtual node.
     fn among_nodes(sent: &Value) -> Sighting {
         let unreachable = json!([{"key": "node.kubernetes.io/unreachable", "effect": "NoExecute"}]);
         let fargate = json!([{"key": "eks.amazonaws.com/compute-type", "value": "fargate", "effect": "NoSchedule"}]);
@@ -224,7 +224,7 @@ mod tests {
     #[test]
     fn missing_pods_are_a_warning_after_a_while() {
         let (sighting, again) = judged::<DaemonSet>(&set(2, &json!([])));
-        let expected = Fault::new("missing", "missing on 2 of 10 nodes").warning(minutes(15));
+        let expected = Fault::new("missing", "pod unavailable on 2 of 10 nodes").warning(minutes(15));
         assert_eq!((sighting.faults, again), (vec![expected], Some(AGAIN)));
         let (well, again) = judged::<DaemonSet>(&set(0, &json!([])));
         assert_eq!((&*well.note, &*well.faults, again), ("10 of 10 available", &[][..], None));
@@ -233,13 +233,13 @@ mod tests {
     #[test]
     fn nodes_that_are_away_lack_nothing_if_they_are_wanted() {
         let all = json!([{"operator": "Exists"}]);
-        assert_eq!(among_nodes(&set(2, &all)).faults, [], "the silent node and the virtual one");
-        assert_eq!(among_nodes(&set(3, &all)).faults[0].reason, "missing on 1 of 10 nodes");
-        assert_eq!(among_nodes(&set(1, &json!([]))).faults, [], "the silent node");
+        assert_eq!(among_nodes(&set(2, &all)).faults, [], "the unreachable node and the virtual one");
+        assert_eq!(among_nodes(&set(3, &all)).faults[0].reason, "pod unavailable on 1 of 10 nodes");
+        assert_eq!(among_nodes(&set(1, &json!([]))).faults, [], "the unreachable node");
         let own = among_nodes(&set(2, &json!([])));
         assert_eq!(
-            own.faults[0].reason, "missing on 1 of 10 nodes",
-            "the virtual one is not wanted"
+            own.faults[0].reason, "pod unavailable on 1 of 10 nodes",
+            "the virtual node is not eligible"
         );
     }
 
@@ -259,6 +259,6 @@ mod tests {
     fn a_set_that_no_node_wants_is_well() {
         let sent = json!({"metadata": {"namespace": "gpu", "name": "driver"}, "status": {"desiredNumberScheduled": 0}});
         let (sighting, _) = judged::<DaemonSet>(&sent);
-        assert_eq!((&*sighting.note, sighting.faults.is_empty()), ("wanted on no node", true));
+        assert_eq!((&*sighting.note, sighting.faults.is_empty()), ("no eligible nodes", true));
     }
 }

@@ -15,12 +15,12 @@ use crate::{
     selection::Pods,
 };
 
-/// How long a rollout may take a step if the Deployment does not say, in seconds.
+/// Default of `progressDeadlineSeconds`.
 const DEADLINE: u32 = 600;
-/// A condition that is no older than this beside its Deployment has never been otherwise.
+/// A condition that last changed within this time of the Deployment's creation has never changed.
 const AT_ONCE: Millis = Millis::from_secs(60);
 
-/// A Deployment, as far as it is looked at.
+/// The fields of a Deployment that are used.
 #[derive(Debug, Clone, Default, Deserialize)]
 #[serde(default)]
 pub(crate) struct Deployment {
@@ -45,10 +45,10 @@ struct Strategy {
     way: Way,
 }
 
-/// How new pods take the place of old ones.
+/// The deployment strategy type.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Deserialize)]
 enum Way {
-    /// The old ones go first.
+    /// Old pods are deleted before new ones are created.
     Recreate,
     #[default]
     #[serde(other)]
@@ -126,35 +126,35 @@ impl Deployment {
         }
     }
 
-    /// Whether a rollout is under way, and gets on.
+    /// Returns true if a rollout is in progress and not stalled.
     fn is_rolling(&self) -> bool {
         let progress = self.status.conditions.holding("Progressing");
         progress.is_some_and(|progress| &*progress.reason != "NewReplicaSetAvailable")
     }
 
-    /// Why it gets no more pods, if it is refused them.
+    /// Returns the reason if pod creation is being rejected (`ReplicaFailure`).
     fn refusal(&self) -> Option<&str> {
         let text = self.status.conditions.holding("ReplicaFailure")?.text();
-        // Each attempt has another name, which tells nobody anything.
+        // Drop the pod name, which differs with each attempt.
         let of_pod = text.strip_prefix("pods \"").and_then(|text| text.split_once("\" is "));
         Some(of_pod.map_or(text, |(_, why)| why))
     }
 }
 
-/// Its rollout does not get on.
+/// The rollout has stalled.
 fn stuck(deployment: &Deployment, now: WallTime) -> Option<Fault> {
-    // What a paused one says of its progress is old.
+    // The `Progressing` condition of a paused Deployment is stale.
     let progress =
         deployment.status.conditions.get("Progressing").filter(|_| !deployment.spec.paused)?;
     let reason = match (progress.status, &*progress.reason) {
         (Holds::True | Holds::Unknown, _) => return None,
-        (Holds::False, "ProgressDeadlineExceeded") => "rollout stuck".to_owned(),
+        (Holds::False, "ProgressDeadlineExceeded") => "rollout stuck: ProgressDeadlineExceeded".to_owned(),
         (Holds::False, _) => format!("rollout stuck: {}", progress.text()),
     };
     Some(Fault::new("rollout", reason).warning(Millis(0)).lasting(progress.lasted(now)))
 }
 
-/// Fewer replicas are available than wanted. A rollout may take away as many as the Deployment allows.
+/// Fewer replicas are available than desired. During a rollout, up to `maxUnavailable` may be missing.
 fn few(deployment: &Deployment, now: WallTime) -> Option<Fault> {
     let conditions = &deployment.status.conditions;
     if deployment.is_rolling() && conditions.holding("Available").is_some() {
@@ -164,24 +164,24 @@ fn few(deployment: &Deployment, now: WallTime) -> Option<Fault> {
     Some(fault.lasting(lacked(conditions.get("Available"), now)))
 }
 
-/// No replica is available. Those that start while there can be no others have as long as the Deployment gives them.
+/// No replica is available. If that is expected during a rollout, the grace period is the progress deadline.
 fn none(deployment: &Object<Deployment>, now: WallTime) -> Option<Fault> {
     let (spec, replicas) = (&deployment.spec, deployment.replicas());
     let deadline = Millis::from_secs(spec.progress_deadline_seconds.unwrap_or(DEADLINE).into());
     let patience = if is_starting(deployment) { deadline } else { PATIENCE };
     let fault = replicas.none(deployment.refusal(), patience)?;
-    // The condition is about the fewest that there may be: it says since when there is none if that is one.
+    // `Available` refers to the minimum number of replicas, so it dates the outage only if one replica is desired.
     let available = deployment.status.conditions.get("Available").filter(|_| replicas.wanted == 1);
     Some(fault.lasting(lacked(available, now)))
 }
 
-/// Whether a rollout makes the first pods, or such as replace all others at once.
+/// Returns true if a rollout creates the first pods or replaces all pods at once.
 fn is_starting(deployment: &Object<Deployment>) -> bool {
     let is_first = |available: &Condition| {
         let since = available.since().zip(deployment.created);
         since.is_some_and(|(since, made)| since.since(made) <= AT_ONCE)
     };
-    // With none available, it holds only if the rollout may take them all.
+    // With no replica available, the condition is True only if `maxUnavailable` allows that.
     let may_lack_all =
         |available: &Condition| available.status == Holds::True || is_first(available);
     let available = deployment.status.conditions.get("Available");
@@ -190,7 +190,7 @@ fn is_starting(deployment: &Object<Deployment>) -> bool {
     deployment.is_rolling() && is_meant
 }
 
-/// For how long a condition has not held.
+/// Returns how long a condition has been False.
 fn lacked(condition: Option<&Condition>, now: WallTime) -> Millis {
     let lacking = condition.filter(|condition| condition.status == Holds::False);
     lacking.map_or(Millis(0), |lacking| lacking.lasted(now))
@@ -211,7 +211,7 @@ mod tests {
     const ROLLING: (&str, &str, &str, Millis) =
         ("Progressing", "True", "ReplicaSetUpdated", minutes(1));
 
-    /// A Deployment that was made a day ago, with so many replicas available of those wanted.
+    /// A Deployment created a day ago, with the given available and desired replicas.
     fn deployment(
         (available, wanted): (i32, i32),
         conditions: &[(&str, &str, &str, Millis)],
@@ -277,7 +277,7 @@ mod tests {
         let lacking = |lasted| ("Available", "False", "MinimumReplicasUnavailable", lasted);
         let patience = |sent: &Value| faults::<Deployment>(sent)[0].steps[0].after;
         let mut sent = deployment((0, 3), &[lacking(minutes(1)), ROLLING]);
-        assert_eq!(patience(&sent), minutes(2), "the old ones ought to be there");
+        assert_eq!(patience(&sent), minutes(2), "the old pods should still be available");
         sent["spec"]["strategy"] = json!({"type": "Recreate"});
         assert_eq!(patience(&sent), minutes(10));
         sent["spec"]["progressDeadlineSeconds"] = json!(1_800);
@@ -292,7 +292,7 @@ mod tests {
         let stuck = ("Progressing", "False", "ProgressDeadlineExceeded", minutes(3));
         let mut sent = deployment((3, 3), &[enough, stuck]);
         let expected =
-            Fault::new("rollout", "rollout stuck").warning(Millis(0)).lasting(minutes(3));
+            Fault::new("rollout", "rollout stuck: ProgressDeadlineExceeded").warning(Millis(0)).lasting(minutes(3));
         assert_eq!(faults::<Deployment>(&sent), [expected]);
         sent["spec"]["paused"] = json!(true);
         let (paused, _) = judged::<Deployment>(&sent);

@@ -1,4 +1,5 @@
-//! Jobs. Those of a CronJob are no resources: it tells of them, whose history would otherwise count for ever.
+//! Jobs. The Jobs of a CronJob are not resources: the CronJob reports on them, since its history would otherwise stay
+//! unhealthy forever.
 
 use model::{Millis, ResourceType, WallTime, sighting::Fault};
 use serde::Deserialize;
@@ -10,7 +11,7 @@ use crate::{
     times::minutes,
 };
 
-/// A Job, as far as it is looked at.
+/// The fields of a Job that are used.
 #[derive(Debug, Clone, Default, Deserialize)]
 #[serde(default)]
 pub(crate) struct Job {
@@ -51,7 +52,7 @@ impl Kind for Job {
         if job.failed().is_some() { Millis(0) } else { minutes(1) }
     }
 
-    /// Namespaces hear of those alone that have failed: there may be thousands of others.
+    /// Only failed Jobs refer to their namespace, since there may be thousands of others.
     fn refers(job: &Object<Self>) -> Vec<Name> {
         let namespace = || super::namespace(job).filter(|_| job.failed().is_some());
         cron_job(job).or_else(namespace).into_iter().collect()
@@ -83,12 +84,12 @@ impl Workload for Job {
 }
 
 impl Job {
-    /// Says why, and since when, if it has given up. Pods that failed were perhaps only tried again.
+    /// Returns the `Failed` condition if it is True. Failed pods alone may just have been retried.
     pub(super) fn failed(&self) -> Option<&Condition> {
         self.status.conditions.holding("Failed")
     }
 
-    /// Says since when, if it is done.
+    /// Returns the `Complete` condition if it is True.
     pub(super) fn completed(&self) -> Option<&Condition> {
         self.status.conditions.holding("Complete")
     }
@@ -98,7 +99,7 @@ fn cron_job(job: &Object<Job>) -> Option<Name> {
     workload_of(job).filter(|owner| owner.prefix() == CronJob::PREFIX)
 }
 
-/// It has given up.
+/// The Job has failed.
 fn failed(job: &Job, now: WallTime) -> Option<Fault> {
     let failed = job.failed()?;
     Some(Fault::new("failed", failed.text()).warning(Millis(0)).lasting(failed.lasted(now)))
@@ -113,7 +114,7 @@ mod tests {
 
     const GAVE_UP: &str = "Job has reached the specified backoff limit";
 
-    /// A Job of three completions with this condition, two of whose pods have failed.
+    /// A Job with three completions, two failed pods and this condition.
     fn job(about: &str, status: &str) -> Value {
         let condition = json!({"type": about, "status": status, "reason": "BackoffLimitExceeded", "message": GAVE_UP,
             "lastProbeTime": ago(minutes(5)), "lastTransitionTime": ago(minutes(5))});

@@ -1,6 +1,6 @@
-//! Workloads: what makes pods, and looks after them.
+//! Workloads: the controllers that create and manage pods.
 //!
-//! Each kind has a file, or a folder. All of them refer to their namespace, which has their faults, too.
+//! Each kind has its own module. All workloads refer to their namespace, which inherits their faults.
 
 mod cronjobs;
 mod daemonsets;
@@ -23,22 +23,21 @@ use crate::{
     Judgement, Kind, Name, Object, World, kind::Faults, kinds::Listed, namespaces::Namespace,
 };
 
-/// A kind of workload.
+/// A workload kind.
 trait Workload: Listed {
-    /// What is wrong with one that is to run.
+    /// Returns the faults of a workload that is expected to run.
     fn troubles(object: &Object<Self>, world: &World, now: WallTime) -> Faults;
 
-    /// What there is to say of one while nothing is.
+    /// Returns the status message for a healthy workload.
     fn note(&self) -> String;
 
-    /// What is counted of one.
+    /// Returns the workload's metrics.
     fn metrics(&self) -> Metrics {
         Metrics::default()
     }
 }
 
-/// What is wrong with a workload as a whole. Nothing is expected of one that is being deleted, or that its controller has not
-/// seen yet.
+/// Returns a workload's own faults; none while it is terminating or its controller has not observed it yet.
 fn faults<K: Workload>(object: &Object<K>, world: &World, now: WallTime) -> Faults {
     if object.deleted.is_some() || K::lags(object) {
         return Faults::default();
@@ -51,7 +50,7 @@ fn judge<K: Workload>(object: &Object<K>, world: &World, now: WallTime) -> Judge
     let troubles = Troubles::of(&object.name, world, now);
     let again = again.into_iter().chain(troubles.again).min();
     let faults = troubles.told(own);
-    let note = if object.deleted.is_some() { "being deleted".to_owned() } else { object.note() };
+    let note = if object.deleted.is_some() { "Terminating".to_owned() } else { object.note() };
     (Sighting { note, faults, metrics: object.metrics() }, again)
 }
 
@@ -59,11 +58,11 @@ fn namespace<K: Kind>(object: &Object<K>) -> Option<Name> {
     Some(Name::of::<Namespace>(None, object.name.namespace()?))
 }
 
-/// The workload that an object belongs to, such as a pod, or the Job of a CronJob. It need not exist.
+/// Returns the workload that owns an object, such as a pod or a CronJob's Job. It need not exist.
 pub(crate) fn workload_of<K: Kind>(object: &Object<K>) -> Option<Name> {
     let owner = object.owner.as_ref()?;
     let (prefix, name) = match &*owner.kind {
-        // A Deployment has a ReplicaSet for each version of its pods, whose name ends in the version's hash.
+        // A Deployment has one ReplicaSet per pod template, named with the template hash as a suffix.
         "ReplicaSet" => {
             let hash = object.labels.get("pod-template-hash")?;
             (Deployment::PREFIX, owner.name.strip_suffix(&**hash)?.strip_suffix('-')?)
@@ -84,7 +83,7 @@ mod tests {
     use super::*;
     use crate::testing::{now, object};
 
-    /// What owns it, as a pod has it. Jobs stand in for pods: all that counts is their metadata.
+    /// Returns the workload of an object with this owner. A Job stands in for a pod, since only the metadata matters.
     fn owned(kind: &str, name: &str, hash: &str) -> Option<Name> {
         let owner = json!({"apiVersion": "apps/v1", "kind": kind, "name": name, "uid": "1", "controller": true});
         let labels = json!({"app": "shop", "pod-template-hash": hash});
@@ -116,7 +115,7 @@ mod tests {
         };
         let mut world = World::new("prod").with::<Deployment>(&sent(1, 0, 3));
         let name = Name::new("deployment", Some("web"), "shop");
-        assert_eq!(world.judged::<Deployment>(&name).0.faults, [], "nobody has begun");
+        assert_eq!(world.judged::<Deployment>(&name).0.faults, [], "the controller has not observed it yet");
         for ((generation, seen, wanted), note, faults) in [
             ((1, 1, 3), "0 of 3 available", 2),
             ((2, 1, 0), "0 of 3 available", 2),
@@ -134,6 +133,6 @@ mod tests {
             "spec": {"replicas": 3}, "status": {"availableReplicas": 0}});
         let (sighting, _) = judge(&object::<Deployment>(&sent), &World::new("prod"), now());
         assert_eq!(sighting.faults, []);
-        assert_eq!(sighting.note, "being deleted");
+        assert_eq!(sighting.note, "Terminating");
     }
 }

@@ -1,7 +1,8 @@
-//! What is wrong with the pods of a workload. It tells of each trouble once, and its pods follow from it: what they are
-//! made from is its own.
+//! Aggregates the faults of a workload's pods. The workload reports each fault once and is the cause of its pods'
+//! faults, since it owns their template.
 //!
-//! Invariant: pods that are lost with their node have that for a cause, and so has a workload that lacks only them.
+//! Invariant: pods on an unreachable node have that node as their cause, and so does a workload that is missing only
+//! such pods.
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -10,15 +11,15 @@ use model::{ResourceId, WallTime, sighting::Fault};
 use super::{DaemonSet, Deployment, Job, StatefulSet, Workload, workload_of};
 use crate::{Kind, Name, Object, World, pods::Pod};
 
-/// The troubles of a workload's pods.
+/// The aggregated faults of a workload's pods.
 #[derive(Default)]
 pub(super) struct Troubles {
-    /// By what they are called: the first one, and how many pods have it.
+    /// By fault name: the first occurrence and the number of affected pods.
     shared: BTreeMap<Box<str>, (Fault, usize)>,
-    /// The node with which pods were lost.
+    /// The first unreachable node that has pods of the workload.
     lost_with: Option<ResourceId>,
     pods: usize,
-    /// When there may be others by time alone.
+    /// Delay after which the faults may change through time alone.
     pub(super) again: Option<Duration>,
 }
 
@@ -44,7 +45,7 @@ impl Troubles {
         *count += 1;
     }
 
-    /// What the workload says, which has these faults of its own.
+    /// Merges the pods' faults with the workload's own.
     pub(super) fn told(self, own: Vec<Fault>) -> Vec<Fault> {
         let Self { shared, lost_with, pods, .. } = self;
         let cause = lost_with.filter(|_| shared.is_empty());
@@ -60,7 +61,7 @@ impl Troubles {
     }
 }
 
-/// The workload that tells of a pod's troubles, if there is one.
+/// Returns the workload that reports this pod's faults, if any.
 pub(crate) fn teller(pod: &Object<Pod>, world: &World) -> Option<Name> {
     let name = workload_of(pod)?;
     let tells = match name.prefix() {
@@ -89,7 +90,7 @@ mod tests {
         times::minutes,
     };
 
-    /// A pod of the StatefulSet `db` on a node, whose container waits for this reason.
+    /// A pod of the StatefulSet `db` on a node, whose container is waiting for this reason.
     fn pod(name: &str, node: &str, waits: Option<&str>) -> Value {
         let owner = json!({"apiVersion": "apps/v1", "kind": "StatefulSet", "name": "db", "controller": true});
         let state = match waits {
@@ -136,7 +137,7 @@ mod tests {
             [pod("db-0", "n1", missing()), pod("db-1", "n1", missing()), pod("db-2", "n1", None)];
         let world = world(&pods);
         let told = causes(&world);
-        assert_eq!(told.last(), Some(&("2 of 3 pods: cannot pull db:9".to_owned(), None)));
+        assert_eq!(told.last(), Some(&("2 of 3 pods: cannot pull image db:9".to_owned(), None)));
         let (sighting, _) = world.judged::<Pod>(&Name::new("pod", Some("web"), "db-0"));
         let cause = sighting.faults[0].because.as_ref().map(|cause| cause.resource.as_str());
         assert_eq!(cause, Some("statefulset:prod:web:db"));

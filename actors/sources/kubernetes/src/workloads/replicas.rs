@@ -1,4 +1,4 @@
-//! How many replicas there are of those that are wanted.
+//! Health rules for ready and desired replicas.
 
 use std::fmt;
 
@@ -6,7 +6,7 @@ use model::{Metrics, Millis, sighting::Fault};
 
 use crate::times::minutes;
 
-/// How long a workload may do without any replica.
+/// Grace period for a workload without any replica.
 pub(super) const PATIENCE: Millis = minutes(2);
 
 /// The replicas of a workload.
@@ -14,12 +14,12 @@ pub(super) const PATIENCE: Millis = minutes(2);
 pub(super) struct Replicas {
     pub(super) wanted: i32,
     pub(super) ready: i32,
-    /// Those that have been ready for long enough, where that is what counts.
+    /// Available replicas (ready for `minReadySeconds`), for kinds that are evaluated by them.
     pub(super) available: Option<i32>,
 }
 
-/// Whether a change of a workload may matter to others. It changes with each of its pods, of which there may be many:
-/// only whether it wants any counts.
+/// Returns true if a workload change affects other objects: only scaling to or from zero does. The workload itself
+/// changes with each of its possibly many pods.
 pub(super) fn stirs<K>(
     former: Option<&K>,
     now: Option<&K>,
@@ -34,14 +34,14 @@ impl Replicas {
         self.available.unwrap_or(self.ready)
     }
 
-    /// There are fewer than wanted, and why, if that is known.
+    /// There are fewer replicas than desired; `why` adds the reason, if known.
     pub(super) fn few(self, why: Option<&str>) -> Option<Fault> {
         let fault = || Fault::new("few", self.because(why)).warning(minutes(10));
         (self.there() < self.wanted).then(fault)
     }
 
-    /// There are none at all. It has a timer of its own: one that goes on for as long as there are few would make a
-    /// moment an outage.
+    /// There are no replicas. This has its own timer: with the timer of `few`, a brief gap could count as an outage at
+    /// once.
     pub(super) fn none(self, why: Option<&str>, patience: Millis) -> Option<Fault> {
         let fault = || Fault::new("none", self.because(why)).critical(patience);
         (self.there() <= 0 && self.wanted > 0).then(fault)
@@ -62,7 +62,7 @@ impl Replicas {
     }
 }
 
-/// Those of a rollout that come on top are left out.
+/// Surge replicas of a rollout are not shown.
 impl fmt::Display for Replicas {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         if self.wanted == 0 {

@@ -1,4 +1,4 @@
-//! A namespace has the faults of its workloads. Nobody is paged for them twice: each follows from its workload.
+//! Rolls the faults of workloads up to their namespace. Each has its workload as the cause, so it does not page twice.
 
 use std::{cmp::Reverse, time::Duration};
 
@@ -10,18 +10,18 @@ use model::{
 use super::{CronJob, DaemonSet, Deployment, Job, StatefulSet, Workload};
 use crate::{Name, Object, World};
 
-/// What a namespace has from its workloads.
+/// The summary of a namespace's workloads.
 #[derive(Debug, Default)]
 pub(crate) struct Rollup {
-    /// How many there are, for people. Jobs are left out, which come and go.
+    /// The number of workloads, as a message. Jobs are excluded because they are short-lived.
     pub(crate) note: String,
-    /// Their faults, the worst first.
+    /// Their faults, worst first.
     pub(crate) faults: Vec<Fault>,
-    /// When there may be others by time alone.
+    /// Delay after which the faults may change through time alone.
     pub(crate) again: Option<Duration>,
 }
 
-/// What is wrong with the workloads of a namespace.
+/// Collects the faults of a namespace's workloads.
 #[derive(Default)]
 struct All<'a> {
     count: usize,
@@ -29,7 +29,7 @@ struct All<'a> {
     again: Option<Duration>,
 }
 
-/// Whose fault it is.
+/// The workload that a fault belongs to.
 struct Of<'a> {
     name: &'a Name,
     uid: &'a str,
@@ -48,7 +48,7 @@ impl Rollup {
             count => format!("{count} workloads"),
         };
         all.add::<Job>(namespace, world, now);
-        // Times have no say: what comes in later than another would push it out, and its timer with it.
+        // Sort by severity only, not by time: otherwise one fault could displace another and reset its timer.
         all.faults
             .sort_by_key(|(fault, _)| Reverse(fault.steps.iter().map(|step| step.status).max()));
         let worst = all.faults.into_iter().take(MAX_FAULTS);
@@ -75,7 +75,8 @@ impl<'a, K> From<&'a Object<K>> for Of<'a> {
 }
 
 impl Of<'_> {
-    /// The same fault as one of the namespace. Names of objects may be too long for that of a fault.
+    /// Converts the fault to one of the namespace. It is named by UID, because object names can be too long for a fault
+    /// name.
     fn taken_over(&self, fault: Fault, world: &World) -> Fault {
         let name = format!("{} {}", self.uid, fault.name).into();
         let reason = format!("{} {}: {}", self.name.prefix(), self.name.short(), fault.reason);
@@ -90,7 +91,7 @@ mod tests {
     use super::*;
     use crate::{namespaces::Namespace, testing::ago, times::minutes};
 
-    /// A Deployment with so many replicas available of three.
+    /// A Deployment with `available` of three replicas.
     fn deployment(namespace: &str, name: &str, available: i32) -> Value {
         json!({"metadata": {"namespace": namespace, "name": name, "uid": format!("uid-{name}"), "resourceVersion": name},
             "spec": {"replicas": 3}, "status": {"availableReplicas": available}})

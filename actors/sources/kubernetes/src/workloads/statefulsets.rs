@@ -14,10 +14,10 @@ use crate::{
     times::{lasted, minutes},
 };
 
-/// How long a pod may take to start when there can be no other.
+/// Grace period for a pod to start when no other replica can be running.
 const START: Millis = minutes(10);
 
-/// A StatefulSet, as far as it is looked at.
+/// The fields of a StatefulSet that are used.
 #[derive(Debug, Clone, Default, Deserialize)]
 #[serde(default)]
 pub(crate) struct StatefulSet {
@@ -42,7 +42,7 @@ struct Strategy {
 #[derive(Debug, Clone, Default, Deserialize)]
 #[serde(default)]
 struct RollingUpdate {
-    /// Pods below this number stay as they are.
+    /// Pods with a lower ordinal are not updated.
     partition: i32,
 }
 
@@ -112,8 +112,8 @@ impl StatefulSet {
         Replicas { wanted, ready: self.status.ready_replicas, available: None }
     }
 
-    /// How many pods a rollout has replaced, if one is under way. It is over once the new revision is the current one,
-    /// or as many are replaced as the partition lets it.
+    /// Returns the number of updated pods if a rollout is in progress. It ends when the update revision becomes
+    /// current, or when all pods that the partition allows are updated.
     fn replaced(&self) -> Option<i32> {
         let Status { updated_replicas: updated, current_revision, update_revision, .. } =
             &self.status;
@@ -124,8 +124,8 @@ impl StatefulSet {
     }
 }
 
-/// Fewer replicas are ready than wanted. In a rollout there always are, so that each of its steps has a timer of its
-/// own: one that does not get on is told, and one that takes long is not.
+/// Fewer replicas are ready than desired. That is always so during a rollout, so each step has its own timer: a stalled
+/// rollout is reported, a long one is not.
 fn few(set: &StatefulSet) -> Option<Fault> {
     let fault = set.replicas().few(None)?;
     Some(match set.replaced() {
@@ -134,7 +134,7 @@ fn few(set: &StatefulSet) -> Option<Fault> {
     })
 }
 
-/// No replica is ready. The first one has time to start, and so has the only one in a rollout.
+/// No replica is ready. A new StatefulSet, and a single replica during a rollout, get time to start.
 fn none(set: &Object<StatefulSet>, now: WallTime) -> Option<Fault> {
     let is_new = set.created.is_some() && lasted(set.created, now) < START;
     let is_only = set.replicas().wanted == 1 && set.replaced().is_some();
@@ -151,7 +151,7 @@ mod tests {
         times::hours,
     };
 
-    /// A StatefulSet that was made so long ago, with so many replicas ready of those wanted.
+    /// A StatefulSet of this age, with the given ready and desired replicas.
     fn set(age: Millis, (ready, wanted): (i32, i32)) -> Value {
         json!({"apiVersion": "apps/v1", "kind": "StatefulSet",
             "metadata": {"namespace": "web", "name": "db", "generation": 2, "creationTimestamp": ago(age)},
@@ -160,7 +160,7 @@ mod tests {
                 "currentRevision": "db-a", "updateRevision": "db-a", "updatedReplicas": wanted}})
     }
 
-    /// The same while a rollout has replaced so many pods, and leaves those below the partition alone.
+    /// Modifies the StatefulSet to be in a rollout with this many updated pods and this partition.
     fn rolling(mut set: Value, replaced: i32, partition: i32) -> Value {
         set["spec"]["updateStrategy"]["rollingUpdate"]["partition"] = json!(partition);
         set["status"]["updateRevision"] = json!("db-b");
@@ -186,7 +186,7 @@ mod tests {
             faults::<StatefulSet>(&sent).remove(0).name
         };
         assert_eq!((&*name(1, 0), &*name(2, 0)), ("few after 1 updates", "few after 2 updates"));
-        assert_eq!(&*name(2, 3), "few", "the partition wants no more, so that the rollout is over");
+        assert_eq!(&*name(2, 3), "few", "the partition is reached, so the rollout is over");
     }
 
     #[test]

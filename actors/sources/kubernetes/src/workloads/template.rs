@@ -1,11 +1,11 @@
-//! What a workload makes its pods from.
+//! The pod template of a workload.
 
 use model::Labels;
 use serde::Deserialize;
 
 use crate::{object::nullable, selection::Pods};
 
-/// As far as it is looked at.
+/// The fields of a pod template that are used.
 #[derive(Debug, Clone, Default, Deserialize)]
 #[serde(default)]
 pub(super) struct Template {
@@ -20,7 +20,7 @@ pub(super) struct Metadata {
 }
 
 impl Template {
-    /// The pods of a workload that is to have so many.
+    /// Returns the template's labels with the desired number of pods.
     pub(super) fn pods(&self, wanted: i32) -> Option<Pods<'_>> {
         self.metadata.pods(wanted)
     }

@@ -1,4 +1,4 @@
-//! Containers that do not come up, or do not stay so.
+//! Tests of containers that do not start or do not stay up.
 
 use model::WallTime;
 
@@ -21,7 +21,7 @@ fn at(minute: u64) -> WallTime {
     now().minus(hours(1)).plus(minutes(minute))
 }
 
-/// A pod whose container has been started again so often, and is so now.
+/// A pod whose container has this restart count, state and last state.
 fn restarted(count: u32, state: &Value, last: &Value) -> Value {
     let is_up = state["running"].is_object();
     let status = json!({"name": "main", "ready": is_up, "restartCount": count, "state": state, "lastState": last});
@@ -46,7 +46,7 @@ fn judged_at(world: &World, at: WallTime) -> Judgement {
     Pod::judge(world.get::<Pod>(&name()).unwrap(), world, at)
 }
 
-/// The names of the faults of a lone pod.
+/// Returns the fault names of a pod in an otherwise empty cluster.
 fn names(sent: &Value) -> Vec<Box<str>> {
     faults::<Pod>(sent).into_iter().map(|fault| fault.name).collect()
 }
@@ -54,7 +54,7 @@ fn names(sent: &Value) -> Vec<Box<str>> {
 #[test]
 fn an_image_that_cannot_be_pulled_is_one_fault_between_attempts_too() {
     let why = "rpc error: code = NotFound desc = failed to pull and unpack image \"docker.io/library/shop:1\": failed to resolve reference \"docker.io/library/shop:1\": docker.io/library/shop:1: not found";
-    let fault = Fault::new("image", "cannot pull shop:1: not found");
+    let fault = Fault::new("image", "cannot pull image shop:1: not found");
     let fault = fault.warning(minutes(5)).lasting(minutes(7));
     let sent = |reason: &str, message: &str| {
         let phase = ("/status/phase", json!("Pending"));
@@ -71,11 +71,11 @@ fn an_image_that_cannot_be_pulled_is_one_fault_between_attempts_too() {
     assert_eq!(faults::<Pod>(&attempt), expected);
     let pause = format!("Back-off pulling image \"shop:1\": ErrImagePull: {why}");
     assert_eq!(faults::<Pod>(&sent("ImagePullBackOff", &pause)), expected);
-    // Kubelets before 1.32 do not repeat why.
+    // Kubelets before 1.32 do not repeat the cause.
     let short = sent("ImagePullBackOff", "Back-off pulling image \"shop:1\"");
     let world = World::new("prod").with::<Pod>(&attempt).with::<Pod>(&short);
     assert_eq!(world.judged::<Pod>(&name()).0.faults, expected);
-    assert_eq!(faults::<Pod>(&short)[0].reason, "cannot pull shop:1");
+    assert_eq!(faults::<Pod>(&short)[0].reason, "cannot pull image shop:1");
 }
 
 #[test]
@@ -95,7 +95,7 @@ fn a_container_that_lacks_its_secret_says_so_before_the_pod_begins_too() {
         (MAIN, waits("PodInitializing", "")),
         conditions,
     ]);
-    assert_eq!(found, [fault("init migrate: secret \"db\" not found")]);
+    assert_eq!(found, [fault("init container migrate: secret \"db\" not found")]);
 }
 
 #[test]
@@ -105,23 +105,23 @@ fn three_restarts_in_a_quarter_of_an_hour_are_a_crash_loop_until_it_stays_up() {
     for (count, from) in [(1, 4), (2, 8), (3, 12)] {
         assert_eq!(judged_at(&world, at(from)).0.faults, [], "after {} restarts", count - 1);
         let last = crash(from - 4, from);
-        // It waits for a moment, and runs again.
+        // The container backs off briefly and then runs again.
         world =
             world.with::<Pod>(&restarted(count - 1, &holds_back("back-off 10s restarting"), &last));
         world = world.with::<Pod>(&restarted(count, &runs(at(from)), &last));
     }
     let fault = |reason: &str| Fault::new("crash", reason).warning(Millis(0));
     let (sighting, again) = judged_at(&world, at(13));
-    assert_eq!(sighting.faults, [fault("exit 1, 3 restarts")], "though it is ready");
+    assert_eq!(sighting.faults, [fault("CrashLoopBackOff: exit code 1, 3 restarts")], "even though the container is ready");
     assert_eq!(again, Some(minutes(9).as_duration()));
-    // Held back for long, it restarts less often than that, which is no recovery.
+    // With a long back-off, restarts are less frequent, but that is not a recovery.
     let last = crash(12, 18);
     world = world.with::<Pod>(&restarted(3, &holds_back(LOOPING), &last));
-    assert_eq!(judged_at(&world, at(22)).0.faults, [fault("exit 1, 3 restarts")]);
+    assert_eq!(judged_at(&world, at(22)).0.faults, [fault("CrashLoopBackOff: exit code 1, 3 restarts")]);
     world = world.with::<Pod>(&restarted(4, &runs(at(23)), &last));
-    assert_eq!(judged_at(&world, at(32)).0.faults, [fault("exit 1, 4 restarts")]);
+    assert_eq!(judged_at(&world, at(32)).0.faults, [fault("CrashLoopBackOff: exit code 1, 4 restarts")]);
     assert_eq!(judged_at(&world, at(33)), (Sighting::well(NOTE), None));
-    // One more crash after that is the first of its kind.
+    // A crash after recovery counts as the first again.
     world = world.with::<Pod>(&restarted(5, &runs(at(40)), &crash(23, 40)));
     assert_eq!(judged_at(&world, at(41)).0.faults, []);
 }
@@ -143,10 +143,10 @@ fn whoever_begins_to_watch_knows_a_crash_loop() {
     let last = ended(1, "Error", at(50), at(51));
     assert_eq!(names(&restarted(7, &holds_back(LOOPING), &last)), ["crash".into()]);
     let short = "back-off 10s restarting failed container=main pod=shop-1_web(5f0e)";
-    assert!(names(&restarted(7, &holds_back(short), &last)).is_empty(), "it has just begun");
-    // It runs after it was held back for five minutes.
+    assert!(names(&restarted(7, &holds_back(short), &last)).is_empty(), "a short back-off is not a crash loop yet");
+    // Running after a back-off of five minutes.
     assert_eq!(names(&restarted(7, &runs(at(56)), &last)), ["crash".into()]);
-    // The node was started again, which took as long.
+    // The same gap, but caused by a node reboot.
     let boot = ended(255, "Unknown", at(0), at(51));
     assert!(names(&restarted(7, &runs(at(56)), &boot)).is_empty());
 }
@@ -158,7 +158,7 @@ fn a_long_crash_loop_is_not_written_anew_at_each_turn() {
         judged::<Pod>(&restarted(count, state, &last)).0
     };
     let first = turn(41, &holds_back(LOOPING), 50);
-    assert_eq!(first.faults[0].reason, "exit 1, 40+ restarts");
+    assert_eq!(first.faults[0].reason, "CrashLoopBackOff: exit code 1, 40+ restarts");
     assert_eq!(turn(42, &runs(at(56)), 50), first);
     assert_eq!(turn(42, &holds_back(LOOPING), 56), first);
 }
@@ -170,7 +170,7 @@ fn a_failing_probe_explains_a_crash_loop() {
     let said = "Liveness probe failed: HTTP probe failed with statuscode: 500";
     let world = world.saying("Pod", &name(), "Unhealthy", said);
     let reason = &judged_at(&world, now()).0.faults[0].reason;
-    assert_eq!(*reason, format!("exit 137, 7 restarts: {said}"));
+    assert_eq!(*reason, format!("CrashLoopBackOff: exit code 137, 7 restarts: {said}"));
 }
 
 #[test]
@@ -179,14 +179,14 @@ fn a_container_that_cannot_even_begin_says_why() {
     let mut last = ended(128, "StartError", at(51), at(51));
     last["terminated"]["message"] = json!(message);
     let found = faults::<Pod>(&restarted(5, &holds_back(LOOPING), &last));
-    let reason = "exec: \"serve\": executable file not found in $PATH: unknown, 5 restarts";
+    let reason = "CrashLoopBackOff: exec: \"serve\": executable file not found in $PATH: unknown, 5 restarts";
     assert_eq!(found, [Fault::new("crash", reason).warning(Millis(0))]);
 }
 
 #[test]
 fn a_second_death_for_want_of_memory_counts() {
     let killed = |from, to| ended(137, "OOMKilled", at(from), at(to));
-    let fault = Fault::new("memory", "out of memory at 512Mi").warning(Millis(0));
+    let fault = Fault::new("memory", "repeatedly OOMKilled (memory limit 512Mi)").warning(Millis(0));
     let first = restarted(1, &runs(at(5)), &killed(0, 5));
     assert_eq!(faults::<Pod>(&first), []);
     let second = restarted(2, &runs(at(45)), &killed(5, 45));
@@ -194,7 +194,7 @@ fn a_second_death_for_want_of_memory_counts() {
     let (sighting, again) = judged_at(&world, at(50));
     assert_eq!((sighting.faults, again), (vec![fault.clone()], Some(minutes(55).as_duration())));
     assert_eq!(judged_at(&world, at(105)).0.faults, []);
-    assert_eq!(faults::<Pod>(&second), [fault], "whoever begins to watch takes it for the second");
+    assert_eq!(faults::<Pod>(&second), [fault], "a new watcher assumes an earlier OOM kill");
     let late = restarted(2, &runs(at(70)), &killed(5, 70));
     assert_eq!(
         judged_at(&World::new("prod").with::<Pod>(&first).with::<Pod>(&late), at(71)).0.faults,
@@ -220,11 +220,11 @@ fn what_has_to_be_done_first_is_named() {
     let fault = |reason: &str| Fault::new("init", reason).warning(minutes(10)).lasting(minutes(12));
     let migrate = json!({"name": "migrate", "image": "shop:1"});
     let crash = ended(1, "Error", at(50), at(51));
-    let failed = [fault("init migrate: exit 1")];
+    let failed = [fault("init container migrate: exit code 1")];
     assert_eq!(found(migrate.clone(), status(crash.clone(), json!({}))), failed);
-    assert_eq!(found(migrate.clone(), status(runs(at(52)), crash)), failed, "by turns");
+    assert_eq!(found(migrate.clone(), status(runs(at(52)), crash)), failed, "also while it runs again");
     let slow = found(migrate, status(runs(at(48)), json!({})));
-    assert_eq!(slow, [fault("init migrate: has not finished")]);
+    assert_eq!(slow, [fault("init container migrate: has not completed")]);
 }
 
 #[test]
@@ -253,16 +253,16 @@ fn a_container_that_is_not_started_says_what_the_cluster_says() {
     let said = "MountVolume.SetUp failed for volume \"data\" : rpc error: code = Internal desc = no such device";
     let world = World::new("prod").with::<Pod>(&creating);
     let fault = |reason: &str| Fault::new("ready", reason).warning(minutes(10)).lasting(minutes(3));
-    assert_eq!(world.judged::<Pod>(&name()).0.faults, [fault("main is not started")]);
+    assert_eq!(world.judged::<Pod>(&name()).0.faults, [fault("container main has not started")]);
     let mut world = world.saying("Pod", &name(), "FailedMount", said);
-    let explained = fault(&format!("main is not started: {said}"));
+    let explained = fault(&format!("container main has not started: {said}"));
     assert_eq!(world.judged::<Pod>(&name()).0.faults, [explained]);
     world.remove::<Pod>(&name());
     let next = world.with::<Pod>(&creating);
     assert_eq!(
         next.judged::<Pod>(&name()).0.faults,
-        [fault("main is not started")],
-        "it is another one"
+        [fault("container main has not started")],
+        "Events do not carry over to a recreated pod"
     );
 }
 
@@ -282,5 +282,5 @@ fn a_pod_of_which_one_container_is_done_need_not_be_ready() {
     sent["status"]["conditions"] = unready(minutes(55));
     assert_eq!(faults::<Pod>(&sent), []);
     sent["status"]["containerStatuses"][0]["state"] = ended(2, "Error", at(0), at(5));
-    assert_eq!(faults::<Pod>(&sent)[0].reason, "main: exit 2");
+    assert_eq!(faults::<Pod>(&sent)[0].reason, "main: exit code 2");
 }

@@ -1,4 +1,4 @@
-//! When the next run of a CronJob is due.
+//! Computes when the next run of a CronJob is due.
 
 use jiff::{ZonedDateTime, tz::TimeZone};
 use model::{Millis, WallTime};
@@ -12,30 +12,32 @@ use crate::{
     times::{hours, shown},
 };
 
-/// How far a clock can be behind UTC, and before it.
+/// The largest offsets of any time zone behind and ahead of UTC.
 const WEST: Millis = hours(12);
 const EAST: Millis = hours(14);
 
-/// A run that is due.
+/// The due time of a run.
 pub(super) enum Due {
-    /// By the clocks of its time zone.
+    /// The exact time in the CronJob's time zone.
     At(ZonedDateTime),
-    /// By then in whichever time zone.
+    /// The latest time in any time zone.
     By(WallTime),
 }
 
 impl Due {
-    /// The first one after the last that began, and after what kept others from it. `None` if there is none for years.
+    /// Returns the first run after the last scheduled one and after `busy`, when an earlier run blocked it. `None` if
+    /// there is none for years.
     ///
     /// # Errors
-    /// Nobody can read the schedule.
+    ///
+    /// Fails if the schedule is invalid.
     pub(super) fn after(
         cron: &Object<CronJob>,
         busy: Option<WallTime>,
     ) -> Result<Option<Self>, String> {
         let (zone, times) = written(cron);
         let schedule = Schedule::read(times);
-        let schedule = schedule.ok_or_else(|| format!("never runs: {times:?} is no schedule"))?;
+        let schedule = schedule.ok_or_else(|| format!("never runs: invalid schedule {times:?}"))?;
         let last = cron.status.last_schedule_time;
         let Some(since) = last.max(busy).or(cron.created) else { return Ok(None) };
         let is_utc = || schedule.is_steady() || last.is_some_and(|last| schedule.has(last));
@@ -53,18 +55,18 @@ impl Due {
         }
     }
 
-    /// What there is to say if it has not begun, and the last one did so then.
+    /// Describes the run as missed; `last` is the last schedule time.
     pub(super) fn missed(&self, last: Option<WallTime>) -> String {
         match (self, last) {
-            (Self::At(time), _) => format!("missed {}", time.strftime("%Y-%m-%d %H:%M %Z")),
+            (Self::At(time), _) => format!("missed the run scheduled for {}", time.strftime("%Y-%m-%d %H:%M %Z")),
             (Self::By(_), Some(last)) => format!("no run since {}", shown(last)),
             (Self::By(_), None) => "has never run".to_owned(),
         }
     }
 }
 
-/// Without a time zone that of the controller counts, which nobody can ask for. The longest pause between two runs
-/// holds in all of them, but for an hour when clocks change.
+/// Without `timeZone`, the controller's time zone applies, which the API does not expose. The longest gap between two
+/// runs is a bound in every zone, plus an hour for daylight saving time.
 fn at_the_latest(schedule: &Schedule, since: WallTime) -> Option<WallTime> {
     let (mut from, mut longest) = (since.minus(WEST), Millis(0));
     while from <= since.plus(EAST) {
@@ -75,7 +77,8 @@ fn at_the_latest(schedule: &Schedule, since: WallTime) -> Option<WallTime> {
     Some(since.plus(longest).plus(hours(1)))
 }
 
-/// The time zone and the schedule. Some have both in one, which Kubernetes has always taken and never meant to.
+/// Returns the time zone and the schedule. A `CRON_TZ=` or `TZ=` prefix is accepted by Kubernetes although it was never
+/// officially supported.
 fn written(cron: &CronJob) -> (Option<&str>, &str) {
     let schedule = cron.spec.schedule.trim();
     let zoned = schedule.strip_prefix("CRON_TZ=").or_else(|| schedule.strip_prefix("TZ="));

@@ -10,7 +10,7 @@ use serde::{Deserialize, de::IgnoredAny};
 use super::{Faults, Workload};
 use crate::{Judgement, Kind, Name, Object, Scope, Served, World, object::nullable, times::shown};
 
-/// A CronJob, as far as it is looked at.
+/// The fields of a CronJob that are used.
 #[derive(Debug, Clone, Default, Deserialize)]
 #[serde(default)]
 pub(crate) struct CronJob {
@@ -27,12 +27,12 @@ struct Spec {
     concurrency_policy: Policy,
 }
 
-/// Whether a run may begin while another one goes on.
+/// The concurrency policy.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Deserialize)]
 enum Policy {
-    /// It is left out.
+    /// A run is skipped while another is active.
     Forbid,
-    /// It may, or takes the other one's place.
+    /// `Allow` or `Replace`.
     #[default]
     #[serde(other)]
     Allow,
@@ -41,7 +41,7 @@ enum Policy {
 #[derive(Debug, Clone, Default, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 struct Status {
-    /// Runs that go on: only how many.
+    /// Active Jobs; only their number is used.
     #[serde(deserialize_with = "nullable")]
     active: Box<[IgnoredAny]>,
     last_schedule_time: Option<WallTime>,
@@ -63,7 +63,7 @@ impl Kind for CronJob {
         super::namespace(cron).into_iter().collect()
     }
 
-    /// It tells of its Jobs, and they have nothing of it.
+    /// A CronJob reports on its Jobs, but does not affect them.
     fn stirs(_former: Option<&Object<Self>>, _now: Option<&Object<Self>>) -> bool {
         false
     }

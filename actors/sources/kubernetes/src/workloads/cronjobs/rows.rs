@@ -1,4 +1,4 @@
-//! What can be wrong with a CronJob, each by itself.
+//! Health rules for CronJobs.
 
 use std::time::Duration;
 
@@ -11,10 +11,10 @@ use crate::{
     workloads::Job,
 };
 
-/// The controller takes a moment to start a run, and to write that down.
+/// Time allowed for the controller to start a run and update the status.
 const MOMENT: Millis = minutes(1);
 
-/// The newest runs have failed. Older ones stay in the history, and say nothing once another one has succeeded.
+/// The latest runs have failed. Failed Jobs in the history are ignored once a later one has succeeded.
 pub(super) fn failed(cron: &Object<CronJob>, world: &World, now: WallTime) -> Option<Fault> {
     let jobs = || world.referring::<Job>(&cron.name);
     let successes = jobs().filter_map(|job| job.completed()?.since());
@@ -30,14 +30,14 @@ pub(super) fn failed(cron: &Object<CronJob>, world: &World, now: WallTime) -> Op
         1 => "last run failed".to_owned(),
         count => format!("last {count} runs failed"),
     };
-    // By default the history has one failure at most, which hides how many there were.
+    // By default the history retains only one failed Job, so the count alone can understate the problem.
     let since =
         success.map(|at| format!(", none succeeded since {}", shown(at))).unwrap_or_default();
     let fault = Fault::new("failed", format!("{runs}{since}: {why}"));
     Some(fault.warning(Millis(0)).lasting(lasted(Some(*first), now)))
 }
 
-/// A run was due, and has not begun.
+/// A run was due but has not started.
 pub(super) fn missed(
     cron: &Object<CronJob>,
     world: &World,
@@ -47,7 +47,7 @@ pub(super) fn missed(
     if cron.spec.suspend || forbids && !cron.status.active.is_empty() {
         return (None, None);
     }
-    // What was due while another run went on is left out.
+    // Runs that were due while another was active are skipped.
     let finished = |job: &Object<Job>| job.completed().or(job.failed())?.since();
     let busy = world.referring::<Job>(&cron.name).filter_map(finished).max().filter(|_| forbids);
     let due = match Due::after(cron, busy) {
@@ -74,14 +74,14 @@ mod tests {
         times::hours,
     };
 
-    /// A CronJob that was made a month ago, has this `spec`, and began its last run so long ago.
+    /// A CronJob created a month ago, with this `spec` and last scheduled `last` ago.
     fn cron(spec: &Value, last: Option<Millis>) -> Value {
         let metadata = json!({"namespace": "web", "name": "nightly", "creationTimestamp": ago(hours(24 * 30))});
         json!({"apiVersion": "batch/v1", "kind": "CronJob", "metadata": metadata, "spec": spec,
             "status": {"lastScheduleTime": last.map(ago)}})
     }
 
-    /// A run that ended so long ago.
+    /// A Job that finished `ended` ago.
     fn run(about: &str, ended: Millis) -> Value {
         let owner = json!({"apiVersion": "batch/v1", "kind": "CronJob", "name": "nightly", "controller": true});
         let name = format!("nightly-{}", ended.0);
@@ -100,7 +100,7 @@ mod tests {
     fn the_newest_finished_run_decides() {
         let daily = cron(&json!({"schedule": "0 2 * * *"}), Some(hours(10)));
         let old = [run("Failed", hours(58)), run("Complete", hours(34))];
-        assert_eq!(with_runs(&daily, &old), [], "the history keeps failures for longer");
+        assert_eq!(with_runs(&daily, &old), [], "an older failure in the history is ignored");
         let new = [
             &old[..],
             &[run("Failed", hours(10)), run("Failed", hours(9)), run("Failed", hours(8))],
@@ -125,7 +125,7 @@ mod tests {
     #[test]
     fn a_run_that_was_due_and_has_not_begun_is_missed() {
         let daily = cron(&json!({"schedule": "0 2 * * *"}), Some(hours(34)));
-        let expected = Fault::new("schedule", "missed 2026-12-22 02:00 UTC").warning(minutes(10));
+        let expected = Fault::new("schedule", "missed the run scheduled for 2026-12-22 02:00 UTC").warning(minutes(10));
         assert_eq!(faults::<CronJob>(&daily), [expected.lasting(hours(10))]);
         let (well, again) =
             judged::<CronJob>(&cron(&json!({"schedule": "0 2 * * *"}), Some(hours(10))));
@@ -139,7 +139,7 @@ mod tests {
         let last = Some(minutes(24 * 60 + 30));
         assert_eq!(
             faults::<CronJob>(&cron(&spec("Europe/Berlin"), last))[0].reason,
-            "missed 2026-12-22 12:30 CET"
+            "missed the run scheduled for 2026-12-22 12:30 CET"
         );
         assert_eq!(
             faults::<CronJob>(&cron(&spec("America/New_York"), Some(minutes(18 * 60 + 30)))),
@@ -148,7 +148,7 @@ mod tests {
         let written = json!({"schedule": "CRON_TZ=Europe/Berlin 30 12 * * *"});
         assert_eq!(
             faults::<CronJob>(&cron(&written, last))[0].reason,
-            "missed 2026-12-22 12:30 CET"
+            "missed the run scheduled for 2026-12-22 12:30 CET"
         );
     }
 
@@ -184,7 +184,7 @@ mod tests {
         assert_eq!(
             with_runs(&busy, &[run("Complete", minutes(20))]),
             [],
-            "it took two hours and a half"
+            "the last run took two and a half hours"
         );
         assert_eq!(with_runs(&busy, &[run("Complete", minutes(150))]).len(), 1);
         busy["status"]["active"] =
@@ -197,12 +197,12 @@ mod tests {
     #[test]
     fn a_schedule_that_nobody_can_read_harms_only_its_cron_job() {
         let broken = faults::<CronJob>(&cron(&json!({"schedule": "61 * * * *"}), None));
-        let expected = Fault::new("schedule", "never runs: \"61 * * * *\" is no schedule");
+        let expected = Fault::new("schedule", "never runs: invalid schedule \"61 * * * *\"");
         assert_eq!(broken, [expected.warning(Millis(0))]);
         assert_eq!(
             faults::<CronJob>(&cron(&json!({"schedule": "0 0 31 2 *"}), None)),
             [],
-            "it is never due"
+            "the schedule is never due"
         );
         let unknown = json!({"schedule": "0 2 * * *", "timeZone": "Mars/Olympus"});
         assert_eq!(faults::<CronJob>(&cron(&unknown, Some(hours(10)))), []);

@@ -1,28 +1,28 @@
-//! The times of a schedule, as the CronJobs' own controller reads them.
+//! Cron schedules, interpreted as the CronJob controller does.
 //!
-//! The general crates for cron are no help: they read some schedules otherwise, move what falls into an hour that clocks
-//! leave out, and look for a 30th of February, which people write for "never", through thousands of years.
+//! General cron crates do not fit: they parse some schedules differently, shift runs that fall into a daylight saving
+//! gap, and search thousands of years for February 30, which users write to mean "never".
 
 use jiff::{SignedDuration, Timestamp, ToSpan, ZonedDateTime, civil::Date, tz::TimeZone};
 use model::WallTime;
 
-/// How far ahead a run is looked for, in years.
+/// How many years ahead to search for a run.
 const FAR: i16 = 5;
 const MINUTE: i64 = 60_000;
 const MONTHS: [&str; 12] =
     ["jan", "feb", "mar", "apr", "may", "jun", "jul", "aug", "sep", "oct", "nov", "dec"];
 const WEEKDAYS: [&str; 7] = ["sun", "mon", "tue", "wed", "thu", "fri", "sat"];
 
-/// When runs are due.
+/// A parsed schedule.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Schedule {
-    /// At times of the clock.
+    /// At wall-clock times.
     At(Times),
-    /// So long after the last one.
+    /// At a fixed interval after the last run.
     Every(SignedDuration),
 }
 
-/// Times of the clock.
+/// The five fields of a cron expression.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Times {
     minutes: Field,
@@ -32,17 +32,17 @@ pub(super) struct Times {
     weekdays: Field,
 }
 
-/// What one of the five fields has.
+/// One field of a cron expression.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 struct Field {
-    /// Its values, as bits.
+    /// Bit set of the matching values.
     values: u64,
-    /// Whether it leaves them open: that is a star.
+    /// True if the field is a wildcard.
     is_open: bool,
 }
 
 impl Schedule {
-    /// Reads five fields, or a name for them.
+    /// Parses five fields or a macro such as `@daily`.
     pub(super) fn read(text: &str) -> Option<Self> {
         let fields = match text.trim() {
             "@yearly" | "@annually" => "0 0 1 1 *",
@@ -67,7 +67,7 @@ impl Schedule {
         }))
     }
 
-    /// The first run after a moment, by the clocks of a time zone. `None` if there is none for years.
+    /// Returns the first run after `time` in a time zone; `None` if there is none for years.
     pub(super) fn after(&self, time: WallTime, zone: &TimeZone) -> Option<ZonedDateTime> {
         match self {
             Self::At(times) => times.after(time, zone),
@@ -75,19 +75,19 @@ impl Schedule {
         }
     }
 
-    /// Whether this is one of its times if its clocks show UTC.
+    /// Returns true if `time` matches the schedule in UTC.
     pub(super) fn has(&self, time: WallTime) -> bool {
         let before = WallTime(time.0 - MINUTE);
         self.after(before, &TimeZone::UTC).is_some_and(|next| moment(&next) == time)
     }
 
-    /// Whether clocks have no say.
+    /// Returns true if the schedule is independent of the time zone.
     pub(super) fn is_steady(&self) -> bool {
         matches!(self, Self::Every(_))
     }
 }
 
-/// The same moment wherever it is.
+/// Converts a zoned time to a timestamp.
 pub(super) fn moment(time: &ZonedDateTime) -> WallTime {
     WallTime(time.timestamp().as_millisecond())
 }
@@ -97,8 +97,8 @@ fn zoned(time: WallTime, zone: &TimeZone) -> Option<ZonedDateTime> {
 }
 
 impl Times {
-    /// Goes through real time, so that an hour that clocks leave out has no runs, and one that they repeat has all of
-    /// them twice.
+    /// Advances in absolute time, so an hour skipped by daylight saving time has no runs and a repeated hour has them
+    /// twice.
     fn after(&self, time: WallTime, zone: &TimeZone) -> Option<ZonedDateTime> {
         let mut at = zoned(WallTime((time.0.div_euclid(MINUTE) + 1) * MINUTE), zone)?;
         let last = at.date().checked_add(FAR.years()).ok()?;
@@ -113,7 +113,7 @@ impl Times {
                 let wait = SignedDuration::from_mins(minutes.trailing_zeros().into());
                 return at.checked_add(wait).ok();
             }
-            // An hour less than it seems, as clocks may leave one out on the way.
+            // Advance by one hour less, since daylight saving time may skip one on the way.
             let wait = 60 * i64::from(away.saturating_sub(1).max(1)) - i64::from(at.minute());
             at = at.checked_add(SignedDuration::from_mins(wait)).ok()?;
         }
@@ -129,7 +129,7 @@ impl Times {
         }
     }
 
-    /// A day counts by its number or its weekday, and by both if one of them is left open.
+    /// A day matches by day of month or by weekday; both must match if either field is a wildcard.
     fn has_day(&self, date: Date) -> bool {
         let day = self.days.has(date.day());
         let weekday = self.weekdays.has(date.weekday().to_sunday_zero_offset());
@@ -143,7 +143,7 @@ impl Field {
         self.values >> value & 1 == 1
     }
 
-    /// Reads a list of values, ranges and stars, each perhaps with a step.
+    /// Parses a list of values, ranges and wildcards, each with an optional step.
     fn read(text: &str, bounds: (u8, u8), names: &[&str]) -> Option<Self> {
         let mut field = Self::default();
         for part in text.split(',').filter(|part| !part.is_empty()) {
@@ -159,7 +159,7 @@ impl Field {
         (field.values != 0).then_some(field)
     }
 
-    /// The first and the last value. A single one that has a step goes on to the end.
+    /// Returns the first and last value. A single value with a step extends to the maximum.
     fn range(
         text: &str,
         has_step: bool,
@@ -184,7 +184,7 @@ impl Field {
 mod tests {
     use super::*;
 
-    /// The first runs after a moment, as the clocks there show them.
+    /// Returns the first three runs after a time, formatted in the time zone.
     fn runs(schedule: &str, zone: &str, after: &str) -> Vec<String> {
         let (schedule, zone) = (Schedule::read(schedule).unwrap(), TimeZone::get(zone).unwrap());
         let mut at = WallTime::parse_rfc3339(after).unwrap();
