@@ -26,7 +26,7 @@ const MAX_IN_FLIGHT: f64 = 4_096.0;
 const MIN_IN_FLIGHT: f64 = 8.0;
 /// A probe that takes longer than this times the slowdown waits for its target, not for CPU.
 const SLOW_TARGET: Duration = Duration::from_millis(250);
-/// Interval at which a waiting scheduler sees that the limit has risen.
+/// Interval at which a waiting scheduler checks if the limit has risen.
 const POLL: Duration = Duration::from_millis(200);
 
 /// Shared by all shards of a node.
@@ -45,7 +45,7 @@ struct Inner {
 #[derive(Debug)]
 pub(crate) struct Permit {
     admission: Admission,
-    /// Time after which a running probe drops it.
+    /// A probe that runs longer than this drops its permit.
     pub(crate) probe_limit: Duration,
 }
 
@@ -58,7 +58,7 @@ impl Admission {
         })
     }
 
-    /// Whether the caller has to await [`Self::ready`] before it starts another check.
+    /// Returns true if the caller must await [`Self::ready`] before it starts another check.
     pub(crate) fn is_full(&self, slowdown: f64) -> bool {
         self.0.load(slowdown) >= 1.0
     }

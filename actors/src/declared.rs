@@ -1,7 +1,7 @@
-//! What actors keep of a resource: its declaration and its schedule.
+//! The part of a resource that actors hold: its spec and its schedule.
 //!
-//! Invariant: nothing of it changes with an observation. The row does, and is held by the shard
-//! alone: a second one here would be out of date and cost as much again.
+//! Invariant: none of it changes with an observation. The full row does, and only the shard holds it: a copy here would
+//! be stale and double the memory.
 
 use std::sync::Arc;
 
@@ -10,18 +10,18 @@ use model::{
     schedule::Epoch, spec::Origin,
 };
 
-/// See the module.
+/// Snapshot of a resource's spec and schedule.
 #[derive(Debug)]
 pub(crate) struct Declared {
     pub(crate) spec: Arc<ResourceSpec>,
-    /// Who has declared it: what a client declares may use fewer secrets.
+    /// Origin of the spec. Resources from API clients may use fewer secrets.
     pub(crate) origin: Origin,
     pub(crate) incarnation: Incarnation,
     pub(crate) generation: Generation,
     pub(crate) epoch: Epoch,
-    /// The first slot that had not ended when this was taken from the row.
+    /// The first slot that had not ended when this snapshot was taken.
     pub(crate) next: u64,
-    /// What its health was then, beneath maintenance.
+    /// The health at that time, ignoring maintenance.
     pub(crate) status: HealthStatus,
 }
 

@@ -1,9 +1,9 @@
-//! Feeds what a source sees into the shards, for as long as this node leads the source's own shard.
+//! Writes the resources that a source discovers to the shards, while this node leads the source's own shard.
 //!
-//! Each shard has a lane with one batch in flight, so that one that is down holds up only its own resources. A batch
-//! holds what differs from what the shard has: a start that finds nothing new writes nothing.
+//! Each shard has a lane with one batch in flight, so a shard that is down delays only its own resources. A batch
+//! contains only differences from the shard's state, so a restart that finds nothing new writes nothing.
 //!
-//! Invariant: what a former start still sends is refused by a shard once the lane of a later one has begun there.
+//! Invariant: once a lane of a later run has started on a shard, the shard rejects batches from earlier runs.
 
 mod again;
 mod lane;
@@ -24,10 +24,10 @@ use tracing::{error, warn};
 use lane::Lane;
 use pending::Pending;
 
-/// Between two starts of a source that has ended, which only a fault can cause.
+/// Delay before restarting a source that has ended, which only an error can cause.
 const PAUSE: Duration = Duration::from_secs(5);
 
-/// Begins to feed. Ends once what it returns is dropped.
+/// Starts feeding. Stops when the returned guard is dropped.
 pub(crate) fn begin(shards: Shards, id: ResourceId, source: Arc<dyn Source>) -> DropGuard {
     let stop = CancellationToken::new();
     let feeding = async move {
@@ -40,14 +40,14 @@ pub(crate) fn begin(shards: Shards, id: ResourceId, source: Arc<dyn Source>) -> 
     stop.drop_guard()
 }
 
-/// One start of the source, until a part of it ends.
+/// Runs the source once, until one of its tasks ends.
 async fn feed(shards: &Shards, id: &ResourceId, source: &Arc<dyn Source>) {
     let epoch = match shards.start_source(id.clone()).await {
         Ok(epoch) => epoch,
-        Err(why) => return warn!(source = %id, %why, "a source cannot begin yet; trying again"),
+        Err(why) => return warn!(source = %id, %why, "cannot start the source yet; retrying"),
     };
     let pending = Arc::new(Pending::new(shards.clone()));
-    // Dropped, it ends all of them.
+    // Dropping the set aborts all tasks.
     let mut parts = JoinSet::new();
     for shard in shards.shard_ids() {
         let lane = Lane::new(shards.clone(), (id.clone(), epoch), shard, Arc::clone(source));
@@ -57,6 +57,6 @@ async fn feed(shards: &Shards, id: &ResourceId, source: &Arc<dyn Source>) {
     let source = Arc::clone(source);
     parts.spawn(async move { source.watch(&*pending).await });
     if let Some(Err(crash)) = parts.join_next().await {
-        error!(source = %id, %crash, "a source crashed; starting it again");
+        error!(source = %id, %crash, "source crashed; restarting it");
     }
 }

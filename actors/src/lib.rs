@@ -1,4 +1,4 @@
-//! What a shard leader does: supervision, schedule, reports, publishing.
+//! The work of a shard leader: supervision, scheduling, reporting and publishing.
 //!
 //! ```text
 //! node supervisor
@@ -11,7 +11,7 @@
 //! Invariants:
 //! - everything below a shard supervisor belongs to one term and ends with it;
 //! - a child that crashes is restarted alone; one that keeps crashing is parked;
-//! - every slot ends as a proposed report; none lives only in memory.
+//! - every slot (scheduled check) ends as a proposed report; none exists only in memory.
 
 pub mod metrics;
 pub mod publisher;

@@ -1,4 +1,4 @@
-//! What the actors count. Names are in the contract.
+//! Prometheus metrics of the actors. Their names are part of the public contract.
 
 use model::Miss;
 use prometheus_client::{
@@ -11,7 +11,7 @@ use prometheus_client::{
     registry::Registry,
 };
 
-/// By check and outcome.
+/// Labels for check kind and outcome.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, EncodeLabelSet)]
 pub struct CheckLabels {
     /// `http`, `tcp` and so on.
@@ -20,36 +20,36 @@ pub struct CheckLabels {
     pub outcome: &'static str,
 }
 
-/// By check.
+/// Label for the check kind.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, EncodeLabelSet)]
 pub struct CheckLabel {
     /// `http`, `tcp` and so on.
     pub check: String,
 }
 
-/// By reason.
+/// Label for the reason of a missed check.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, EncodeLabelSet)]
 pub struct ReasonLabel {
-    /// Why a slot was missed.
+    /// The reason why a slot was missed.
     pub reason: &'static str,
 }
 
 /// The counters and histograms of all shards of this node.
 #[derive(Clone)]
 pub struct Metrics {
-    /// Checks that ended.
+    /// Completed checks.
     pub checks: Family<CheckLabels, Counter>,
-    /// How long they took, in seconds.
+    /// Check duration in seconds.
     pub duration: Family<CheckLabel, Histogram, fn() -> Histogram>,
-    /// How long after its slot was due a check began, in seconds.
+    /// Delay between a slot's due time and the start of its check, in seconds.
     pub lateness: Histogram,
     /// Slots that this node's probes missed.
     pub missed: Family<ReasonLabel, Counter>,
-    /// Reports that were refused, because the slot, the declaration or the term was over.
+    /// Reports that were rejected because their slot, spec generation or term had ended.
     pub stale: Counter,
-    /// Changes of health that this node decided.
+    /// Health transitions decided by this node.
     pub transitions: Counter,
-    /// Actors that crashed and were started again.
+    /// Actor restarts after a crash.
     pub restarts: Counter,
 }
 
@@ -67,7 +67,7 @@ impl Default for Metrics {
     }
 }
 
-/// From half a millisecond to half a minute.
+/// Histogram with buckets from 0.5 ms to about 30 s.
 fn seconds() -> Histogram {
     Histogram::new(exponential_buckets(0.000_5, 2.0, 17))
 }
@@ -88,17 +88,17 @@ impl Metrics {
         }
     }
 
-    /// Adds all of them to a registry whose prefix is `bellwether`.
+    /// Registers all metrics with a registry whose prefix is `bellwether`.
     pub fn register(&self, registry: &mut Registry) {
-        registry.register("checks", "Checks that ended", self.checks.clone());
-        let help = "How long checks took";
+        registry.register("checks", "Completed checks", self.checks.clone());
+        let help = "Duration of checks";
         registry.register("check_duration_seconds", help, self.duration.clone());
-        let help = "How long after its slot was due a check began";
+        let help = "Delay between the scheduled and the actual start of a check";
         registry.register("check_lateness_seconds", help, self.lateness.clone());
-        let help = "Slots that this node's actors reported as missed";
+        let help = "Scheduled checks that this node reported as missed";
         registry.register("slots_missed", help, self.missed.clone());
-        registry.register("reports_stale", "Reports that came too late", self.stale.clone());
-        registry.register("transitions", "Changes of health", self.transitions.clone());
-        registry.register("actor_restarts", "Actors started again", self.restarts.clone());
+        registry.register("reports_stale", "Check results that were rejected as stale", self.stale.clone());
+        registry.register("transitions", "Health transitions", self.transitions.clone());
+        registry.register("actor_restarts", "Actor restarts after a crash", self.restarts.clone());
     }
 }

@@ -1,5 +1,5 @@
-//! The node supervisor: starts a shard's supervisor when this node comes to lead it, and stops
-//! it when the term ends.
+//! The node supervisor: starts a shard supervisor when this node becomes the shard's leader, and stops it when the term
+//! ends.
 
 use std::{collections::HashMap, sync::Arc, time::Duration};
 
@@ -23,25 +23,25 @@ use crate::{
 
 const STOP: Duration = Duration::from_secs(8);
 
-/// How to start the actors of a node.
+/// Settings for starting the actors of a node.
 pub struct Settings {
     /// The replicated state.
     pub shards: Shards,
-    /// How a probe comes of a declaration.
+    /// Factory that builds a probe from a resource spec.
     pub build_probe: BuildProbe,
-    /// Probes that run at the same time.
+    /// Maximum number of concurrent probes.
     pub places: usize,
-    /// Where events go. They are closed with the actors.
+    /// Event sinks. They are closed when the actors stop.
     pub sinks: Vec<Arc<dyn EventSink>>,
-    /// What is counted.
+    /// Metrics of checks and actors.
     pub metrics: Metrics,
-    /// What publishers count.
+    /// Metrics of publishers.
     pub publish_metrics: PublishMetrics,
 }
 
-/// Why the actors cannot start.
+/// The actors could not be started.
 #[derive(Debug, thiserror::Error)]
-#[error("the supervisor did not start: {0}")]
+#[error("cannot start the node supervisor: {0}")]
 pub struct StartError(String);
 
 /// The running actors of a node.
@@ -51,10 +51,11 @@ pub struct Actors {
 }
 
 impl Actors {
-    /// Starts to follow which shards this node leads.
+    /// Starts the node supervisor, which follows this node's shard leadership.
     ///
     /// # Errors
-    /// The supervisor did not start.
+    ///
+    /// Fails if the supervisor cannot be spawned.
     pub async fn start(settings: Settings) -> Result<Self, StartError> {
         let Settings { shards, build_probe, places, sinks, metrics, publish_metrics } = settings;
         let sinks = Sinks::new(sinks, publish_metrics);
@@ -70,7 +71,7 @@ impl Actors {
         Ok(Self { supervisor, sinks })
     }
 
-    /// Finds a sink by its name.
+    /// Returns a function that looks up a sink by name.
     pub fn sink_source(
         &self,
     ) -> impl Fn(&str) -> Option<Arc<dyn EventSink>> + Send + Sync + 'static {
@@ -78,32 +79,32 @@ impl Actors {
         move |name| sinks.named(name)
     }
 
-    /// Commits the sinks' cursors, lets probes finish that are about to, and ends every actor.
+    /// Commits the sinks' cursors, gives running probes a moment to finish, and stops all actors.
     pub async fn stop(&self) {
         if self.supervisor.stop_and_wait(None, Some(STOP)).await.is_err() {
-            error!("the actors did not end in time");
+            error!("the actors did not stop in time");
         }
         self.sinks.close().await;
     }
 }
 
-/// What the node supervisor is told.
+/// A message to the node supervisor.
 enum NodeMessage {
-    /// This node's part in a shard has changed.
+    /// This node's role in a shard has changed.
     Role(ShardId),
-    /// A shard's supervisor crashed and has waited long enough.
+    /// The restart delay of a crashed shard supervisor has elapsed.
     Restart(ShardId),
-    /// The actors of a former term have ended.
+    /// The actors of the previous term have stopped.
     Ended(ShardId),
 }
 
 struct NodeSupervisor;
 
-/// What there is of a shard that this node leads or has led.
+/// State of a shard that this node leads or has just led.
 enum Term {
     Running(ActorRef<ShardMessage>, Leadership, Hold),
-    /// A silent sink may take seconds to end. Other shards do not wait for it, but the next term of
-    /// this one does: two of them would probe at once.
+    /// An unresponsive sink can delay stopping for seconds. Other shards do not wait, but this shard's next term does,
+    /// or both terms would probe at once.
     Ending,
 }
 
@@ -161,7 +162,7 @@ impl Actor for NodeSupervisor {
         let is_it = |term: &Term| matches!(term, Term::Running(actor, ..) if actor.get_id() == who.get_id());
         let failed = state.leading.iter().find(|(_, term)| is_it(term));
         if let Some(shard) = failed.map(|(shard, _)| *shard) {
-            error!(%shard, %why, "a shard's supervisor crashed; starting it again");
+            error!(%shard, %why, "shard supervisor crashed; restarting it");
             state.leading.remove(&shard);
             myself.send_after(Duration::from_secs(1), move || NodeMessage::Restart(shard));
         }
@@ -184,7 +185,7 @@ impl NodeState {
         let role = *self.common.shards.role(shard).borrow();
         let yields = *self.common.shards.yielding(shard).borrow();
         match self.leading.get(&shard) {
-            // It was told of more than one change, and the last was looked at already.
+            // Several changes were queued, and the latest one is already handled.
             Some(Term::Running(_, led, _)) if role == Role::Leader(*led) && !yields => return,
             Some(Term::Running(..)) => {}
             Some(Term::Ending) | None => return,
@@ -194,15 +195,15 @@ impl NodeState {
         let myself = myself.clone();
         tokio::spawn(async move {
             if actor.stop_and_wait(None, Some(STOP)).await.is_err() {
-                error!(%shard, "the actors of a former term did not end in time");
+                error!(%shard, "the actors of the previous term did not stop in time");
             }
             drop(hold);
-            // Nobody is there any more where the node stops.
+            // Fails only if the node is stopping.
             let _ = myself.cast(NodeMessage::Ended(shard));
         });
     }
 
-    /// Starts what a leader has, if this node leads and nothing of the shard is there.
+    /// Starts the shard supervisor if this node is the leader and none is running or stopping.
     async fn lead(
         &mut self,
         myself: &ActorRef<NodeMessage>,
@@ -211,7 +212,7 @@ impl NodeState {
         let role = *self.common.shards.role(shard).borrow();
         let busy = self.leading.contains_key(&shard);
         let hold = self.common.shards.hold(shard);
-        // Looked at once it is held: who hands over afterwards waits.
+        // Read after taking the hold, so that a later leadership transfer waits for it.
         let yields = *self.common.shards.yielding(shard).borrow();
         let (Role::Leader(leadership), false, false) = (role, busy, yields) else {
             return Ok(());
@@ -224,7 +225,7 @@ impl NodeState {
                 self.leading.insert(shard, Term::Running(actor, leadership, hold));
             }
             Err(why) => {
-                error!(%shard, %why, "a shard's supervisor did not start; trying again");
+                error!(%shard, %why, "cannot start the shard supervisor; retrying");
                 myself.send_after(Duration::from_secs(1), move || NodeMessage::Restart(shard));
             }
         }

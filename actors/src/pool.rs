@@ -1,6 +1,6 @@
 //! The bounded pool in which probes run.
 //!
-//! Invariant: a target is never blamed for the time in which this node did not get to run.
+//! Invariant: a target is never blamed for time during which this node was stalled.
 
 use std::{sync::Arc, time::Duration};
 
@@ -12,10 +12,11 @@ use tokio::{
     time::{Instant, timeout_at},
 };
 
-/// A probe ends by its own deadline; one that does not is ended so much later, and is our fault.
+/// Probes enforce their own deadline. One that overruns it by this much is cancelled, and counts as the monitor's
+/// failure.
 const SLACK: Duration = Duration::from_secs(1);
 
-/// Probes that run at the same time, of all shards of this node.
+/// Limits the concurrent probes of all shards on this node.
 #[derive(Debug, Clone)]
 pub struct Pool {
     places: Arc<Semaphore>,
@@ -23,17 +24,17 @@ pub struct Pool {
 }
 
 impl Pool {
-    /// A pool for so many.
+    /// Creates a pool for this many concurrent probes.
     #[must_use]
     pub fn new(places: usize, stalls: Stalls) -> Self {
         Self { places: Arc::new(Semaphore::new(places)), stalls }
     }
 
-    /// Runs a probe for at most `timeout`. One that finds no place before its next slot is due is
-    /// missed for overload, never queued beyond its slot.
+    /// Runs a probe for at most `timeout`. A probe that gets no permit before its next slot is due is missed for
+    /// overload; it is never queued beyond its slot.
     ///
-    /// A probe that starts late keeps its whole time-out: cutting it short would blame the target
-    /// for our own delay.
+    /// A probe that starts late still gets its full timeout: shortening it would blame the target for this node's
+    /// delay.
     pub async fn run(
         &self,
         probe: Arc<dyn Probe>,
@@ -54,18 +55,18 @@ impl Pool {
                 fair(finding, timeout, began.elapsed(), stalled)
             }
             Err(_) => {
-                let detail = "the probe did not end by its deadline".to_owned();
+                let detail = "the probe did not finish by its deadline".to_owned();
                 Finding::Missed { reason: Miss::Crashed, detail }
             }
         }
     }
 }
 
-/// A probe that ran out of time while this node stalled says nothing about its target: the
-/// answer may have lain there unread (SEMANTICS 4).
+/// Converts a timeout during a stall of this node into a missed check: the response may have arrived but not been read
+/// (SEMANTICS 4).
 fn fair(finding: Finding, timeout: Duration, took: Duration, stalled: Duration) -> Finding {
     let failed = matches!(finding, Finding::Concluded { outcome: Outcome::Failed { .. }, .. });
-    // A probe keeps back at most a tenth of its time to say what went wrong.
+    // A probe reserves at most a tenth of its time for reporting the error.
     let ran_out = took >= timeout - timeout / 10;
     if failed && ran_out && stalled > timeout / 10 {
         let (stalled, took) = (stalled.as_millis(), took.as_millis());
@@ -89,7 +90,7 @@ mod tests {
 
     use super::*;
 
-    /// A target that takes half a second to answer.
+    /// A target that takes half a second to respond.
     struct Slow;
 
     impl Probe for Slow {
@@ -145,7 +146,7 @@ mod tests {
         assert!(matches!(second, Finding::Missed { reason: Miss::Overload, .. }));
     }
 
-    /// One that forgets its deadline.
+    /// A probe that ignores its deadline.
     struct Hung;
 
     impl Probe for Hung {

@@ -1,8 +1,8 @@
 //! Publishes a shard's outbox to one sink, in order.
 //!
-//! Invariants: the cursor passes an event only after the sink has acknowledged it; where a
-//! publisher goes on is read from the sink (SEMANTICS 10). Each (shard, sink) has its own, so
-//! that one dead sink slows nobody.
+//! Invariants: the cursor passes an event only after the sink has acknowledged it, and a publisher reads its resume
+//! position from the sink (SEMANTICS 10). Each shard and sink pair has its own publisher, so a dead sink does not slow
+//! down others.
 
 mod fault;
 mod metrics;
@@ -38,26 +38,26 @@ pub use monitor::SinkMonitor;
 const DRAIN: Duration = Duration::from_secs(2);
 const BACKOFF: Backoff = Backoff::new(Duration::from_millis(100), Duration::from_secs(30));
 
-/// One shard's way to one sink, for as long as this node leads the shard.
+/// Publishes one shard to one sink while this node leads the shard.
 pub struct Publisher {
     /// The replicated state.
     pub shards: Shards,
     /// The shard, which this node leads.
     pub shard: ShardId,
-    /// Where its events go.
+    /// The destination of the events.
     pub sink: Arc<dyn EventSink>,
-    /// Where the sink's health is reported, shared by all shards of the node.
+    /// Receives the sink's health; shared by all shards of the node.
     pub monitor: Arc<SinkMonitor>,
-    /// What is counted and measured.
+    /// Publishing metrics.
     pub metrics: PublishMetrics,
-    /// Where a sink begins that is new, that is, has no cursor and holds nothing: at the oldest
-    /// event that is kept, or with the next one (SEMANTICS 9).
+    /// True if a new sink, which has no cursor and no events, starts at the oldest retained event; otherwise it starts
+    /// with the next event (SEMANTICS 9).
     pub from_start: bool,
 }
 
 impl Publisher {
-    /// Publishes until `stop` is cancelled. Then it waits for what was handed over, at most 2
-    /// seconds, and commits the cursor, so that the next leader repeats nothing.
+    /// Publishes until `stop` is cancelled. It then waits up to 2 seconds for outstanding receipts and commits the
+    /// cursor, so that the next leader sends no duplicates.
     pub async fn run(self, stop: CancellationToken) {
         let overdue = async {
             stop.cancelled().await;
@@ -67,7 +67,7 @@ impl Publisher {
             () = self.publish(&stop) => {}
             () = overdue => {
                 let (shard, sink) = (self.shard, self.sink.name());
-                warn!(%shard, sink, "the sink has not acknowledged all events in time; the next leader may send some again");
+                warn!(%shard, sink, "the sink did not acknowledge all events in time; the next leader may send duplicates");
             }
         }
         self.monitor.forget(self.shard);
@@ -77,8 +77,8 @@ impl Publisher {
         let mut backoff = BACKOFF;
         let mut progress = Progress::default();
         if self.from_start {
-            // Before the sink is asked for anything, which may take long: whoever leads next finds that the
-            // shard is new no more, and would begin with what comes then.
+            // Create the cursor before contacting the sink, which may be slow. Otherwise the next leader could find
+            // that the shard is no longer new, and skip its first events.
             self.begin_at_once().await;
         }
         loop {
@@ -101,7 +101,7 @@ impl Publisher {
         };
         if let Err(fault) = begun {
             let (shard, sink) = (self.shard, self.sink.name());
-            debug!(%shard, sink, %fault, "the cursor of a new shard is not there yet");
+            debug!(%shard, sink, %fault, "cannot create the cursor of a new shard yet");
         }
     }
 
@@ -114,9 +114,9 @@ impl Publisher {
         self.monitor.report(self.shard, state, &fault.to_string());
     }
 
-    /// Whether events are lost to the sink whenever it comes back (SEMANTICS 9).
+    /// Returns true if retention has deleted events that the sink has not received (SEMANTICS 9).
     async fn is_behind_retention(&self, acknowledged: Option<Offset>) -> bool {
-        // A reset may have moved the cursor beyond what the last session knew.
+        // A reset may have moved the cursor beyond the last session's position.
         let cursor = self.target().cursor().map(|cursor| cursor.offset);
         let Some(after) = acknowledged.max(cursor) else { return false };
         let page = self.shards.outbox(self.shard, after, 0).await;
@@ -133,7 +133,7 @@ impl Publisher {
         match progress.commit(&self.target()).await {
             Ok(()) => debug!(%shard, sink, "stopped publishing"),
             Err(fault) => {
-                warn!(%shard, sink, %fault, "the position of the sink could not be stored; the next leader may send some events again");
+                warn!(%shard, sink, %fault, "cannot store the sink's cursor; the next leader may send duplicates");
             }
         }
     }

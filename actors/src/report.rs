@@ -1,4 +1,4 @@
-//! Turns findings into reports and gets them committed.
+//! Converts probe results to reports and commits them.
 
 mod collector;
 mod flight;
@@ -27,17 +27,17 @@ pub(crate) struct Reporter {
     collector: Collector,
 }
 
-/// Whether a report can change a health.
+/// Urgency of a report, by whether it can change the resource's health.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum News {
-    /// It may: it is proposed at once.
+    /// It may change the health, so it is proposed immediately.
     Possible,
-    /// It cannot, and may wait a moment for others.
+    /// It cannot, so it may wait briefly to be batched.
     None,
 }
 
 impl Reporter {
-    /// One for a shard and a term of it.
+    /// Creates a reporter for one term of a shard.
     pub(crate) fn new(
         shards: Shards,
         metrics: Metrics,
@@ -47,8 +47,8 @@ impl Reporter {
         Self { shards, metrics, shard, term, collector }
     }
 
-    /// Commits what became of a slot: returns once it is recorded, or can no longer be. Repeating
-    /// is safe: a slot takes one result.
+    /// Commits the outcome of a slot, and returns once it is recorded or no longer can be. Idempotent: a slot accepts
+    /// only one result.
     pub(crate) async fn commit(
         &self,
         resource: &Declared,
@@ -69,7 +69,7 @@ impl Reporter {
         let (landed, landing) = oneshot::channel();
         let waiting = Waiting { shard: self.shard, report, landed };
         if self.collector.take(waiting, news).await {
-            // A flight that panicked was reported where it happened.
+            // If the commit task panicked, that has already been logged.
             let _ = landing.await;
         }
     }
@@ -99,12 +99,12 @@ impl Reporter {
     }
 }
 
-/// Begins to collect the reports of a node's shards. Needs a runtime around it.
+/// Starts the collector for the reports of all shards of a node. Requires a Tokio runtime.
 pub(crate) fn collect(shards: Shards, metrics: Metrics) -> Collector {
     Collector::start(Outlet { shards, metrics })
 }
 
-/// What a finding means for the slot.
+/// Converts a probe result to the report body for its slot.
 pub(crate) fn body_of(shards: &Shards, resource: &Declared, finding: Finding) -> ReportBody {
     match finding {
         Finding::Missed { detail, .. } if bug!("bug-fault-is-critical") => {

@@ -1,7 +1,7 @@
-//! One actor per resource: holds its probe and the slot in flight.
+//! One actor per resource, which holds its probe and the slot in flight.
 //!
-//! Invariant: at most one probe of a resource runs at a time, and each slot that it was asked
-//! for ends in exactly one report, or is left to who leads next.
+//! Invariant: at most one probe per resource runs at a time, and each requested slot ends in exactly one report or is
+//! left to the next leader.
 
 mod calm;
 mod crashes;
@@ -35,44 +35,44 @@ use crashes::Crashes;
 use flight::Flight;
 use silence::{Reason, Silence};
 
-/// What a resource actor is told.
+/// A message to a resource actor.
 pub(crate) enum ResourceMessage {
     /// A slot of a schedule epoch is due; the next one is due at `until`.
     Run { epoch: u32, slot: u64, due: Instant, until: Instant, permit: Option<Permit> },
-    /// The slot in flight has its end. Says how the probe ended, unless it was left out.
+    /// The slot in flight has ended. Carries the probe's outcome, unless the probe was skipped.
     Ended { probed: Option<Probed> },
-    /// The resource was declared anew.
+    /// The resource's spec was updated.
     Redeclared(Arc<Declared>),
-    /// A test's way to see a crash.
+    /// Makes the actor crash, for tests.
     #[cfg(test)]
     Crash,
 }
 
-/// How a probe ended, or how it crashed.
+/// The outcome of a probe, or its panic message.
 pub(crate) type Probed = Result<Told, String>;
 
-/// What was reported of a slot.
+/// The kind of report that was made for a slot.
 pub(crate) enum Told {
     /// A result of this kind.
     Result(Kind),
-    /// Why the resource cannot be checked.
+    /// The reason why the resource cannot be checked.
     Silence(Reason),
-    /// Nothing that matters to the next slot.
+    /// Nothing that affects the next slot.
     Nothing,
 }
 
-/// What every resource actor of a shard shares.
+/// Dependencies shared by all resource actors of a shard.
 pub(crate) struct Tools {
     pub(crate) build_probe: BuildProbe,
     pub(crate) pool: Pool,
     pub(crate) reporter: Reporter,
 }
 
-/// How to start one.
+/// Arguments for starting a resource actor.
 pub(crate) struct ResourceArguments {
     pub(crate) resource: Arc<Declared>,
     pub(crate) tools: Arc<Tools>,
-    /// Set where the actor itself kept crashing: it probes no more and says why.
+    /// Set if the actor itself kept crashing: it then stops probing and reports this reason.
     pub(crate) parked: Option<String>,
 }
 
@@ -81,11 +81,11 @@ pub(crate) struct ResourceActor;
 pub(crate) struct ResourceState {
     resource: Arc<Declared>,
     probe: Arc<dyn Probe>,
-    /// Of a source: ends what feeds others.
+    /// For a source: stops its feeder when dropped.
     feeding: Option<DropGuard>,
     tools: Arc<Tools>,
     in_flight: Option<Flight>,
-    /// The latest slot of this schedule epoch that it was asked for.
+    /// The latest requested slot of this schedule epoch.
     newest: Option<u64>,
     waiting: Option<(u64, Instant, Instant)>,
     crashes: Crashes,
@@ -134,11 +134,11 @@ impl Actor for ResourceActor {
             ResourceMessage::Run { epoch, slot, .. }
                 if epoch != state.resource.epoch.number || state.newest >= Some(slot) =>
             {
-                // Of a schedule that is over, or told again: the slot is running, or it has its end.
+                // Ignore a slot of an old schedule, or a duplicate of one that is running or has ended.
             }
             ResourceMessage::Run { slot, due, until, .. } if state.in_flight.is_some() => {
                 state.newest = Some(slot);
-                // The probe before it ends with its own slot: at most a moment from now.
+                // The previous probe ends with its own slot, so the wait is brief.
                 let skipped = state.waiting.replace((slot, due, until));
                 state.tools.reporter.count_shed(skipped.is_some().into());
             }
@@ -156,7 +156,7 @@ impl Actor for ResourceActor {
             }
             ResourceMessage::Redeclared(resource) => state.redeclare(resource),
             #[cfg(test)]
-            ResourceMessage::Crash => panic!("a test asked for it"),
+            ResourceMessage::Crash => panic!("crash requested by a test"),
         }
         Ok(())
     }
@@ -174,7 +174,7 @@ impl Actor for ResourceActor {
 }
 
 impl Tools {
-    /// Begins to feed what a source finds.
+    /// Starts the feeder if the resource is a source.
     fn feed(&self, resource: &Declared, probe: &Arc<dyn Probe>) -> Option<DropGuard> {
         let source = probe.source()?;
         Some(feeder::begin(self.reporter.shards.clone(), resource.id().clone(), source))
@@ -213,7 +213,7 @@ impl ResourceState {
             self.silence.redeclared();
         }
         if resource.epoch.number != self.resource.epoch.number {
-            // Another interval counts its slots anew, and those before it have their end.
+            // A new interval restarts the slot numbers, and the earlier slots have ended.
             (self.newest, self.waiting) = (None, None);
         }
         self.resource = resource;
@@ -230,7 +230,7 @@ impl ResourceState {
         let (resource, tools) = (Arc::clone(&self.resource), Arc::clone(&self.tools));
         let (myself, given_up) = (myself.clone(), CancellationToken::new());
         if let Some(verdict) = self.crashes.verdict() {
-            // Neither parked nor backing off leaves a slot without its end.
+            // A slot gets a report even while the probe is parked or backing off.
             self.in_flight = Some(Flight::begin(given_up, async move {
                 tools.reporter.commit(&resource, slot, verdict, News::Possible).await;
                 let _ = myself.cast(ResourceMessage::Ended { probed: None });
@@ -246,7 +246,7 @@ impl ResourceState {
     }
 }
 
-/// One slot of a resource, under way.
+/// A slot in flight.
 struct Slot {
     resource: Arc<Declared>,
     number: u64,
@@ -256,7 +256,7 @@ struct Slot {
 }
 
 impl Slot {
-    /// Probes and commits what was found; nothing where the probe is given up.
+    /// Runs the probe and commits its result. Commits nothing if the probe is cancelled.
     async fn probe_and_report(
         &self,
         tools: &Tools,
@@ -273,7 +273,7 @@ impl Slot {
         let check = CheckLabel { check: self.resource.spec.check.kind().to_owned() };
         metrics.duration.get_or_create(&check).observe(began.elapsed().as_secs_f64());
         let policy = &self.resource.spec.policy;
-        // What a panic says is told once the probe is parked.
+        // A panic message is reported only once the probe is parked.
         let broken = crashed.is_none().then(|| silence.broken_by(&finding, policy, tools.now()));
         let (body, told) = match broken.flatten() {
             Some(reason) => {
@@ -292,7 +292,7 @@ impl Slot {
         crashed.map_or(Ok(told), Err)
     }
 
-    /// What the probe finds, and how it crashed, if it did.
+    /// Returns the probe's result, and the panic message if it panicked.
     async fn probe(&self, tools: &Tools, probe: Arc<dyn Probe>) -> (Finding, Option<String>) {
         let timeout = self.resource.spec.timeout.as_duration();
         let probing = AssertUnwindSafe(tools.pool.run(probe, timeout, self.until));
@@ -307,7 +307,7 @@ impl Slot {
     }
 }
 
-/// Runs a probe. A slow target must not keep other checks from starting, so its permit goes early.
+/// Runs a probe. A slow target must not keep other checks from starting, so its permit is released early.
 async fn release_if_slow<T>(permit: &mut Option<Permit>, probing: impl Future<Output = T>) -> T {
     let mut probing = pin!(probing);
     if let Some(limit) = permit.as_ref().map(|permit| permit.probe_limit) {
@@ -319,9 +319,9 @@ async fn release_if_slow<T>(permit: &mut Option<Permit>, probing: impl Future<Ou
     probing.await
 }
 
-/// What a panic said.
+/// Extracts the message of a panic.
 fn text_of(panic: &(dyn Any + Send)) -> &str {
     let text = panic.downcast_ref::<&str>().copied();
     let text = text.or_else(|| panic.downcast_ref::<String>().map(String::as_str));
-    text.unwrap_or("it does not say why")
+    text.unwrap_or("no panic message")
 }

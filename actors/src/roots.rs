@@ -1,7 +1,7 @@
-//! Tells a shard which parents of its resources are down: they may lie in any shard (SEMANTICS 5).
+//! Reports to a shard which parents of its resources are down; the parents may be in any shard (SEMANTICS 5).
 //!
-//! Invariant: a resource that depends on itself, by whatever way, suppresses nothing. Else nobody would be told of a
-//! circle that is down as a whole.
+//! Invariant: a resource in a dependency cycle suppresses nothing. Otherwise a cycle that is entirely down would never
+//! alert.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -13,12 +13,12 @@ use raft::{ParentSight, Shards};
 use tokio::time::sleep;
 use tracing::{debug, warn};
 
-/// Between two looks at the parents, as this node has them.
+/// Interval between checks of the parents in the local replicas.
 const LOOK: Duration = Duration::from_millis(500);
-/// Steps from one resource to what it depends on that are followed to find a circle.
+/// Maximum number of resources visited when searching for a cycle.
 const FURTHEST: usize = 1_000;
 
-/// Looks after a shard for as long as it is polled.
+/// Updates a shard's parent states until dropped.
 pub(crate) async fn follow(shards: Shards, shard: ShardId) {
     let mut circles = BTreeSet::new();
     loop {
@@ -26,13 +26,13 @@ pub(crate) async fn follow(shards: Shards, shard: ShardId) {
         if !told.is_empty()
             && let Err(why) = shards.tell_parents(shard, told).await
         {
-            debug!(%shard, %why, "parents are told later");
+            debug!(%shard, %why, "cannot update the parent states; retrying");
         }
         sleep(LOOK).await;
     }
 }
 
-/// Which parents are otherwise than the shard has it.
+/// Returns the parents whose state differs from the shard's record.
 fn news(shards: &Shards, shard: ShardId, circles: &mut BTreeSet<ResourceId>) -> Vec<ParentSight> {
     let (parents, mut known) = shards.parents_here(shard);
     let mut told = BTreeMap::new();
@@ -47,7 +47,7 @@ fn news(shards: &Shards, shard: ShardId, circles: &mut BTreeSet<ResourceId>) -> 
     told.into_iter().map(|(parent, down)| ParentSight { parent, down }).collect()
 }
 
-/// The revision of a parent that is down, or worked on.
+/// Returns the revision of a parent that is CRITICAL or in maintenance.
 fn is_down(shards: &Shards, parent: &ResourceId) -> Option<Revision> {
     let row = shards.here(parent)?;
     let down = matches!(row.status(), HealthStatus::Critical | HealthStatus::Maintenance);
@@ -59,7 +59,7 @@ fn in_circle(shards: &Shards, parent: &ResourceId, known: &mut BTreeSet<Resource
     if !is_circle {
         known.remove(parent);
     } else if known.insert(parent.clone()) {
-        warn!(resource = %parent, "it depends on itself by way of others, and suppresses nothing");
+        warn!(resource = %parent, "the resource is in a dependency cycle and suppresses no alerts");
     }
     is_circle
 }

@@ -1,8 +1,8 @@
-//! The scheduler of a shard: one timer wheel that tells resource actors when a slot is due.
+//! The scheduler of a shard: one timer wheel that notifies resource actors when a slot is due.
 //!
-//! Slots are due by the shard's own time; phases follow from the ids, so a fleet is spread
-//! evenly. A slot that comes late runs late, until its next one is due. First and late slots are
-//! paced, because a start brings those of all resources at once.
+//! Slots are due by shard time. Phases are derived from the resource ids, so checks are spread evenly. A late slot
+//! still runs, until the next one is due. First and late slots are paced, because a start makes those of all resources
+//! due at once.
 
 mod pace;
 #[cfg(test)]
@@ -22,13 +22,13 @@ use raft::Leadership;
 pub(crate) use wheel::Entry;
 use wheel::{Order, Runner, Wheel};
 
-/// What the scheduler is told.
+/// A message to the scheduler.
 pub(crate) enum SchedulerMessage {
-    /// Run the slots of this resource by this actor; replaces what was there.
+    /// Schedules a resource's slots on this actor, replacing any existing entry.
     Schedule(Entry),
-    /// Run them no more.
+    /// Unschedules a resource.
     Forget(ResourceId),
-    /// The wheel has ended, which only its shard's end may cause.
+    /// The wheel has ended, which is expected only when the shard stops.
     WheelEnded,
 }
 
@@ -44,7 +44,7 @@ pub(crate) struct SchedulerState {
     orders: mpsc::UnboundedSender<Order>,
     /// Stops the wheel.
     wheel: Option<DropGuard>,
-    /// Ends when the wheel has.
+    /// Completes when the wheel has stopped.
     ended: JoinHandle<()>,
 }
 
@@ -58,7 +58,7 @@ impl Actor for Scheduler {
         myself: ActorRef<SchedulerMessage>,
         arguments: SchedulerArguments,
     ) -> Result<SchedulerState, ActorProcessingErr> {
-        // Bounded by the number of resources: each has at most a few orders under way.
+        // Bounded by the number of resources: each has at most a few commands in flight.
         let (orders, received) = mpsc::unbounded_channel();
         let stop = CancellationToken::new();
         let SchedulerArguments { leadership, reporter, pace } = arguments;
@@ -81,13 +81,13 @@ impl Actor for Scheduler {
         let order = match message {
             SchedulerMessage::Schedule(entry) => Order::Schedule(entry),
             SchedulerMessage::Forget(id) => Order::Forget(id),
-            SchedulerMessage::WheelEnded => return Err("the timer wheel has ended".into()),
+            SchedulerMessage::WheelEnded => return Err("the timer wheel has stopped".into()),
         };
-        state.orders.send(order).map_err(|_| "the timer wheel has ended".into())
+        state.orders.send(order).map_err(|_| "the timer wheel has stopped".into())
     }
 
-    /// Who waits for the scheduler's end waits for the wheel's: one that turns on, on another
-    /// thread, would find the resources' actors gone and take them for crashed.
+    /// Waits for the wheel to stop. If it kept running on another thread, it would find the resource actors gone and
+    /// report them as crashed.
     async fn post_stop(
         &self,
         _myself: ActorRef<SchedulerMessage>,
@@ -99,7 +99,7 @@ impl Actor for Scheduler {
     }
 }
 
-/// An entry for a resource and who runs it; `None` where reports are pushed.
+/// Builds an entry for a resource and its actor; `None` for a push check.
 pub(crate) fn entry(resource: Arc<Declared>, runner: Option<Runner>) -> Entry {
     Entry { resource, runner }
 }

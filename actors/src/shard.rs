@@ -1,7 +1,7 @@
 //! The shard supervisor: exists only while this node leads the shard, and owns the term.
 //!
-//! Loads the shard's resources, starts an actor for each, follows the shard's changes, and
-//! restarts what crashes: a resource actor alone, with back-off, and parked if it keeps crashing.
+//! Loads the shard's resources, starts an actor for each, follows the shard's changes and restarts crashed children. A
+//! resource actor is restarted alone, with backoff, and is parked if it keeps crashing.
 
 mod children;
 mod common;
@@ -49,15 +49,14 @@ pub(crate) struct ShardState {
     scheduler: ActorRef<SchedulerMessage>,
     children: Children,
     publishers: publishing::Publishers,
-    /// Ends what follows the shard.
+    /// Stops the shard's background tasks when dropped.
     following: Option<DropGuard>,
 }
 
-/// How long children may take to end: a probe in flight finishes at once or is given up, and what was
-/// found is reported.
+/// Timeout for stopping the children: a probe in flight finishes promptly or is cancelled, and its result is reported.
 const STOP: Duration = Duration::from_secs(6);
 
-/// Actors that are started before others get their turn.
+/// Number of actors started before yielding to other tasks.
 const TURN: usize = 64;
 
 impl Actor for ShardSupervisor {
@@ -85,7 +84,7 @@ impl Actor for ShardSupervisor {
         let tools = Arc::new(Tools { build_probe, pool, reporter });
         let children = Children::new(tools, scheduler.clone());
         let publishers = publishing::Publishers::start(&myself, &common, shard).await?;
-        // Later, so that the shards of a node begin side by side.
+        // Deferred, so that the shards of a node start concurrently.
         myself.cast(ShardMessage::Begin)?;
         let following = None;
         Ok(ShardState { shard, leadership, common, scheduler, children, publishers, following })
@@ -105,9 +104,9 @@ impl Actor for ShardSupervisor {
                 }
             }
             ShardMessage::Reload => {
-                // As at a stop: a slot that is due while actors end would find nobody.
+                // Stop the scheduler first, as in `post_stop`.
                 let _ = state.scheduler.stop_and_wait(None, Some(STOP)).await;
-                return Err("changes were lost, starting again".into());
+                return Err("the change feed has a gap; restarting".into());
             }
             ShardMessage::Restart(id) => {
                 state.common.metrics.restarts.inc();
@@ -150,10 +149,10 @@ impl Actor for ShardSupervisor {
     ) -> Result<(), ActorProcessingErr> {
         // Nothing of a term outlives it.
         if state.still_leads() {
-            // Slots go on while receipts are waited for, which takes seconds where a sink is silent (SEMANTICS 23).
+            // Checks continue while receipts are awaited, which takes seconds with an unresponsive sink (SEMANTICS 23).
             state.publishers.stop().await;
         }
-        // The scheduler before the others: a slot that is due while actors end would find nobody.
+        // Stop the scheduler first: a slot that is due while actors stop would find no actor.
         let _ = state.scheduler.stop_and_wait(None, Some(STOP)).await;
         myself.get_cell().stop_children_and_wait(None, Some(STOP)).await;
         Ok(())
@@ -161,16 +160,16 @@ impl Actor for ShardSupervisor {
 }
 
 impl ShardState {
-    /// Whether slots are still for these actors to end; after a lost term they are somebody else's.
+    /// Returns true if this term is still current; otherwise the slots belong to the new leader.
     fn still_leads(&self) -> bool {
         let role = self.common.shards.role(self.shard);
         matches!(*role.borrow(), Role::Leader(leadership) if leadership == self.leadership)
     }
 
-    /// Starts what the shard holds, and follows its changes from there.
+    /// Starts the shard's resources and follows its changes from that position.
     async fn begin(&mut self, myself: &ActorRef<ShardMessage>) -> Result<(), ActorProcessingErr> {
         let (shard, shards) = (self.shard, self.common.shards.clone());
-        // The position is taken before the rows: a change between the two is told twice.
+        // Read the position before the rows, so that a change in between is delivered twice instead of lost.
         let position = shards.cursor().shards.get(&shard).copied().unwrap_or_default();
         for (started, resource) in shards.resources(shard).into_iter().enumerate() {
             if started % TURN == 0 {
@@ -200,7 +199,7 @@ impl ShardState {
     ) -> Result<(), ActorProcessingErr> {
         let resource = &change.row.resource;
         match change.kind {
-            // Its source looks after it.
+            // The resource is updated by its source and needs no actor.
             ChangeKind::Declared | ChangeKind::Removed if resource.spec.check.feed().is_some() => {}
             ChangeKind::Declared => {
                 let declared = Arc::new(Declared::from(&**resource));

@@ -10,10 +10,10 @@ use tracing::warn;
 
 use crate::publisher::{PublishMetrics, SinkMonitor};
 
-/// How long the sinks may take to write what they were handed over, when the node ends.
+/// Time that the sinks get to flush when the node stops.
 const CLOSING: Duration = Duration::from_secs(2);
 
-/// A sink and what is known of it.
+/// A sink and its health monitor.
 #[derive(Clone)]
 pub(crate) struct SinkHandle {
     pub(crate) sink: Arc<dyn EventSink>,
@@ -27,7 +27,7 @@ impl SinkHandle {
     }
 }
 
-/// See the module.
+/// All sinks of a node.
 #[derive(Clone)]
 pub(crate) struct Sinks {
     handles: Arc<Vec<SinkHandle>>,
@@ -62,13 +62,13 @@ impl Sinks {
         self.handles.iter().map(|handle| handle.monitor.health()).collect()
     }
 
-    /// Has all of them write what they were handed over, side by side. Who hangs is left behind: the
-    /// node has more to store, and what was not acknowledged is sent again.
+    /// Flushes and closes all sinks concurrently. A hanging sink is abandoned: the node has more to persist, and
+    /// unacknowledged events are sent again later.
     pub(crate) async fn close(&self) {
         let closing = self.handles.iter().map(|handle| async move {
             if timeout(CLOSING, handle.sink.close()).await.is_err() {
                 let sink = handle.sink.name();
-                warn!(sink, "the sink did not close in time; check what it writes to");
+                warn!(sink, "the sink did not close in time; check its destination");
             }
         });
         join_all(closing).await;
@@ -87,7 +87,7 @@ mod tests {
         let silent = || Arc::new(Silent::default()) as Arc<dyn EventSink>;
         let sinks = Sinks::new(vec![silent(), silent()], PublishMetrics::default());
         let began = Instant::now();
-        timeout(10 * CLOSING, sinks.close()).await.expect("they are left behind");
+        timeout(10 * CLOSING, sinks.close()).await.expect("hanging sinks are abandoned");
         assert!(began.elapsed() < 2 * CLOSING, "it took {:?}", began.elapsed());
     }
 }

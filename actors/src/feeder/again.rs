@@ -1,13 +1,13 @@
-//! What may look otherwise by time alone.
+//! Queue of resources whose health may change through time alone.
 //!
-//! Invariant: each resource stands here once, at the time that it was last given, however often it is looked at.
+//! Invariant: each resource is queued at most once, at the time that was last set for it.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use model::ResourceId;
 use tokio::time::Instant;
 
-/// Resources, and when each is to be looked at again.
+/// Resources by the time of their next re-evaluation.
 #[derive(Debug, Default)]
 pub(super) struct Again {
     by_time: BTreeSet<(Instant, ResourceId)>,
@@ -15,7 +15,7 @@ pub(super) struct Again {
 }
 
 impl Again {
-    /// A resource is to be looked at by then, or not before it changes.
+    /// Schedules a re-evaluation at `at`; `None` cancels it.
     pub(super) fn set(&mut self, id: &ResourceId, at: Option<Instant>) {
         if let Some(former) = self.times.remove(id) {
             self.by_time.remove(&(former, id.clone()));
@@ -26,12 +26,12 @@ impl Again {
         }
     }
 
-    /// When the first one is.
+    /// Returns the earliest scheduled time.
     pub(super) fn next(&self) -> Option<Instant> {
         self.by_time.first().map(|(at, _)| *at)
     }
 
-    /// Takes one whose time has come.
+    /// Removes and returns a resource that is due.
     pub(super) fn due(&mut self, now: Instant) -> Option<ResourceId> {
         let (_, id) = self.by_time.first().filter(|(at, _)| *at <= now)?.clone();
         self.set(&id, None);

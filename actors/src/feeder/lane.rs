@@ -1,4 +1,4 @@
-//! The way from a source to one shard: one batch at a time, sent until the shard has answered.
+//! Sends a source's updates to one shard: one batch at a time, retried until the shard responds.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -18,15 +18,15 @@ use tracing::{debug, warn};
 
 use super::{again::Again, pending::Pending};
 
-/// A batch has at most so many bytes of findings, but for its last one.
+/// Size limit of a batch in bytes; the last update may exceed it.
 const MOST_BYTES: usize = 128 * 1024;
-/// Resources that are looked at before others get their turn.
+/// Number of resources evaluated before yielding to other tasks.
 const TURN: usize = 256;
-/// Between two looks for the machine that a resource runs on.
+/// Interval between lookups of the cloud instance that a resource runs on.
 const MACHINES: Duration = Duration::from_secs(10);
 const BACKOFF: Backoff = Backoff::new(Duration::from_millis(50), Duration::from_secs(5));
 
-/// See the module.
+/// The feed from one source to one shard.
 pub(super) struct Lane {
     shards: Shards,
     id: ResourceId,
@@ -34,9 +34,9 @@ pub(super) struct Lane {
     number: u64,
     shard: ShardId,
     source: Arc<dyn Source>,
-    /// Feeds that see, each with those of its resources that were not looked at since it does.
+    /// Synced feeds, each with its resources that have not been evaluated since it synced.
     seeing: BTreeMap<String, BTreeSet<ResourceId>>,
-    /// What may have changed while its feed did not see.
+    /// Resources that may have changed while their feed was not synced.
     held: BTreeSet<ResourceId>,
     again: Again,
     told: Vec<FeedSight>,
@@ -65,9 +65,9 @@ impl Lane {
         }
     }
 
-    /// Returns once another start of the source has begun here.
+    /// Runs until a later run of the source has started on this shard.
     pub(super) async fn run(mut self, pending: &Pending) {
-        // From the answer on, what this node shows of the shard is all that former starts have written there.
+        // Once this empty batch is acknowledged, the local replica has everything that earlier runs wrote.
         let mut goes_on = self.send(Vec::new(), Vec::new()).await;
         let left = self.shards.fed_here(self.shard, &self.id);
         self.source.inherit(&left.iter().filter_map(|id| self.shards.here(id)).collect::<Vec<_>>());
@@ -87,13 +87,13 @@ impl Lane {
         }
     }
 
-    /// A feed that sees again has all of its resources looked at, before it is said to see: what was gone or otherwise
-    /// by then is told first.
+    /// When a feed syncs again, all its resources are evaluated before it is reported as synced, so removals and
+    /// changes arrive first.
     fn look_at_feeds(&mut self) {
         let feeds = self.source.feeds();
         let sees: BTreeSet<&str> =
             feeds.iter().filter(sees).map(|feed| feed.name.as_str()).collect();
-        // What waits there may be of other feeds.
+        // The queued resources may belong to other feeds.
         for (_, unseen) in self.seeing.extract_if(.., |name, _| !sees.contains(name.as_str())) {
             self.held.extend(unseen);
         }
@@ -108,7 +108,7 @@ impl Lane {
         for id in self.shards.fed_here(self.shard, &self.id) {
             let row = self.shards.here(&id);
             let feed = row.as_ref().and_then(|row| row.spec.check.feed());
-            // Any of the feeds may have asked for what has a check of its own.
+            // A resource with its own check may have come from any feed.
             let feed = feed.or_else(|| new.first().copied());
             if let Some(name) = feed.filter(|name| new.contains(name))
                 && let Some(unseen) = self.seeing.get_mut(name)
@@ -118,7 +118,7 @@ impl Lane {
         }
     }
 
-    /// Looks at what may have changed, up to a full batch.
+    /// Evaluates the resources that may have changed, up to a full batch.
     async fn gather(&mut self, pending: &Pending) -> Vec<Finding> {
         let (mut findings, mut bytes, mut looked) = (Vec::new(), 0, 0_usize);
         while bytes < MOST_BYTES {
@@ -145,11 +145,11 @@ impl Lane {
         self.seeing.values_mut().find_map(BTreeSet::pop_first)
     }
 
-    /// What the shard is to be told of a resource, if anything.
+    /// Returns the update to send to the shard for a resource, if any.
     fn finding(&mut self, id: ResourceId) -> Option<Finding> {
         let row = self.shards.here(&id);
         if row.as_ref().is_some_and(|row| !self.feeds(row)) {
-            debug!(source = %self.id, resource = %id, "somebody else has declared it; it stays as it is");
+            debug!(source = %self.id, resource = %id, "the resource has another owner; leaving it unchanged");
             return None;
         }
         let look = self.source.look(&id);
@@ -165,7 +165,7 @@ impl Lane {
             },
             Look::Unsure => return None,
         };
-        // What a blind feed remembers is not how things are.
+        // The cache of a feed that is not synced is stale.
         if feed.is_none_or(|feed| !self.seeing.contains_key(feed)) {
             self.held.insert(id);
             return None;
@@ -188,11 +188,13 @@ impl Lane {
         }
     }
 
-    /// Nobody tells this lane when another source finds the machine, or loses it: it looks again.
+    /// Makes the resource depend on its cloud instance. The lane is not notified when another source discovers or loses
+    /// the instance, so it polls.
     fn put_on_machine(&self, found: &mut Found) {
         let Some(machine) = &found.machine else { return };
         found.again = Some(found.again.map_or(MACHINES, |again| again.min(MACHINES)));
-        // Nobody who may only declare resources is to silence those of others.
+        // Only discovered instances count: a user who can merely create resources must not be able to suppress the
+        // alerts of others.
         let is_found = |row: &Arc<Resource>| {
             row.spec.resource_type == ResourceType::CloudInstance
                 && matches!(row.identity.owner, Owner::Source(_))
@@ -211,7 +213,7 @@ impl Lane {
         matches!(&row.identity.owner, Owner::Source(owner) if owner == self.id.as_str())
     }
 
-    /// The same with the revisions that this node shows of what it follows from.
+    /// Fills in the locally known revision of each fault's cause.
     fn with_revisions(&self, mut sighting: Sighting) -> Sighting {
         for cause in sighting.faults.iter_mut().filter_map(|fault| fault.because.as_mut()) {
             if let Some(row) = self.shards.here(&cause.resource) {
@@ -221,7 +223,7 @@ impl Lane {
         sighting
     }
 
-    /// What the feeds see, less those that have yet to open or to be looked through.
+    /// Returns the feed statuses, omitting feeds that are still starting or not fully evaluated.
     fn sights(&self) -> Vec<FeedSight> {
         let sight = |feed: Feed| match feed.sight {
             Sight::Opening => None,
@@ -234,7 +236,7 @@ impl Lane {
         self.source.feeds().into_iter().filter_map(sight).collect()
     }
 
-    /// Sends a batch until the shard has answered. Says whether this start of the source still counts.
+    /// Sends a batch, retrying until the shard responds. Returns false if this run of the source has been superseded.
     async fn send(&mut self, findings: Vec<Finding>, feeds: Vec<FeedSight>) -> bool {
         let (source, epoch, number) = (self.id.clone(), self.epoch, self.number);
         let batch = Feeding { source, epoch, number, findings, feeds: feeds.clone() };
@@ -243,13 +245,13 @@ impl Lane {
             match self.shards.feed(self.shard, batch.clone()).await {
                 Ok(Ok(_skipped)) => break,
                 Ok(Err(refusal)) => {
-                    debug!(source = %self.id, shard = %self.shard, %refusal, "a source ends here");
+                    debug!(source = %self.id, shard = %self.shard, %refusal, "the shard rejected this run of the source; stopping");
                     return false;
                 }
-                // Nobody knows whether it was taken in: only the same batch may follow.
+                // The outcome is unknown, so only the same batch may be sent next.
                 Err(why) => {
                     if backoff.is_at_max() {
-                        warn!(source = %self.id, shard = %self.shard, %why, "what a source has found waits");
+                        warn!(source = %self.id, shard = %self.shard, %why, "cannot write discovered resources to the shard; retrying");
                     }
                     sleep(backoff.next_delay()).await;
                 }

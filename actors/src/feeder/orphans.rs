@@ -1,5 +1,5 @@
-//! Removes what sources have found that are declared no more. Whoever leads a shard looks after it there, so that a
-//! source needs nobody to end it.
+//! Removes the resources of sources that have been deleted. Each shard's leader does this for its shard, so a source
+//! needs no shutdown step.
 
 use std::time::Duration;
 
@@ -10,16 +10,16 @@ use tracing::{info, warn};
 
 const LOOK: Duration = Duration::from_secs(5);
 
-/// Looks after a shard for as long as it is polled.
+/// Removes orphans from a shard until dropped.
 pub(crate) async fn remove(shards: Shards, shard: ShardId) {
     loop {
         sleep(LOOK).await;
         for source in shards.sources_here(shard) {
             if shards.here(&source).is_none() && is_gone(&shards, &source).await {
                 match shards.drop_source(shard, source.clone()).await {
-                    Ok(()) => info!(%shard, %source, "removed what a former source had found"),
+                    Ok(()) => info!(%shard, %source, "removed the resources of a deleted source"),
                     Err(why) => {
-                        warn!(%shard, %source, %why, "cannot remove what a former source had found; trying again");
+                        warn!(%shard, %source, %why, "cannot remove the resources of a deleted source; retrying");
                     }
                 }
             }
@@ -27,7 +27,7 @@ pub(crate) async fn remove(shards: Shards, shard: ShardId) {
     }
 }
 
-/// This node may lag behind: only its shard can tell.
+/// Uses a linearizable read, because the local replica may lag.
 async fn is_gone(shards: &Shards, source: &ResourceId) -> bool {
     let read = shards.get(source, Consistency::Linearizable).await;
     read.is_ok_and(|read| read.value.is_none())

@@ -1,4 +1,4 @@
-//! What a source has called changed, by shard, each resource once.
+//! The resources that a source has reported as changed, deduplicated and grouped by shard.
 
 use std::{
     collections::BTreeSet,
@@ -10,7 +10,7 @@ use model::{ResourceId, ShardId};
 use raft::Shards;
 use tokio::sync::Notify;
 
-/// See the module.
+/// Changed resources by shard.
 pub(super) struct Pending {
     shards: Shards,
     by_shard: Vec<Waiting>,
@@ -28,13 +28,13 @@ impl Pending {
         Self { shards, by_shard }
     }
 
-    /// Takes the next resource of a shard that may have changed.
+    /// Removes and returns the next changed resource of a shard.
     pub(super) fn next(&self, shard: ShardId) -> Option<ResourceId> {
         let waiting = self.of(shard)?;
         waiting.ids.lock().unwrap_or_else(PoisonError::into_inner).pop_first()
     }
 
-    /// Returns once there is something to look at, or may be.
+    /// Waits until there may be something to evaluate.
     pub(super) async fn news(&self, shard: ShardId) {
         match self.of(shard) {
             Some(waiting) => waiting.news.notified().await,

@@ -1,4 +1,4 @@
-//! What a source sees comes into the shards, whoever feeds it, and nothing else does.
+//! Tests that exactly the resources a source discovers reach the shards, across restarts.
 
 use std::{
     collections::BTreeMap,
@@ -19,7 +19,7 @@ use crate::shard::testing::spec;
 
 const LIMIT: Duration = Duration::from_secs(20);
 
-/// A source whose sheep the test moves.
+/// A mock source whose resources the test controls.
 #[derive(Default)]
 struct Meadow {
     sheep: Mutex<BTreeMap<ResourceId, Sighting>>,
@@ -58,7 +58,7 @@ impl Source for Meadow {
             loop {
                 let ids: Vec<_> = self.sheep.lock().unwrap().keys().cloned().collect();
                 ids.into_iter().for_each(|id| listener.changed(id));
-                // The test takes one away now and then, which somebody who watches knows.
+                // Also report the ids that the test may remove, as a real watch would.
                 (0..10).for_each(|n| listener.changed(format!("pod:{n}").parse().unwrap()));
                 listener.turned();
                 self.moved.notified().await;
@@ -81,7 +81,7 @@ impl Source for Meadow {
     }
 }
 
-/// Four shards, in which the source is declared.
+/// Opens four shards and registers the source.
 async fn shards() -> Shards {
     let shards = Shards::open(Options::in_memory("t", 4)).await.unwrap();
     let (spec, owner) = (spec("source:prod", "127.0.0.1:1"), Owner::Config);
@@ -112,7 +112,7 @@ async fn until(what: &str, holds: impl Fn() -> bool) {
             sleep(Duration::from_millis(5)).await;
         }
     };
-    timeout(LIMIT, waiting).await.unwrap_or_else(|_| panic!("not in time: {what}"));
+    timeout(LIMIT, waiting).await.unwrap_or_else(|_| panic!("timed out waiting until: {what}"));
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -120,13 +120,13 @@ async fn what_a_source_finds_comes_into_its_shards_and_goes_with_it() {
     let (shards, meadow) = (shards().await, Meadow::of(500));
     let feeding = begin_with(&shards, &meadow);
     until("all are found", || fed(&shards).len() == 500).await;
-    let lame = Fault::new("leg", "it limps").warning(Millis(0));
+    let lame = Fault::new("leg", "it is slow").warning(Millis(0));
     meadow.put("pod:7", Sighting::default().with(lame));
-    until("it is seen to limp", || status(&shards, "pod:7") == Some(HealthStatus::Warning)).await;
+    until("the fault is reported", || status(&shards, "pod:7") == Some(HealthStatus::Warning)).await;
     meadow.take("pod:3");
     until("it is gone", || status(&shards, "pod:3").is_none()).await;
     meadow.turn(Sight::Blind("fog".to_owned()));
-    until("nobody sees", || status(&shards, "pod:8") == Some(HealthStatus::Unknown)).await;
+    until("the feed is unavailable", || status(&shards, "pod:8") == Some(HealthStatus::Unknown)).await;
     drop(feeding);
     shards.close().await;
 }
@@ -142,9 +142,9 @@ async fn a_source_that_begins_again_writes_only_what_is_otherwise() {
     meadow.put("pod:new", Sighting::default());
     let _feeding = begin_with(&shards, &meadow);
     let is_level = || status(&shards, "pod:2").is_none() && status(&shards, "pod:new").is_some();
-    until("what has changed meanwhile is told", is_level).await;
+    until("the changes in between are applied", is_level).await;
     let after = shards.here(&"pod:1".parse().unwrap()).unwrap();
-    assert_eq!(after.revision(), before.revision(), "nothing of it was written again");
+    assert_eq!(after.revision(), before.revision(), "an unchanged resource is not rewritten");
     shards.close().await;
 }
 
@@ -172,7 +172,7 @@ async fn nothing_is_removed_before_a_whole_list_was_seen() {
     let partial = Meadow::of(10);
     partial.turn(Sight::Opening);
     let _feeding = begin_with(&shards, &partial);
-    // A list that is under way tells nothing: what comes after it shows that it was looked at.
+    // Nothing is reported while the list is incomplete; the final count shows that this resource was evaluated.
     partial.put("pod:last", Sighting::default());
     sleep(Duration::from_millis(300)).await;
     assert_eq!(fed(&shards).len(), 50);
@@ -217,7 +217,7 @@ async fn semantics_5_a_parent_that_is_down_is_told_across_shards_and_a_circle_ne
         let row = shards.here(&id.parse().unwrap())?;
         row.state.suppressed_by.as_ref().map(|(parent, _)| parent.to_string())
     };
-    until("the child follows", || cause("child").as_deref() == Some("root")).await;
+    until("the child is suppressed", || cause("child").as_deref() == Some("root")).await;
     assert_eq!((cause("root"), cause("a"), cause("b")), (None, None, None));
     looking.abort();
     shards.close().await;

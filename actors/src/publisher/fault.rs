@@ -1,4 +1,4 @@
-//! Why a session of a publisher ends.
+//! Errors that end a publisher session.
 
 use std::time::Duration;
 
@@ -6,40 +6,40 @@ use kit::sink::SinkError;
 use model::{Offset, ShardId};
 use raft::{ProposeError, ReadError};
 
-/// What to do about a shard that has gone back to an earlier state.
-const WENT_BACK: &str = "restore the data directory, start a node that is alone once with \
-    --accept-data-loss, or give the sink a fresh place";
+/// The remedy for a shard that was rolled back to an earlier state.
+const WENT_BACK: &str = "restore the data directory, start a single node once with --accept-data-loss, or point the sink at a new \
+ destination";
 
 #[derive(Debug, thiserror::Error)]
 pub(super) enum Fault {
     #[error(transparent)]
     Sink(#[from] SinkError),
-    #[error("{sink} has not answered for {} s; it is asked again", .waited.as_secs())]
+    #[error("{sink} has not responded for {} s; retrying", .waited.as_secs())]
     Hung { sink: String, waited: Duration },
-    #[error("{sink} says it holds offset {held} of shard {shard}, of which it was sent {sent}")]
+    #[error("{sink} acknowledged offset {held} of shard {shard}, but was only sent events up to {sent}")]
     NeverSent { sink: String, shard: ShardId, held: Offset, sent: Offset },
     #[error(
-        "{sink} holds shard {shard} up to offset {held}, the shard itself ends at {head}: it has \
-         lost acknowledged events; {WENT_BACK}"
+        "{sink} has shard {shard} up to offset {held}, but the shard ends at {head}: the shard has lost \
+         acknowledged events; {WENT_BACK}"
     )]
     Ahead { sink: String, shard: ShardId, held: Offset, head: Offset },
     #[error(
-        "{sink} holds another event at offset {held} of shard {shard} than the shard itself: it has \
-         lost acknowledged events; {WENT_BACK}"
+        "{sink} has a different event at offset {held} than shard {shard}: the shard has lost acknowledged \
+         events; {WENT_BACK}"
     )]
     Another { sink: String, shard: ShardId, held: Offset },
-    #[error("the outbox of shard {shard} lacks offset {offset}; restore the node's data directory")]
+    #[error("the outbox of shard {shard} is missing offset {offset}; restore the node's data directory")]
     Missing { shard: ShardId, offset: Offset },
     #[error(transparent)]
     Read(#[from] ReadError),
     #[error(transparent)]
     Propose(#[from] ProposeError),
-    #[error("shard {0} has no quorum, its cursor is not kept; it is tried again")]
+    #[error("cannot store the cursor because shard {0} has no quorum; retrying")]
     NoQuorum(ShardId),
     #[error(
-        "another publisher of shard {shard} has begun, or the sink was reset; it is begun again"
+        "another publisher of shard {shard} has started, or the sink was reset; starting a new session"
     )]
     Outdated { shard: ShardId },
-    #[error("the cursor was refused: {0}")]
+    #[error("the cursor update was rejected: {0}")]
     Cursor(String),
 }

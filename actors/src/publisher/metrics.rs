@@ -1,4 +1,4 @@
-//! What publishing counts and measures.
+//! Prometheus metrics of publishing.
 
 use std::time::Duration;
 
@@ -8,11 +8,11 @@ use prometheus_client::{
     registry::Registry,
 };
 
-/// From a fast local disk, 0.1 ms, to an answer that is hardly one.
+/// From 0.1 ms, for a fast local disk, to 30 s, the receipt timeout.
 const BUCKETS: [f64; 14] =
     [0.0001, 0.0003, 0.001, 0.002, 0.005, 0.01, 0.02, 0.05, 0.1, 0.25, 0.5, 1.0, 5.0, 30.0];
 
-/// From what clocks of a millisecond tell apart, to an hour without a broker.
+/// From 1 ms, the clock's resolution, to an hour without a broker.
 const LAG_BUCKETS: [f64; 14] =
     [0.001, 0.002, 0.005, 0.01, 0.02, 0.05, 0.1, 0.25, 0.5, 1.0, 5.0, 30.0, 300.0, 3_600.0];
 
@@ -21,7 +21,7 @@ struct SinkLabel {
     sink: String,
 }
 
-/// Shared by all publishers of a node; clones count together.
+/// Shared by all publishers of a node; clones share the same metrics.
 #[derive(Debug, Clone)]
 pub struct PublishMetrics {
     duration: Histogram,
@@ -39,26 +39,26 @@ impl Default for PublishMetrics {
 }
 
 impl PublishMetrics {
-    /// Registers the metrics under their full names, so with a registry that has no prefix.
+    /// Registers the metrics under their full names; the registry must have no prefix.
     pub fn register(&self, registry: &mut Registry) {
         registry.register(
             "bellwether_publish_duration_seconds",
-            "Time from handing a batch of events to a sink until all of it was durable there",
+            "Time from sending a batch of events to a sink until all of it was durable",
             self.duration.clone(),
         );
         registry.register(
             "bellwether_publish_lag_seconds",
-            "Time from the decision of an event until a sink held it, of the oldest of each batch",
+            "Time from the creation of the oldest event in a batch until the sink acknowledged it",
             self.lag.clone(),
         );
         registry.register(
             "bellwether_outbox_published",
-            "Events that a sink has acknowledged",
+            "Events acknowledged by a sink",
             self.published.clone(),
         );
         registry.register(
             "bellwether_outbox_lost",
-            "Events that retention took before a sink could have them",
+            "Events deleted by retention before a sink received them",
             self.lost.clone(),
         );
     }

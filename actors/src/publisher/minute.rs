@@ -1,16 +1,16 @@
-//! How many there were within the last minute.
+//! A counter over a sliding window of one minute.
 
 use tokio::time::Instant;
 
-/// Seconds that are counted apart.
+/// Number of one-second buckets.
 const SECONDS: usize = 60;
 
-/// See the module. A second is forgotten as a whole.
+/// Counts events in the last minute. Buckets expire one second at a time.
 #[derive(Debug)]
 pub(super) struct LastMinute {
     began: Instant,
     counts: [u64; SECONDS],
-    /// The second that is counted now, since it began.
+    /// The current second, counted from `began`.
     newest: u64,
 }
 
@@ -30,7 +30,7 @@ impl LastMinute {
         self.counts.iter().sum()
     }
 
-    /// The count of this second, once those that are a minute old are forgotten.
+    /// Clears the expired buckets and returns the current one.
     fn newest(&mut self) -> &mut u64 {
         let place = |second: u64| usize::try_from(second).unwrap_or(0) % SECONDS;
         let now = self.began.elapsed().as_secs();

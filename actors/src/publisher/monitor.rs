@@ -1,4 +1,4 @@
-//! A sink's health, as its publishers on this node find it.
+//! The health of a sink, as observed by its publishers on this node.
 
 use std::collections::BTreeMap;
 
@@ -9,10 +9,10 @@ use raft::{SinkHealth, SinkState};
 
 use super::minute::LastMinute;
 
-/// What is shown of an error, in characters.
+/// Maximum length of a displayed error, in characters.
 const ERROR: usize = 1_000;
 
-/// Collects what the publishers of one sink find.
+/// Aggregates the reports of one sink's publishers.
 #[derive(Debug)]
 pub struct SinkMonitor {
     name: String,
@@ -24,14 +24,14 @@ pub struct SinkMonitor {
 
 #[derive(Debug, Default)]
 struct Found {
-    /// Shards that are not well.
+    /// Shards whose publisher is unhealthy.
     shards: BTreeMap<ShardId, (SinkState, String)>,
     last_error: Option<String>,
     acknowledged: LastMinute,
 }
 
 impl SinkMonitor {
-    /// For one sink; all is well until somebody says otherwise.
+    /// Creates a monitor for a sink, which is healthy until an error is reported.
     #[must_use]
     pub fn new(sink: &dyn EventSink) -> Self {
         let name = sink.name().to_owned();
@@ -39,7 +39,7 @@ impl SinkMonitor {
         Self { name, kind, place, can_be_reset, found: Mutex::default() }
     }
 
-    /// How the sink does now.
+    /// Returns the sink's current health.
     #[must_use]
     pub fn health(&self) -> SinkHealth {
         let mut found = self.found.lock();
@@ -78,7 +78,7 @@ impl SinkMonitor {
         self.found.lock().shards.remove(&shard);
     }
 
-    /// This node no longer publishes the shard, so it has nothing to say of it.
+    /// Drops the state of a shard that this node no longer publishes.
     pub(super) fn forget(&self, shard: ShardId) {
         self.well(shard);
     }

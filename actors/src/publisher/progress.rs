@@ -1,4 +1,4 @@
-//! How far a sink has acknowledged a shard, and how much of that is replicated.
+//! Tracks how far a sink has acknowledged a shard's events, and how much of that is replicated in the cursor.
 
 use std::time::Duration;
 
@@ -10,12 +10,12 @@ use tokio::time::{Instant, timeout};
 
 use super::fault::Fault;
 
-/// A cursor is proposed at most so often (SEMANTICS 9).
+/// Minimum interval between cursor proposals (SEMANTICS 9).
 const EVERY: Duration = Duration::from_secs(1);
-/// A shard without a quorum does not answer.
+/// Timeout for a proposal; a shard without a quorum never responds.
 const PATIENCE: Duration = Duration::from_secs(5);
 
-/// Which cursor it is about.
+/// Identifies a cursor.
 #[derive(Clone)]
 pub(super) struct Target {
     pub(super) shards: Shards,
@@ -23,20 +23,20 @@ pub(super) struct Target {
     pub(super) sink: String,
 }
 
-/// How far the cursor is after a proposal.
+/// A pending proposal, which yields the cursor's new offset.
 type Proposal = BoxFuture<'static, Result<Offset, Fault>>;
 
-/// That of one session. The last one's is left when publishing ends.
+/// The progress of one session. The last session's progress remains when publishing stops.
 #[derive(Default)]
 pub(super) struct Progress {
     session: u64,
     held: Option<Held>,
-    /// How far the sink ever was: a reset may have it sent events again.
+    /// The highest offset that the sink has ever acknowledged; after a reset, events may be sent again.
     had: Offset,
-    /// The cursor as replicated.
+    /// The replicated cursor offset.
     told: Option<Offset>,
     tried_at: Option<Instant>,
-    /// There is one at a time: two could land in any order.
+    /// At most one is in flight, because two could commit in either order.
     proposal: Option<Proposal>,
 }
 
@@ -45,7 +45,7 @@ impl Target {
         self.shards.sink_cursor(self.shard, &self.sink)
     }
 
-    /// Changes the cursor. A sink that has none begins after `from`.
+    /// Proposes a cursor change. A sink without a cursor starts after `from`.
     pub(super) async fn change(
         self,
         from: Offset,
@@ -64,24 +64,24 @@ impl Target {
 }
 
 impl Progress {
-    /// A session begins, with the cursor as it was given it, what the sink holds, and how far it ever was.
+    /// Starts a session with its cursor, the sink's current position and the highest offset that the sink ever had.
     pub(super) fn begin(&mut self, cursor: &SinkCursor, held: Held, had: Offset) {
         let (session, told) = (cursor.session, Some(cursor.offset));
         let had = had.max(self.had).max(self.acknowledged().unwrap_or_default());
         *self = Self { session, held: Some(held), had, told, ..Self::default() };
     }
 
-    /// Everything up to here was held by the sink when this session began, or before.
+    /// Returns the highest offset that the sink had at or before the start of this session.
     pub(super) fn had(&self) -> Offset {
         self.had
     }
 
-    /// What the sink holds is not to be relied on.
+    /// Discards the sink's position as unreliable.
     pub(super) fn forget(&mut self) {
         self.held = None;
     }
 
-    /// Everything up to here is durable at the sink.
+    /// Returns the offset up to which events are durable in the sink.
     pub(super) fn acknowledged(&self) -> Option<Offset> {
         self.held.as_ref().map(|held| held.offset)
     }
@@ -90,7 +90,7 @@ impl Progress {
         self.held = Some(held);
     }
 
-    /// Whether another session has begun since, or the sink was reset.
+    /// Returns true if a newer session has started or the sink was reset.
     pub(super) fn is_over(&self, cursor: Option<&SinkCursor>) -> bool {
         cursor.is_some_and(|cursor| cursor.session > self.session)
     }
@@ -99,13 +99,13 @@ impl Progress {
         self.acknowledged() > self.told
     }
 
-    /// When the cursor is to be proposed; `None` where it need not be.
+    /// Returns when the cursor should next be proposed; `None` if there is no need.
     pub(super) fn due(&self) -> Option<Instant> {
         let due = self.is_ahead() && self.proposal.is_none();
         due.then(|| self.tried_at.map_or_else(Instant::now, |at| at + EVERY))
     }
 
-    /// Proposes the cursor, if it has moved and is not being proposed.
+    /// Proposes the cursor if it has advanced and no proposal is in flight.
     pub(super) fn propose(&mut self, target: Target) {
         let Some(Held { offset, position }) = self.held.clone() else { return };
         if self.proposal.is_some() || !self.is_ahead() {
@@ -117,7 +117,7 @@ impl Progress {
         self.proposal = Some(told.boxed());
     }
 
-    /// Returns once what was proposed has landed. May be dropped, and then asked again.
+    /// Waits for the proposal in flight to commit. Cancel-safe.
     pub(super) async fn landed(&mut self) -> Result<(), Fault> {
         let Some(proposal) = &mut self.proposal else { return pending().await };
         let outcome = proposal.await;
@@ -126,7 +126,7 @@ impl Progress {
         Ok(())
     }
 
-    /// Replicates how far the sink is.
+    /// Replicates the sink's position and waits for the commit.
     pub(super) async fn commit(&mut self, target: &Target) -> Result<(), Fault> {
         if self.proposal.is_some() {
             self.landed().await?;
@@ -136,7 +136,7 @@ impl Progress {
     }
 }
 
-/// What is expected where a leader is replaced or has no quorum.
+/// Returns true for errors that are expected during a leader change or without a quorum.
 pub(super) fn is_usual(fault: &Fault) -> bool {
     matches!(fault, Fault::Propose(ProposeError::NotLeader { .. } | ProposeError::Unknown(_)))
 }

@@ -1,4 +1,4 @@
-//! One session: from opening a connection to the first thing that fails.
+//! A publishing session: from opening a connection until the first error.
 
 use std::{collections::VecDeque, future::pending, time::Duration};
 
@@ -20,21 +20,21 @@ use super::{
     takeover::Begun,
 };
 
-/// Events that are handed over at once, and those that may wait for receipts.
+/// Maximum events per batch, and maximum unacknowledged events in flight.
 const PAGE: usize = 512;
 const MOST: u64 = 4 * PAGE as u64;
-/// How long a sink may give no receipt for what was sent, before it counts as hung.
+/// A sink that sends no receipt for this long counts as hung.
 const RECEIPT: Duration = Duration::from_secs(if cfg!(test) { 3 } else { 30 });
 
-/// Who lasts so long although there is nothing to send works.
+/// An idle session that has lasted this long counts as working, which resets the backoff.
 const PROVEN: Duration = Duration::from_secs(5);
 
-/// What was sent, and waits for its receipt.
+/// A batch that is waiting for its receipt.
 struct Sent {
     last: Offset,
     events: u64,
     gap: Option<Gap>,
-    /// When the oldest event was decided.
+    /// Creation time of the oldest event.
     oldest: Option<WallTime>,
     at: Instant,
 }
@@ -49,24 +49,24 @@ enum Woken {
     Hung,
 }
 
-/// See the module.
+/// State of a publishing session.
 pub(super) struct Session<'a> {
     publisher: &'a Publisher,
     progress: &'a mut Progress,
     backoff: &'a mut Backoff,
     connection: Box<dyn Connection + 'a>,
     applied: watch::Receiver<Revision>,
-    /// Everything up to here was sent.
+    /// Highest offset sent.
     sent: Offset,
     flight: VecDeque<Sent>,
     began: Instant,
-    /// When a receipt came last, or the first was begun to be waited for.
+    /// Time of the last receipt, or of the send that the wait began with.
     moved: Instant,
 }
 
 impl<'a> Session<'a> {
-    /// Takes over, and publishes until `stop` is cancelled or the shard is closed. What was sent by
-    /// then is waited for.
+    /// Takes over the sink and publishes until `stop` is cancelled or the shard is closed. On a stop, it waits for
+    /// outstanding receipts.
     pub(super) async fn run(
         publisher: &'a Publisher,
         progress: &'a mut Progress,
@@ -114,7 +114,7 @@ impl<'a> Session<'a> {
         self.flight.iter().map(|sent| sent.events).sum::<u64>() < MOST
     }
 
-    /// Sends what comes next. Returns whether there was anything.
+    /// Sends the next batch. Returns true if there was one.
     async fn send_more(&mut self) -> Result<bool, Fault> {
         let Publisher { shards, shard, .. } = self.publisher;
         let page = shards.outbox(*shard, self.sent, PAGE).await?;
@@ -162,7 +162,7 @@ impl<'a> Session<'a> {
             () = stop.cancelled(), if !stopping => Woken::Stop,
             told = progress.landed() => Woken::Told(told),
             () = at(due) => Woken::Due,
-            // A receipt that is there is read before its sink counts as hung.
+            // Polled before the timeout, so that a receipt that has arrived always wins.
             held = connection.receipt() => Woken::Receipt(held),
             changed = applied.changed(), if !stopping => match changed {
                 Ok(()) => Woken::Again,
@@ -196,8 +196,8 @@ impl<'a> Session<'a> {
         Ok(())
     }
 
-    /// The sink goes on, but somebody should know what it will never have. What it had, and has lost or given
-    /// to its consumers since, is no loss of ours.
+    /// Reports events that the sink will never receive; publishing continues. Events that the sink once had, and has
+    /// since lost or delivered to consumers, do not count as lost.
     fn mourn(&self, gap: Gap) {
         let Publisher { sink, metrics, monitor, shard, .. } = self.publisher;
         let had = self.progress.had();
@@ -207,22 +207,24 @@ impl<'a> Session<'a> {
         let gap = Gap { from: gap.from.max(had.next()), ..gap };
         let (sink, Gap { from, to, .. }) = (sink.name(), gap);
         metrics.lost(sink, gap.events());
-        warn!(%shard, sink, %from, %to, "events were deleted by retention before the sink had them");
+        warn!(%shard, sink, %from, %to, "events were deleted by retention before the sink received them");
         let text = format!(
-            "shard {shard} has no more events {from} to {to} for {sink}; a gap event stands for them"
+            "events {from} to {to} of shard {shard} were deleted by retention before {sink} received them; a gap \
+             event replaces them"
         );
         monitor.report(*shard, SinkState::Ok, &text);
     }
 
-    /// A cursor that lags costs the next leader repeats, but holds up no events.
+    /// Handles the result of a cursor proposal. A lagging cursor causes duplicates after a failover, but does not block
+    /// events.
     fn told(&self, outcome: Result<(), Fault>) -> Result<(), Fault> {
         let shard = self.publisher.shard;
         match outcome {
             Err(fault @ Fault::Outdated { .. }) => return Err(fault),
             Err(fault) if is_usual(&fault) => {
-                debug!(%shard, %fault, "the position of the sink could not be stored");
+                debug!(%shard, %fault, "cannot store the sink's cursor");
             }
-            Err(fault) => warn!(%shard, %fault, "the position of the sink could not be stored"),
+            Err(fault) => warn!(%shard, %fault, "cannot store the sink's cursor"),
             Ok(()) => {}
         }
         Ok(())
@@ -232,7 +234,7 @@ impl<'a> Session<'a> {
         Fault::Hung { sink: self.publisher.sink.name().to_owned(), waited: RECEIPT }
     }
 
-    /// Its offsets name other events than the shard's do: no cursor may come of them.
+    /// The sink's offsets refer to different events than the shard's, so they must not be stored in the cursor.
     fn ahead(&mut self, head: Offset) -> Fault {
         self.progress.forget();
         let Publisher { sink, shard, .. } = self.publisher;
@@ -240,7 +242,7 @@ impl<'a> Session<'a> {
     }
 }
 
-/// Clocks may be set back, and leaders' differ.
+/// Saturates at zero: clocks can be set back, and differ between leaders.
 fn since(moment: WallTime, now: WallTime) -> Duration {
     Duration::from_millis(u64::try_from(now.0.saturating_sub(moment.0)).unwrap_or(0))
 }

@@ -1,23 +1,23 @@
-//! What to do with a page of the outbox: pure, so that every case can be shown.
+//! Decides what to do with a page of the outbox. A pure function, so that every case can be tested.
 
 use kit::sink::{Batch, Gap};
 use model::{Offset, ShardId, WallTime};
 use raft::OutboxPage;
 
-/// What comes next.
+/// The next action of a publisher.
 #[derive(Debug, Clone, PartialEq)]
 pub(super) enum Step {
-    /// The sink has everything.
+    /// The sink is caught up.
     Wait,
-    /// Hand this over.
+    /// Send this batch.
     Send(Batch),
-    /// The sink holds more than was ever decided: the shard has lost what it had acknowledged.
+    /// The sink is ahead of the outbox: the shard has lost acknowledged events.
     Ahead,
-    /// Events that should be kept are not there.
+    /// Events that should be retained are missing.
     Missing,
 }
 
-/// Decides by the offset that the sink has acknowledged and the page after it.
+/// Chooses the next step from the sink's offset and the page that follows it.
 pub(super) fn next(shard: ShardId, after: Offset, now: WallTime, page: OutboxPage) -> Step {
     if after > page.head {
         return Step::Ahead;

@@ -1,5 +1,5 @@
-//! What a session does before it sends anything (decision 16): it opens a connection, ends the say
-//! that former sessions have in the cursor, and then reads what the sink holds.
+//! The start of a session (decision 16): opens a connection, fences earlier sessions off the cursor, and then reads the
+//! sink's position.
 
 use std::{future::Future, time::Duration};
 
@@ -11,24 +11,24 @@ use tracing::{debug, warn};
 
 use super::{Publisher, fault::Fault};
 
-/// How long a sink may take to open a connection before it counts as hung, and to be read, where one
-/// that says nothing ends by itself.
+/// Timeouts for opening a connection and for reading the sink's position. The second is long because a read from an
+/// unresponsive sink ends by itself.
 const OPEN: Duration = Duration::from_secs(30);
 const READ: Duration = Duration::from_secs(3_600);
 
-/// A session that may send.
+/// A session that is ready to send.
 pub(super) struct Begun<'a> {
     pub(super) connection: Box<dyn Connection + 'a>,
-    /// As the session was given it, or has told it since.
+    /// The cursor as this session acquired or last updated it.
     pub(super) cursor: SinkCursor,
     pub(super) held: Held,
-    /// How far the sink had acknowledged events, whatever it holds now.
+    /// The highest offset that the sink has acknowledged, even if it has lost events since.
     pub(super) had: Offset,
 }
 
 impl Publisher {
     pub(super) async fn take_over(&self) -> Result<Begun<'_>, Fault> {
-        // What is decided while a new sink is opened and read is for it, too.
+        // Events created while a new sink is being opened and read must be sent to it, too.
         let usual = self.usual_place().await?;
         let mut connection = match self.within(OPEN, self.sink.connect(self.shard)).await {
             Ok(connection) => connection,
@@ -56,11 +56,11 @@ impl Publisher {
             cursor = self.target().change(Offset(0), told).await?;
         }
         let (shard, sink, session) = (self.shard, self.sink.name(), cursor.session);
-        debug!(%shard, sink, session, offset = %held.offset, "goes on publishing after this offset");
+        debug!(%shard, sink, session, offset = %held.offset, "resuming publishing after this offset");
         Ok(Begun { connection, cursor, held, had })
     }
 
-    /// A sink that cannot be reached or read begins where it would have.
+    /// Creates the cursor at its default position although the sink cannot be reached or read.
     pub(super) async fn begin_all_the_same(&self, from: Offset) -> Result<(), Fault> {
         if self.target().cursor().is_none() {
             self.target().change(from, Change::Take { after: 0 }).await?;
@@ -68,14 +68,14 @@ impl Publisher {
         Ok(())
     }
 
-    /// Where a sink begins that has no cursor and holds nothing.
+    /// Returns the start position of a sink that has no cursor and no events.
     pub(super) async fn usual_place(&self) -> Result<Offset, Fault> {
         let page = self.shards.outbox(self.shard, Offset(0), 0).await?;
         let oldest = Offset(page.floor.0.saturating_sub(1));
         Ok(if self.from_start { oldest } else { page.head })
     }
 
-    /// From here on no proposal of a former session changes the cursor, whenever it lands.
+    /// Acquires the cursor. From now on, no proposal of an earlier session can change it, whenever it commits.
     async fn take(
         &self,
         connection: &mut (dyn Connection + '_),
@@ -88,7 +88,7 @@ impl Publisher {
         self.target().change(from, Change::Take { after }).await
     }
 
-    /// Where a sink begins that has no cursor: after what it holds all the same.
+    /// Returns the start position of a sink without a cursor: after the events that it already has, if any.
     async fn first_place(
         &self,
         connection: &mut (dyn Connection + '_),
@@ -101,9 +101,9 @@ impl Publisher {
         Ok(if held == Offset(0) { usual } else { held })
     }
 
-    /// A sink that holds what this shard has never decided was sent it before the shard went back to an
-    /// earlier state: no cursor may come of it. That the shard has come as far again changes nothing, and neither
-    /// does a reset of the sink: its consumers have the former events.
+    /// Fails if the sink has events that this shard never created. They were sent before the shard was rolled back, so
+    /// they must not be stored in the cursor. This holds even if the shard has reached the same offset again or the
+    /// sink was reset, because consumers have the earlier events.
     async fn is_possible(&self, reach: &Reach) -> Result<(), Fault> {
         let (shard, Tail { offset, told }) = (self.shard, reach.tail.unwrap_or_default());
         let page = self.shards.outbox(shard, Offset(offset.0.saturating_sub(1)), 1).await?;

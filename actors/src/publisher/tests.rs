@@ -1,4 +1,4 @@
-//! Publishers on a real shard, with sinks that misbehave.
+//! Tests of publishers on a real shard, with misbehaving sinks.
 
 mod failing;
 mod restarts;
@@ -30,7 +30,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::*;
 
-/// Long enough for anything on one host.
+/// Timeout for waiting; long enough for anything on one host.
 const PATIENCE: Duration = Duration::from_secs(20);
 const SHARD: ShardId = ShardId(0);
 
@@ -38,7 +38,7 @@ async fn one_shard() -> Shards {
     Shards::open(Options::in_memory("home", 1)).await.unwrap()
 }
 
-/// Declares resources: one event each.
+/// Registers resources, which creates one event each.
 async fn declare(shards: &Shards, numbers: std::ops::Range<u64>) {
     let all = numbers.map(|n| async move {
         shards.declare(registration(n), None).await.unwrap();
@@ -95,7 +95,7 @@ fn publisher(shards: &Shards, sink: Arc<dyn EventSink>) -> Publisher {
     }
 }
 
-/// A publisher that runs.
+/// A running publisher.
 struct Running {
     monitor: Arc<SinkMonitor>,
     stop: CancellationToken,
@@ -111,16 +111,16 @@ impl Running {
 
     async fn stop(self) {
         self.stop.cancel();
-        timeout(PATIENCE, self.task).await.expect("it stops").unwrap();
+        timeout(PATIENCE, self.task).await.expect("the publisher stops").unwrap();
     }
 
-    /// As when the process is killed.
+    /// Aborts the publisher as if the process were killed.
     async fn kill(self) {
         self.task.abort();
         assert!(self.task.await.unwrap_err().is_cancelled());
     }
 
-    /// Waits until the sink's health is as wanted.
+    /// Waits until the sink's health satisfies the predicate.
     async fn until(&self, wanted: impl Fn(&SinkHealth) -> bool) -> SinkHealth {
         let reached = async {
             loop {
@@ -131,36 +131,36 @@ impl Running {
                 tokio::time::sleep(Duration::from_millis(2)).await;
             }
         };
-        timeout(PATIENCE, reached).await.expect("the health is reached")
+        timeout(PATIENCE, reached).await.expect("the expected health is reached")
     }
 }
 
-/// What the next call of a [`MemorySink`] does.
+/// The behaviour of the next call to a [`MemorySink`].
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 enum Mood {
     #[default]
     Good,
-    /// Fails without taking anything.
+    /// Fails without storing anything.
     Failing,
-    /// Takes all and fails all the same.
+    /// Stores everything, but fails anyway.
     LosesReceipts,
-    /// Takes half, and then fails.
+    /// Stores half of the batch and then fails.
     TakesHalf,
-    /// Never answers.
+    /// Never responds.
     Hanging,
-    /// Does not say what it holds.
+    /// Fails to report its position.
     Unreadable,
 }
 
-/// A sink in memory that does as it is told, and keeps count.
+/// An in-memory sink with configurable failures that records its calls.
 #[derive(Default)]
 struct MemorySink {
     mood: Mutex<Mood>,
     batches: Mutex<Vec<Batch>>,
     tails: AtomicU64,
-    /// Which event it says the last one is.
+    /// The event that the sink reports as its last.
     last: Mutex<Option<Told>>,
-    /// How far it was sent events before it was reset.
+    /// The highest offset that it received before a reset.
     formerly: AtomicU64,
 }
 
@@ -180,7 +180,7 @@ impl MemorySink {
         batches.iter().filter_map(|batch| batch.gap).map(|gap| (gap.from.0, gap.to.0)).collect()
     }
 
-    /// Loses what it holds after an offset.
+    /// Drops the events after an offset.
     fn truncate(&self, to: u64) {
         self.batches.lock().retain(|batch| batch.last().is_some_and(|last| last.0 <= to));
     }
@@ -202,7 +202,7 @@ impl MemorySink {
         match mood {
             Mood::Failing | Mood::LosesReceipts | Mood::TakesHalf => Err(unavailable()),
             Mood::Good | Mood::Hanging | Mood::Unreadable => {
-                Ok(self.held().expect("it holds the batch"))
+                Ok(self.held().expect("the sink has the batch"))
             }
         }
     }
@@ -211,8 +211,8 @@ impl MemorySink {
 fn unavailable() -> SinkError {
     SinkError::Unavailable {
         place: "memory".to_owned(),
-        problem: "told to fail".to_owned(),
-        remedy: "tell it not to",
+        problem: "injected failure".to_owned(),
+        remedy: "disable the injection",
     }
 }
 
@@ -231,7 +231,7 @@ impl EventSink for MemorySink {
     }
 }
 
-/// A way to a [`MemorySink`].
+/// A connection to a [`MemorySink`].
 struct MemoryConnection<'a> {
     sink: &'a MemorySink,
     receipts: VecDeque<Result<Held, SinkError>>,
@@ -282,7 +282,7 @@ impl Connection for MemoryConnection<'_> {
     }
 }
 
-/// A boot clock that the test moves.
+/// A boot clock that the test advances.
 #[derive(Default)]
 struct HandClock {
     millis: AtomicU64,

@@ -1,8 +1,8 @@
-//! Packs the reports of a node, so that a log entry carries those of many slots, and the entries
-//! of all shards share a sync of the log.
+//! Batches the reports of a node, so that one log entry carries many slots and the entries of all shards share one
+//! fsync.
 //!
-//! Invariant: a report that may change a health waits for nobody, one that cannot waits for at
-//! most [`WINDOW`], and nothing is left when the collector ends.
+//! Invariant: a report that may change a resource's health is sent immediately, any other waits at most [`WINDOW`], and
+//! no report is left behind when the collector stops.
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
@@ -19,21 +19,21 @@ use super::{
     flight::{Outlet, fly},
 };
 
-/// The longest that a report waits for others.
+/// Maximum time that a report waits to be batched.
 const WINDOW: Duration = Duration::from_millis(20);
-/// The most reports of one command.
+/// Maximum number of reports per command.
 const MOST: usize = 256;
-/// Reports that wait; a probe that ends beyond it keeps its place until there is room.
+/// Queue capacity. When it is full, a finished probe stays in flight until there is space.
 const QUEUE: usize = 4_096;
 
-/// A report, and who waits until it has landed.
+/// A report, and the channel that signals its commit.
 pub(super) struct Waiting {
     pub(super) shard: ShardId,
     pub(super) report: Report,
     pub(super) landed: oneshot::Sender<()>,
 }
 
-/// Takes reports in, until the last clone is gone.
+/// Accepts reports until the last clone is dropped.
 #[derive(Clone)]
 pub(crate) struct Collector {
     news: mpsc::Sender<Waiting>,
@@ -41,7 +41,7 @@ pub(crate) struct Collector {
 }
 
 impl Collector {
-    /// Begins to collect. Needs a runtime around it.
+    /// Starts the collector. Requires a Tokio runtime.
     pub(super) fn start(outlet: Outlet) -> Self {
         let (news, urgent) = mpsc::channel(QUEUE);
         let (others, waiting) = mpsc::channel(QUEUE);
@@ -52,7 +52,7 @@ impl Collector {
         Self { news, others }
     }
 
-    /// Takes in one report. Says whether it did, which it does as long as it runs.
+    /// Queues a report. Returns false only if the collector has stopped.
     pub(super) async fn take(&self, waiting: Waiting, news: News) -> bool {
         let queue = match news {
             News::Possible => &self.news,
@@ -62,8 +62,8 @@ impl Collector {
     }
 }
 
-/// Sends on what comes: at once, or what has come when a window of the clock ends. Nobody is
-/// woken for what comes in between.
+/// Forwards reports in batches: immediately, or at the end of each window if a clock is given. Reports that arrive
+/// within a window cause no wakeups.
 async fn pass_on(
     mut reports: mpsc::Receiver<Waiting>,
     windows: Option<Arc<dyn Clock>>,
@@ -83,13 +83,13 @@ async fn pass_on(
     }
 }
 
-/// Windows are those of the boot clock, so that no shard has its own.
+/// Returns the time left in the current window. Windows are aligned to the boot clock, so all shards share them.
 fn left_of_window(boot_millis: u64) -> Duration {
     let window = u64::try_from(WINDOW.as_millis()).unwrap_or(1);
     Duration::from_millis(window - boot_millis % window)
 }
 
-/// Sends each shard its own.
+/// Splits a batch by shard and commits the parts concurrently.
 async fn fly_all(outlet: Outlet, batch: Vec<Waiting>) {
     let mut by_shard: BTreeMap<ShardId, Vec<Vec<Waiting>>> = BTreeMap::new();
     for waiting in batch {
@@ -130,7 +130,7 @@ mod tests {
 
     type Sent = Arc<Mutex<Vec<(Vec<u64>, Instant)>>>;
 
-    /// What leaves a queue, and when.
+    /// Starts a forwarder and records its batches with their times.
     fn passing(windows: Option<Arc<dyn Clock>>) -> (mpsc::Sender<Waiting>, Sent) {
         let (queue, reports) = mpsc::channel(QUEUE);
         let sent = Sent::default();

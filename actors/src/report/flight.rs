@@ -1,4 +1,4 @@
-//! One command with reports, proposed until its outcome is known.
+//! Proposes one command with reports, retrying until its outcome is known.
 
 use std::time::Duration;
 
@@ -10,24 +10,24 @@ use tracing::{debug, warn};
 use super::collector::Waiting;
 use crate::metrics::{Metrics, ReasonLabel};
 
-/// Reports that cannot be committed for this long belong to a shard that has a new leader.
+/// Retry limit. If reports cannot be committed for this long, the shard has a new leader.
 const GIVE_UP: Duration = Duration::from_secs(60);
 const PAUSE: Duration = Duration::from_millis(100);
 
-/// Where reports go.
+/// Commits reports to the shards.
 #[derive(Clone)]
 pub(super) struct Outlet {
     pub(super) shards: Shards,
     pub(super) metrics: Metrics,
 }
 
-/// Commits reports and tells who waits. Repeating is safe: a slot takes one result.
+/// Commits reports and notifies the waiting callers. Idempotent: a slot accepts only one result.
 pub(super) async fn fly(outlet: &Outlet, shard: ShardId, batch: Vec<Waiting>) {
     let (reports, callers): (Vec<_>, Vec<_>) =
         batch.into_iter().map(|waiting| (waiting.report, waiting.landed)).unzip();
     outlet.commit(shard, &reports).await;
     for caller in callers {
-        // A probe that was dropped meanwhile waits no more.
+        // The probe may have been dropped in the meantime.
         let _ = caller.send(());
     }
 }
@@ -51,7 +51,7 @@ impl Outlet {
                 Err(ProposeError::NotLeader { .. } | ProposeError::Stopping(_)) => return,
             }
         }
-        warn!(%shard, reports = reports.len(), "results of checks could not be stored");
+        warn!(%shard, reports = reports.len(), "cannot store check results");
     }
 
     fn answered(&self, reports: &[Report], reply: &Reply) {
@@ -60,7 +60,7 @@ impl Outlet {
             if let ReportReply::Stale(why) = reply {
                 self.metrics.stale.inc();
                 let (resource, slot) = (&report.resource, report.slot);
-                debug!(%resource, slot, why, "report came too late");
+                debug!(%resource, slot, why, "report rejected as stale");
             }
         }
     }
@@ -69,7 +69,7 @@ impl Outlet {
         let reason = ReasonLabel { reason: Miss::Overload.as_str() };
         for report in reports {
             self.metrics.missed.get_or_create(&reason).inc();
-            debug!(resource = %report.resource, slot = report.slot, "no room to record a slot");
+            debug!(resource = %report.resource, slot = report.slot, "cannot record a scheduled check: the disk is full");
         }
     }
 }

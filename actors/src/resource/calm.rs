@@ -1,14 +1,14 @@
-//! Which result would tell nothing new of a resource, judged by those before it.
+//! Predicts from earlier results whether a result can change a resource's health.
 //!
-//! Invariant: in doubt a result is news. One that is not cannot change the health, because the
-//! decision has settled on results of its kind (`Health::observe`).
+//! Invariant: in doubt, a result is urgent. One that is not cannot change the health, because the health has already
+//! settled on results of its kind (`Health::observe`).
 
 use model::{HealthStatus, Millis, Outcome, Policy, Severity};
 use raft::ReportBody;
 
 use crate::{declared::Declared, report::News};
 
-/// What a result counts as.
+/// The kind of a check result.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Kind {
     Passed,
@@ -16,7 +16,7 @@ pub(crate) enum Kind {
 }
 
 impl Kind {
-    /// The kind of a report; none where nothing was seen of the target.
+    /// Returns the kind of a report; `None` if it has no result for the target.
     pub(super) fn of(body: &ReportBody) -> Option<Self> {
         match body {
             ReportBody::Result { outcome: Outcome::Passed { .. }, .. } => Some(Self::Passed),
@@ -31,42 +31,42 @@ impl Kind {
     }
 }
 
-/// Results of one kind in a row.
+/// A streak of consecutive results of the same kind.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Calm {
     kind: Kind,
     in_a_row: u32,
-    /// When the last came, by the boot clock: the shard's silence counts a suspended machine, too.
+    /// Time of the last result by the boot clock, which includes suspend time, as the shard's staleness timer does.
     heard: Millis,
 }
 
 impl Calm {
-    /// What the row says at the start: a pass of a healthy resource is no news.
+    /// Initialises the streak from the stored health: a pass of a healthy resource is not urgent.
     pub(super) fn at_start(resource: &Declared, now: Millis) -> Self {
         let healthy = resource.status == HealthStatus::Healthy;
         let in_a_row = if healthy { u32::MAX } else { 0 };
         Self { kind: Kind::Passed, in_a_row, heard: now }
     }
 
-    /// Whether a report that is made now may change the health.
+    /// Returns the urgency of a report made at `now`.
     pub(super) fn judge(&self, policy: &Policy, body: &ReportBody, now: Millis) -> News {
         let Some(kind) = Kind::of(body) else {
-            // A slot that ends without a result decides nothing, unless the resource is to show why.
+            // A slot without a result changes nothing, unless the resource is to show the reason.
             let shown = matches!(body, ReportBody::Parked { .. } | ReportBody::Unchecked { .. });
             return if shown { News::Possible } else { News::None };
         };
-        // Limits and flapping decide by values and time, not by the kind of result.
+        // Thresholds and flap detection depend on values and time, not only on the kind of result.
         let by_kind = policy.thresholds.is_empty() && policy.flapping.is_none();
-        // Of two that lie close together only one counts, which happens once where a schedule begins.
+        // Of two results close together only one counts, which happens once at the start of a schedule.
         let settled = self.in_a_row >= policy.failures.max(policy.successes).saturating_mul(2) - 1;
-        // The first result after silence ends it.
+        // The first result after the resource became stale changes its health.
         let silence = policy.stale_after.0 - policy.stale_after.0 / 8;
         let heard = now.0.saturating_sub(self.heard.0) < silence;
         let known = by_kind && settled && heard && kind == self.kind;
         if known { News::None } else { News::Possible }
     }
 
-    /// Takes in a result.
+    /// Records a result.
     pub(super) fn record(&mut self, kind: Kind, now: Millis) {
         let in_a_row = if kind == self.kind { self.in_a_row.saturating_add(1) } else { 1 };
         *self = Self { kind, in_a_row, heard: now };
@@ -116,7 +116,7 @@ mod tests {
                 let input = Input::Checked(outcome, Metrics::default(), Millis(1_000));
                 let change = health.observe(&policy, ShardTime(now.0), &input);
                 prop_assert!(change.is_none() || news == News::Possible, "{change:?}");
-                calm.record(Kind::of(&body).expect("it is a result"), now);
+                calm.record(Kind::of(&body).expect("the report is a result"), now);
             }
         }
     }
@@ -127,7 +127,7 @@ mod tests {
         let judge = |outcome, at| calm.judge(&policy(1, 2), &result(outcome), Millis(at));
         assert_eq!(judge(Outcome::passed(), 10_000), News::None);
         assert_eq!(judge(Outcome::critical("down"), 10_000), News::Possible);
-        assert_eq!(judge(Outcome::passed(), 29_000), News::Possible, "silence may have set in");
+        assert_eq!(judge(Outcome::passed(), 29_000), News::Possible, "the resource may have become stale");
     }
 
     #[test]

@@ -1,32 +1,32 @@
-//! Crashes in a row: first back off, then park.
+//! Handles consecutive probe crashes: first backs off, then parks the resource.
 
 use model::Miss;
 use raft::ReportBody;
 
-/// Crashes in a row after which a resource is parked.
+/// Number of consecutive crashes after which a resource is parked.
 const PARKED_AFTER: u32 = 5;
-/// The most slots that are left out between two tries.
+/// Maximum number of slots skipped between two attempts.
 const LONGEST_PAUSE: u32 = 8;
-/// A parked resource is tried again after so many slots.
+/// A parked resource is retried after this many slots.
 const TRIED_AGAIN_AFTER: u32 = 60;
 
-/// See the module.
+/// Crash backoff state of a probe.
 #[derive(Debug, Default)]
 pub(super) struct Crashes {
     in_a_row: u32,
-    /// Slots to leave out before the next try.
+    /// Number of slots to skip before the next attempt.
     pause: u32,
     parked: Option<String>,
     told: bool,
 }
 
 impl Crashes {
-    /// One that starts parked.
+    /// Creates the state for a resource that starts parked.
     pub(super) fn parked(why: String) -> Self {
         Self { in_a_row: PARKED_AFTER, pause: TRIED_AGAIN_AFTER, parked: Some(why), told: false }
     }
 
-    /// Takes in how a probe ended.
+    /// Records the outcome of a probe.
     pub(super) fn record(&mut self, ended: Result<(), String>) {
         match ended {
             Err(why) => {
@@ -40,13 +40,13 @@ impl Crashes {
         }
     }
 
-    /// What to report instead of probing; `None` where the probe shall run.
+    /// Returns the report to make instead of probing; `None` if the probe should run.
     pub(super) fn verdict(&mut self) -> Option<ReportBody> {
         self.pause = self.pause.checked_sub(1)?;
         match &self.parked {
             Some(why) if !self.told => {
                 self.told = true;
-                let detail = format!("not probed, it crashed {PARKED_AFTER} times: {why}");
+                let detail = format!("check suspended after {PARKED_AFTER} crashes: {why}");
                 Some(ReportBody::Parked { detail })
             }
             _ => Some(ReportBody::Missed { reason: Miss::Crashed }),
@@ -81,13 +81,13 @@ mod tests {
             crash(&mut crashes);
         }
         let Some(ReportBody::Parked { detail }) = crashes.verdict() else {
-            panic!("five crashes park");
+            panic!("five crashes park the resource");
         };
         assert!(detail.contains("index out of bounds"));
         assert!(matches!(crashes.verdict(), Some(ReportBody::Missed { .. })));
         for _ in 2..TRIED_AGAIN_AFTER {
             assert!(crashes.verdict().is_some());
         }
-        assert_eq!(crashes.verdict(), None, "it is tried again");
+        assert_eq!(crashes.verdict(), None, "the probe is retried");
     }
 }

@@ -1,25 +1,25 @@
-//! A slot under way: first it is probed, then it is reported.
+//! A slot in flight: the probe, followed by its report.
 
 use std::time::Duration;
 
 use tokio::time::timeout;
 use tokio_util::{sync::CancellationToken, task::AbortOnDropHandle};
 
-/// How long a probe may take once its actor stops. A target that is silent would else keep a whole shard
-/// without checks until its time-out.
+/// Time that a probe gets to finish when its actor stops. Otherwise an unresponsive target would leave the whole shard
+/// without checks until its timeout.
 const GRACE: Duration = Duration::from_millis(250);
-/// How long its report may take.
+/// Time that the report gets to commit.
 const LANDING: Duration = Duration::from_secs(5);
 
-/// See the module. It ends with its actor.
+/// The task of a slot in flight. Aborted when its actor is dropped.
 pub(super) struct Flight {
     task: AbortOnDropHandle<()>,
-    /// Ends the probe, and nothing that is reported already.
+    /// Cancels the probe, but not a report that is already being committed.
     given_up: CancellationToken,
 }
 
 impl Flight {
-    /// Begins work that probes only until it is given up.
+    /// Spawns `work`, which must stop probing when the token is cancelled.
     pub(super) fn begin(
         given_up: CancellationToken,
         work: impl Future<Output = ()> + Send + 'static,
@@ -27,8 +27,8 @@ impl Flight {
         Self { task: AbortOnDropHandle::new(tokio::spawn(work)), given_up }
     }
 
-    /// Returns once the slot is reported, or its probe is given up. Then it has no end, so that whoever
-    /// leads next runs it late (SEMANTICS 23).
+    /// Waits until the slot is reported or its probe is cancelled. A cancelled slot has no report, so the next leader
+    /// runs it late (SEMANTICS 23).
     pub(super) async fn end(mut self) {
         if timeout(GRACE, &mut self.task).await.is_err() {
             self.given_up.cancel();

@@ -1,23 +1,23 @@
-//! When a resource that cannot be checked says why.
+//! Decides when a resource that cannot be checked shows the reason.
 //!
-//! Invariant: each reason is told once, and of a resource of which something is known only once that is too old.
+//! Invariant: each reason is reported once, and for a resource with a known health only after that has become stale.
 
 use kit::Finding;
 use model::{HealthStatus, Millis, Miss, Policy};
 
 use crate::declared::Declared;
 
-/// See the module.
+/// Tracks the last result and the last reported reason.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Silence {
-    /// When the last result came, by the boot clock; none where nothing is known.
+    /// Time of the last result by the boot clock; `None` if the health is unknown.
     heard: Option<Millis>,
-    /// Whether this declaration has had a result, as far as is known.
+    /// True if the current spec is known to have produced a result.
     proven: bool,
     told: Option<Reason>,
 }
 
-/// Why there is no result.
+/// The reason why there is no result.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Reason {
     miss: Miss,
@@ -25,28 +25,28 @@ pub(crate) struct Reason {
 }
 
 impl Silence {
-    /// What the row says at the start.
+    /// Initialises the state from the stored health.
     pub(super) fn at_start(resource: &Declared, now: Millis) -> Self {
         let known = resource.status != HealthStatus::Unknown;
         Self { heard: known.then_some(now), proven: known, told: None }
     }
 
-    /// The resource is declared anew: what was known of it holds on, but not that it can be checked.
+    /// Handles a spec update: the known health stays valid, but the new spec has yet to produce a result.
     pub(super) fn redeclared(&mut self) {
         (self.proven, self.told) = (false, None);
     }
 
-    /// A result came.
+    /// Records a result.
     pub(super) fn end(&mut self, now: Millis) {
         *self = Self { heard: Some(now), proven: true, told: None };
     }
 
-    /// A reason was told.
+    /// Records that a reason was reported.
     pub(super) fn tell(&mut self, reason: Reason) {
         self.told = Some(reason);
     }
 
-    /// What a probe's finding gives to tell, if anything.
+    /// Returns the reason to report for a probe result, if any.
     pub(super) fn broken_by(
         &self,
         finding: &Finding,
@@ -61,7 +61,7 @@ impl Silence {
         };
         let reason = Reason { miss: *miss, detail: detail.as_str().into() };
         let known = match &self.told {
-            // The words for what others do hold times and the like, which change with each slot.
+            // Compare only the kind: messages about external causes contain timings, which change with each slot.
             Some(told) if !by_declaration => told.miss == reason.miss,
             told => told.as_ref() == Some(&reason),
         };
@@ -72,12 +72,12 @@ impl Silence {
 }
 
 impl Reason {
-    /// What its slot counts as.
+    /// Returns the reason under which the slot counts as missed.
     pub(super) fn miss(&self) -> Miss {
         self.miss
     }
 
-    /// The reason that the resource shows.
+    /// Returns the health reason that the resource shows.
     pub(super) fn shown(&self) -> String {
         format!("cannot be checked: {}", self.detail)
     }
@@ -100,7 +100,7 @@ mod tests {
     fn what_is_wrong_with_a_new_declaration_is_told_at_once_and_once() {
         let mut silence = Silence::default();
         let no_file = missed(Miss::Secret, "cannot read token");
-        let told = silence.broken_by(&no_file, &policy(), Millis(0)).expect("it is news");
+        let told = silence.broken_by(&no_file, &policy(), Millis(0)).expect("the reason is new");
         assert_eq!(told.shown(), "cannot be checked: cannot read token");
         silence.tell(told);
         assert_eq!(silence.broken_by(&no_file, &policy(), Millis(99_000)), None);
@@ -117,7 +117,7 @@ mod tests {
             let finding = missed(reason, "no answer in 812 ms");
             assert_eq!(silence.broken_by(&finding, &policy(), Millis(20_000)), None);
             let told = silence.broken_by(&finding, &policy(), Millis(31_000));
-            silence.tell(told.expect("nothing was heard for long"));
+            silence.tell(told.expect("the resource is stale"));
         }
         let again = missed(Miss::Resolver, "no answer in 809 ms");
         assert_eq!(silence.broken_by(&again, &policy(), Millis(32_000)), None);

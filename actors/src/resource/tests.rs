@@ -1,4 +1,4 @@
-//! One actor that is told of its slots by the test.
+//! Tests of one resource actor, with slots triggered by the test.
 
 use std::time::Duration;
 
@@ -25,13 +25,13 @@ struct Bench {
     actor: ActorRef<ResourceMessage>,
 }
 
-/// An actor whose target takes connections, and is to say something or need not.
+/// Starts an actor with a TCP check, which optionally expects a response, of a listening target.
 async fn bench(expect: Option<&str>) -> Bench {
     let check = |address| serde_json::json!({"address": address, "expect": expect});
     bench_of(|address| CheckSpec::new("tcp", &check(address), Runs::Anywhere)).await
 }
 
-/// An actor with this check of a target that takes connections.
+/// Starts an actor with this check of a listening target.
 async fn bench_of(check: impl FnOnce(String) -> CheckSpec) -> Bench {
     let shards = Shards::open(Options::in_memory("t", 1)).await.unwrap();
     let target = TcpListener::bind("127.0.0.1:0").await.unwrap();
@@ -39,12 +39,12 @@ async fn bench_of(check: impl FnOnce(String) -> CheckSpec) -> Bench {
     let mut spec = spec("a", &address);
     spec.timeout = Millis::from_secs(60);
     spec.check = check(address);
-    // Which may name files of the node.
+    // Resources from the configuration file may refer to files on the node.
     let (owner, precondition) = (Owner::Config, Precondition::None);
     let registration = Registration { spec, owner, precondition };
     let command = Command::Register(Box::new(registration));
     shards.propose(ShardId(0), command).await.unwrap();
-    let Role::Leader(leadership) = *shards.role(ShardId(0)).borrow() else { panic!("it leads") };
+    let Role::Leader(leadership) = *shards.role(ShardId(0)).borrow() else { panic!("this node is the leader") };
     let metrics = Metrics::default();
     let collector = collect(shards.clone(), metrics.clone());
     let of_term = (ShardId(0), leadership.term);
@@ -70,10 +70,10 @@ impl Bench {
         self.actor.cast(ResourceMessage::Run { epoch, slot, due, until, permit: None }).unwrap();
     }
 
-    /// The same, once the slot is due: the shard takes no earlier report.
+    /// Triggers a slot once it is due; the shard rejects earlier reports.
     async fn run_due(&self, slot: u64) {
         let Role::Leader(leadership) = *self.shards.role(ShardId(0)).borrow() else {
-            panic!("it leads");
+            panic!("this node is the leader");
         };
         let epoch = declared(&self.shards).epoch;
         let now = || leadership.shard_time(self.shards.clock().boot_millis());
@@ -83,13 +83,13 @@ impl Bench {
         self.run(epoch.number, slot);
     }
 
-    /// Returns once the target is probed.
+    /// Waits until the target is probed.
     async fn probed(&self) -> TcpStream {
         let asked = timeout(LIMIT, self.target.accept()).await;
         asked.expect("the target is probed").unwrap().0
     }
 
-    /// Returns once the resource shows such a reason.
+    /// Waits until the resource's health reason satisfies the predicate.
     async fn until(&self, shown: impl Fn(&str) -> bool) {
         let reason = || self.shards.resources(ShardId(0))[0].state.health.reason();
         let looking = async {
@@ -97,7 +97,7 @@ impl Bench {
                 tokio::time::sleep(Duration::from_millis(5)).await;
             }
         };
-        timeout(LIMIT, looking).await.unwrap_or_else(|_| panic!("it shows {:?}", reason()));
+        timeout(LIMIT, looking).await.unwrap_or_else(|_| panic!("the reason is {:?}", reason()));
     }
 
     fn reported(&self) -> u64 {

@@ -1,8 +1,8 @@
-//! Spreads the slots that a start or a takeover makes due all at once.
+//! Spreads out the slots that become due at once after a start or takeover.
 //!
-//! Invariant: however many resources a node takes over, it begins at most [`Pace::new`]'s number
-//! of their first checks a second, so that neither it nor a target that many of them share is
-//! flooded. A target that is flooded by its monitor looks like one that is down.
+//! Invariant: however many resources a node takes over, it starts their first checks at no more than the rate given to
+//! [`Pace::new`]. This protects both the node and shared targets: a target flooded by its monitor looks like one that
+//! is down.
 
 use std::{sync::Arc, time::Duration};
 
@@ -11,10 +11,10 @@ use tokio::time::Instant;
 
 use crate::admission::Admission;
 
-/// First checks that a processor begins a second: a fraction of what it can do.
+/// First checks per second and CPU; a fraction of a CPU's capacity.
 const A_SECOND: u32 = 1_500;
 
-/// The places of a node's first checks, of all its shards. Clones share them.
+/// Rate limiter for the first checks of all shards of a node. Clones share it.
 #[derive(Debug, Clone)]
 pub(crate) struct Pace {
     gap: Duration,
@@ -23,13 +23,13 @@ pub(crate) struct Pace {
 }
 
 impl Pace {
-    /// As many a second as this machine's processors stand.
+    /// Creates a limiter for this machine's number of CPUs.
     pub(crate) fn of_this_machine() -> Self {
         let processors = std::thread::available_parallelism().map_or(1, usize::from);
         Self::new(A_SECOND.saturating_mul(u32::try_from(processors).unwrap_or(1)))
     }
 
-    /// So many a second.
+    /// Creates a limiter for this many checks per second.
     fn new(a_second: u32) -> Self {
         Self {
             gap: Duration::from_secs(1) / a_second.max(1),
@@ -38,7 +38,7 @@ impl Pace {
         }
     }
 
-    /// The next free place; none within `most` from now.
+    /// Reserves the next start time; `None` if there is none within `most` of `now`.
     pub(crate) fn place(&self, now: Instant, most: Duration) -> Option<Instant> {
         let mut free = self.free.lock();
         let at = free.map_or(now, |free| free.max(now));
@@ -60,7 +60,7 @@ mod tests {
     async fn first_checks_are_spread_and_never_beyond_what_is_left_of_their_slot() {
         let (pace, now) = (Pace::new(10), Instant::now());
         let places: Vec<_> = (0..100).map_while(|_| pace.place(now, SECOND)).collect();
-        assert_eq!(places.len(), 11, "those of a second, its end included");
+        assert_eq!(places.len(), 11, "one second's worth, including both ends");
         assert!(places.windows(2).all(|pair| pair[1] - pair[0] == SECOND / 10));
         assert_eq!(pace.place(now, 2 * SECOND), Some(now + SECOND + SECOND / 10));
     }
@@ -70,6 +70,6 @@ mod tests {
         let (pace, now) = (Pace::new(1), Instant::now());
         assert_eq!(pace.place(now, SECOND), Some(now));
         let later = now + 5 * SECOND;
-        assert_eq!(pace.place(later, SECOND), Some(later), "unused places are not saved up");
+        assert_eq!(pace.place(later, SECOND), Some(later), "unused capacity does not accumulate");
     }
 }

@@ -16,10 +16,10 @@ use super::*;
 use crate::{metrics::Metrics, report::collect, shard::testing::spec};
 
 const LIMIT: Duration = Duration::from_secs(20);
-/// The name of the threads on which the wheel turns.
+/// Name of the threads that run the wheel.
 const WHEEL: &str = "wheel";
 
-/// A clock that keeps who asks for it on a thread of the wheel, while the gate is locked, and tells of that.
+/// A clock that blocks callers on the wheel's threads while the gate is locked, and signals when it does.
 struct Held {
     clock: SystemClock,
     asked: Sender<()>,
@@ -52,7 +52,7 @@ pub(super) async fn shard(clock: impl Clock) -> (Shards, Leadership, Declared) {
     let registration = Registration { spec, owner, precondition: Precondition::None };
     let command = Command::Register(Box::new(registration));
     shards.propose(ShardId(0), command).await.unwrap();
-    let Role::Leader(leadership) = *shards.role(ShardId(0)).borrow() else { panic!("it leads") };
+    let Role::Leader(leadership) = *shards.role(ShardId(0)).borrow() else { panic!("this node is the leader") };
     let declared = Declared::from(&*shards.resources(ShardId(0))[0]);
     (shards, leadership, declared)
 }
@@ -84,7 +84,7 @@ fn a_stop_waits_for_a_wheel_that_still_turns() {
     asking.recv_timeout(LIMIT).unwrap();
     let mut stopping = wheel.spawn(async move { scheduler.stop_and_wait(None, None).await });
     let early = others.block_on(async { timeout(Duration::from_millis(200), &mut stopping).await });
-    assert!(early.is_err(), "the scheduler has ended before its wheel");
+    assert!(early.is_err(), "the scheduler stopped before its wheel");
     drop(closed);
     others.block_on(async { timeout(LIMIT, stopping).await }).unwrap().unwrap().unwrap();
     others.block_on(shards.close());

@@ -1,4 +1,4 @@
-//! The timer wheel itself: a task, because it waits for time and orders alike.
+//! The timer wheel. A task rather than an actor, because it waits for both timers and commands.
 
 use std::{collections::HashMap, sync::Arc, time::Duration};
 
@@ -23,25 +23,25 @@ use crate::{
     resource::ResourceMessage,
 };
 
-/// Timers fire at multiples of this many milliseconds of the boot clock: slots that are due within
-/// it run together, so that an idle processor is woken once for all of them.
+/// Timers fire at multiples of this many milliseconds of the boot clock. Slots due within one tick run together, so an
+/// idle CPU wakes once for all of them.
 const BEAT: u64 = 4;
-/// How often the two clocks are compared.
+/// Interval at which the timer clock is compared with shard time, to detect a suspend.
 const COMPARED: Duration = Duration::from_secs(10);
-/// Who finds so many milliseconds gone was held up, and with it all others were.
+/// A delay longer than this means that the node was paused, so all other slots are late, too.
 const HELD_UP: Millis = Millis::from_secs(1);
 
 /// The actor that runs the checks of a resource.
 pub(crate) type Runner = ActorRef<ResourceMessage>;
 
-/// A resource whose slots are run.
+/// A scheduled resource.
 pub(crate) struct Entry {
     pub(crate) resource: Arc<Declared>,
-    /// Absent for push-fed resources, whose slots only end.
+    /// `None` for push checks, whose slots are only closed.
     pub(crate) runner: Option<Runner>,
 }
 
-/// What the wheel is told.
+/// A command to the wheel.
 pub(super) enum Order {
     Schedule(Entry),
     Forget(ResourceId),
@@ -51,11 +51,11 @@ struct Armed {
     entry: Entry,
     key: delay_queue::Key,
     slot: u64,
-    /// Whether it was given its place among all of the node.
+    /// True if the slot has been given a start time by the node's pacer.
     placed: bool,
 }
 
-/// See the module.
+/// The timers of one shard.
 pub(super) struct Wheel {
     leadership: Leadership,
     reporter: Reporter,
@@ -78,7 +78,7 @@ impl Wheel {
         }
     }
 
-    /// Turns until the orders end.
+    /// Runs until the command channel closes.
     pub(super) async fn turn(mut self, mut orders: mpsc::UnboundedReceiver<Order>) {
         let mut compared = interval(COMPARED);
         let mut before = (Instant::now(), self.now());
@@ -99,7 +99,7 @@ impl Wheel {
         }
     }
 
-    /// Timers stand still while the machine sleeps, and the shard's time does not: what is due by then runs now.
+    /// Runs the slots that became due during a suspend: timers stop while the machine sleeps, but shard time does not.
     fn wake(&mut self, (then, at): (Instant, ShardTime)) -> (Instant, ShardTime) {
         let slept = self.now().since(at).as_duration().saturating_sub(then.elapsed());
         if slept > HELD_UP.as_duration() {
@@ -119,12 +119,12 @@ impl Wheel {
         self.leadership.shard_time(self.reporter.shards.clock().boot_millis())
     }
 
-    /// When the node's timers reach a moment of shard time.
+    /// Converts a shard time to a timer instant.
     fn instant(&self, at: ShardTime) -> Instant {
         Instant::now() + at.since(self.now()).as_duration()
     }
 
-    /// The beat at or after a moment of shard time.
+    /// Returns the tick at or after a shard time.
     fn beat_of(&self, at: ShardTime) -> Instant {
         let boot = self.reporter.shards.clock().boot_millis();
         let left = at.since(self.leadership.shard_time(boot));
@@ -143,7 +143,7 @@ impl Wheel {
         self.armed.insert(id, Armed { entry, key, slot, placed: true });
     }
 
-    /// The slot to run next: the one that is due now, late, unless it has run already.
+    /// Returns the slot to run next: the current one, late, unless it has already run.
     fn first_slot(&self, entry: &Entry, former: Option<&Armed>) -> u64 {
         let Declared { incarnation, epoch, next, .. } = &*entry.resource;
         let same_epoch = |armed: &&Armed| {
@@ -156,9 +156,8 @@ impl Wheel {
         current.max(*next) + u64::from(bug!("bug-skip-slot"))
     }
 
-    /// A first slot, and one that is late already, as all are after a takeover, takes its place
-    /// among all of the node; where those within half of what is left of it are taken, one that
-    /// follows from its phase.
+    /// Returns the start time of a slot. A first or late slot, as all are after a takeover, reserves one from the
+    /// node's pacer. If none is free within half of the slot's remaining time, the start is derived from its phase.
     fn start_of(&self, entry: &Entry, slot: u64) -> Instant {
         let epoch = &entry.resource.epoch;
         let (now, due) = (self.now(), epoch.due(slot));
@@ -183,14 +182,13 @@ impl Wheel {
         let now = self.now();
         let epoch = armed.entry.resource.epoch;
         if epoch.due(armed.slot) <= now {
-            // Timers may fire late: the slot that is due now runs, those before it are accounted
-            // for with its report.
+            // Timers may fire late. Only the current slot runs; its report accounts for the earlier ones.
             let slot = epoch.current(now).unwrap_or(armed.slot).max(armed.slot);
             if armed.entry.runner.is_some() {
                 self.reporter.count_shed(slot - armed.slot);
             }
             if !armed.placed && now.since(epoch.due(slot)) > HELD_UP {
-                // After a pause of this node all are due at once, and targets may be shared.
+                // After a pause of this node all slots are due at once, and they may share targets.
                 (armed.slot, armed.placed) = (slot, true);
                 let at = self.start_of(&armed.entry, slot);
                 return self.arm(id, armed, at);
@@ -210,7 +208,7 @@ impl Wheel {
     fn run(&mut self, entry: &Entry, slot: u64) {
         let epoch = &entry.resource.epoch;
         let Some(runner) = &entry.runner else {
-            // The slots before this one had their time and got no report.
+            // The earlier slots have passed without a pushed report.
             return self.report(entry, slot, ReportBody::CaughtUp { reason: Miss::NoReport });
         };
         let late = self.now().since(epoch.due(slot)).as_duration();
@@ -221,7 +219,7 @@ impl Wheel {
             let _ = runner.cast(told(None));
         }
         if runner.cast(told(self.admit())).is_err() {
-            // The actor has crashed and is not back yet.
+            // The actor has crashed and has not been restarted yet.
             self.report(entry, slot, ReportBody::Missed { reason: Miss::Crashed });
         }
     }
@@ -243,7 +241,7 @@ impl Wheel {
     }
 }
 
-/// Milliseconds from a moment of the boot clock to the first beat that is at least `left` away.
+/// Returns the milliseconds from `boot` to the first tick that is at least `left` away.
 fn until_beat(boot: u64, left: u64) -> u64 {
     let at = boot.saturating_add(left);
     let past = at % BEAT;
@@ -261,7 +259,7 @@ mod tests {
     use super::*;
     use crate::{metrics::Metrics, report::collect, scheduler::tests::shard};
 
-    /// A clock that is moved on, as one is while its machine sleeps.
+    /// A clock that can jump forward, as it does during a suspend.
     #[derive(Clone)]
     struct Moved(Arc<(SystemClock, AtomicU64)>);
 
@@ -293,17 +291,17 @@ mod tests {
         let now = |wheel: &Wheel| (wheel.armed[&id].slot, wheel.armed[&id].placed);
         let first = now(&wheel).0;
         wheel.due(id.clone());
-        // The first slot is not due yet, or has run: either way the next ones have no place.
+        // The first slot is not due yet or has run; either way, later slots are not paced.
         wheel.armed.get_mut(&id).unwrap().placed = false;
         let (before, waits) = ((Instant::now(), wheel.now()), now(&wheel));
         wheel.wake(before);
-        assert_eq!(now(&wheel), waits, "nobody slept");
+        assert_eq!(now(&wheel), waits, "there was no suspend");
         clock.0.1.store(10 * interval + 2_000, Ordering::Relaxed);
         wheel.wake(before);
         let (late, placed) = now(&wheel);
-        assert!(placed && late >= first + 9, "slot {late} waits for its place");
+        assert!(placed && late >= first + 9, "slot {late} waits for its paced start");
         wheel.due(id.clone());
-        assert_eq!(now(&wheel), (late + 1, false), "it has run");
+        assert_eq!(now(&wheel), (late + 1, false), "the slot has run");
         shards.close().await;
     }
 

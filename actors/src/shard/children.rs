@@ -1,4 +1,4 @@
-//! The resource actors of a shard: who they are, and how often they crashed.
+//! The resource actors of a shard and their crash counts.
 
 use std::{
     collections::HashMap,
@@ -16,15 +16,15 @@ use crate::{
     scheduler::{SchedulerMessage, entry},
 };
 
-/// An actor that has crashed so often is started parked: it answers for its slots, no more.
+/// An actor that has crashed this often is restarted parked: it reports its slots but does not probe.
 const PARKED_AFTER: u32 = 5;
 const BACKOFF: Backoff = Backoff::new(Duration::from_secs(1), Duration::from_secs(60));
-/// An actor that ran so long since its last crash starts counting anew.
+/// The crash count resets after this long without a crash.
 const FORGIVEN_AFTER: Duration = Duration::from_secs(600);
 
 struct Child {
     resource: Arc<Declared>,
-    /// Absent for push-fed resources, which nobody probes.
+    /// `None` for push checks, which are not probed.
     actor: Option<ActorRef<ResourceMessage>>,
     /// Boxed, because hardly any child has one.
     crashed: Option<Box<Crashed>>,
@@ -43,7 +43,7 @@ struct Crashed {
     why: String,
 }
 
-/// See the module.
+/// Resource actors by resource id.
 pub(super) struct Children {
     tools: Arc<Tools>,
     scheduler: ActorRef<SchedulerMessage>,
@@ -69,7 +69,7 @@ impl Children {
         self.spawn(myself, child).await
     }
 
-    /// A resource is new, or declared anew.
+    /// Handles a new or updated resource.
     pub(super) async fn declared(
         &mut self,
         myself: &ActorRef<ShardMessage>,
@@ -80,7 +80,7 @@ impl Children {
             return self.start(myself, resource).await;
         };
         if resource.generation < child.resource.generation {
-            // An older change, told again.
+            // A duplicate of an older change.
             return Ok(());
         }
         let same_life = child.resource.incarnation == resource.incarnation;
@@ -91,7 +91,7 @@ impl Children {
         }
         child.resource = Arc::clone(&resource);
         if let Some(actor) = &child.actor {
-            // One that is down gets the declaration when it is started again.
+            // An actor that is down gets the new spec when it restarts.
             let _ = actor.cast(ResourceMessage::Redeclared(Arc::clone(&resource)));
         }
         let scheduled = SchedulerMessage::Schedule(entry(resource, child.actor.clone()));
@@ -99,7 +99,7 @@ impl Children {
         Ok(())
     }
 
-    /// A resource is gone.
+    /// Handles a removed resource.
     pub(super) fn removed(&mut self, id: &ResourceId) {
         let _ = self.scheduler.cast(SchedulerMessage::Forget(id.clone()));
         let Some(child) = self.by_id.remove(id) else { return };
@@ -111,12 +111,12 @@ impl Children {
     #[cfg(test)]
     pub(super) fn crash(&self, id: &ResourceId) {
         let actor = self.by_id.get(id).and_then(|child| child.actor.as_ref());
-        actor.expect("it has an actor").cast(ResourceMessage::Crash).expect("it is there");
+        actor.expect("the resource has an actor").cast(ResourceMessage::Crash).expect("the actor is running");
     }
 
-    /// Notes a crash. Says whose actor it was and how long to wait before it is started again.
+    /// Records a crash. Returns the actor's resource id and the delay before its restart.
     pub(super) fn crashed(&mut self, who: &ActorCell, why: &str) -> Option<(ResourceId, Duration)> {
-        // A look at all, because crashes are rare and a second index costs memory for ever.
+        // A linear scan, because crashes are rare and a second index would always cost memory.
         let is_it =
             |child: &Child| child.actor.as_ref().is_some_and(|a| a.get_id() == who.get_id());
         let (id, child) = self.by_id.iter_mut().find(|(_, child)| is_it(child))?;
@@ -127,13 +127,13 @@ impl Children {
         Some((id.clone(), BACKOFF.delay(times - 1)))
     }
 
-    /// Starts a crashed actor again, unless its resource has gone meanwhile.
+    /// Restarts a crashed actor, unless its resource has been removed.
     pub(super) async fn restart(
         &mut self,
         myself: &ActorRef<ShardMessage>,
         id: &ResourceId,
     ) -> Result<(), SpawnErr> {
-        // It may be another by now, of a resource that was declared anew meanwhile.
+        // The resource may have been recreated in the meantime, with a new actor.
         if self.by_id.get(id).is_some_and(Child::lives) {
             return Ok(());
         }

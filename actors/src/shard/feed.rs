@@ -1,4 +1,4 @@
-//! Follows a shard's changes and tells its supervisor of declarations and removals.
+//! Follows a shard's changes and forwards them to its supervisor.
 
 use model::{ShardId, cursor::Position};
 use ractor::ActorRef;
@@ -20,7 +20,7 @@ pub(super) async fn follow(
     loop {
         applied.borrow_and_update();
         let Ok(page) = shards.declarations(shard, position, PAGE) else {
-            // Cannot happen while this node applies the shard; then the rows are the truth.
+            // Should not happen while this node applies the shard. If it does, reload from the stored rows.
             let _ = supervisor.cast(ShardMessage::Reload);
             return;
         };

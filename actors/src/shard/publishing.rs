@@ -1,4 +1,4 @@
-//! The publishers of a shard: one actor per sink, so that a dead sink slows nobody.
+//! The publishers of a shard: one actor per sink, so that a dead sink does not slow down others.
 
 use std::{sync::Arc, time::Duration};
 
@@ -13,10 +13,10 @@ use crate::{publisher::Publisher, sinks::SinkHandle};
 
 /// How long a publisher may take to commit its cursor when its term ends.
 const STOP: Duration = Duration::from_secs(3);
-/// How long after its first event a shard is new: the sinks of a new cluster begin well within that.
+/// A shard counts as new for this long after its first event. The sinks of a new cluster start well within that time.
 const NEW: Millis = Millis::from_secs(60);
 
-/// See the module.
+/// The publisher actors, in the order of the sinks.
 pub(super) struct Publishers {
     actors: Vec<ActorRef<Ended>>,
     from_start: bool,
@@ -28,7 +28,7 @@ impl Publishers {
         common: &Common,
         shard: ShardId,
     ) -> Result<Self, SpawnErr> {
-        // The sinks of a new shard get its first event; one that is added later, the next one.
+        // The sinks of a new shard start at its first event; a sink added later starts at the next event.
         let from_start = is_new(&common.shards, shard).await;
         let mut actors = Vec::new();
         for sink in common.sinks.iter() {
@@ -54,15 +54,15 @@ impl Publishers {
         Ok(())
     }
 
-    /// Stops all of them and waits until their cursors are committed.
+    /// Stops all publishers and waits until their cursors are committed.
     pub(super) async fn stop(&self) {
         let stopping = self.actors.iter().map(|actor| actor.stop_and_wait(None, Some(STOP)));
         futures_util::future::join_all(stopping).await;
     }
 }
 
-/// Whether a shard has only just begun. The first sink of a cluster that has run without one is not sent what
-/// was before it (SEMANTICS 9).
+/// Returns true if a shard has only just started. The first sink of a cluster that has been running without one does
+/// not get earlier events (SEMANTICS 9).
 async fn is_new(shards: &Shards, shard: ShardId) -> bool {
     let status = shards.status().into_iter().find(|status| status.shard == shard);
     let Some(status) = status else { return false };
@@ -72,8 +72,8 @@ async fn is_new(shards: &Shards, shard: ShardId) -> bool {
     }
 }
 
-/// When the first event of a shard was decided, in its own time; none where there was none yet, or it is not kept
-/// as one of a present resource.
+/// Returns the shard time of the first event; `None` if there is none yet, or if it is no longer stored with an
+/// existing resource.
 async fn began(shards: &Shards, shard: ShardId) -> Option<ShardTime> {
     let first = shards.outbox(shard, Offset(0), 1).await.ok()?.events.pop()?;
     let events = shards.events(&first.resource_id, Sequence(0), 1, Consistency::Stale).await;
@@ -100,14 +100,14 @@ async fn spawn(
     Ok(spawned.0)
 }
 
-/// The publisher's task has ended, which only a stop may cause.
+/// The publisher's task has ended, which is expected only on a stop.
 struct Ended;
 
 struct PublisherActor;
 
 struct Running {
     stop: CancellationToken,
-    /// An actor that is killed, as those of a supervisor that fails are, has nobody stop it.
+    /// Cancels the task if the actor is killed without `post_stop`, as when its supervisor fails.
     _stopped: DropGuard,
     task: Option<JoinHandle<()>>,
 }
@@ -169,7 +169,7 @@ mod tests {
 
     const SHARD: ShardId = ShardId(0);
 
-    /// The machine's clocks, of which the test moves the one that shards go by.
+    /// The system clock, with an offset that the test adds to the boot clock.
     struct Later {
         clock: SystemClock,
         millis: AtomicU64,
@@ -202,13 +202,13 @@ mod tests {
         let options = Options { clock: shown, ..Options::in_memory("t", 1) };
         let shards = Shards::open(options).await.unwrap();
         clock.millis.store(10 * NEW.0, Ordering::Relaxed);
-        assert!(is_new(&shards, SHARD).await, "it has no event yet");
+        assert!(is_new(&shards, SHARD).await, "the shard has no event yet");
         declare(&shards, "a").await;
-        assert!(is_new(&shards, SHARD).await, "its first event has just come");
+        assert!(is_new(&shards, SHARD).await, "the first event is recent");
         clock.millis.store(11 * NEW.0, Ordering::Relaxed);
-        // Time goes on with what is decided.
+        // Shard time advances only with committed commands.
         declare(&shards, "b").await;
-        assert!(!is_new(&shards, SHARD).await, "it has run without a sink");
+        assert!(!is_new(&shards, SHARD).await, "the shard has been running without a sink");
         shards.close().await;
     }
 }

@@ -1,4 +1,4 @@
-//! What tests of a shard declare, and the probes that examine it.
+//! Resource specs and probes for shard tests.
 
 use std::sync::Arc;
 

@@ -26,12 +26,12 @@ struct World {
     metrics: Metrics,
 }
 
-/// A shard with two resources that pass, under supervision.
+/// Starts a supervised shard with two passing resources.
 async fn world() -> World {
     world_with(Vec::new()).await
 }
 
-/// The same, its events going to these sinks.
+/// Like [`world`], with these sinks.
 async fn world_with(sinks: Vec<Arc<dyn EventSink>>) -> World {
     let shards = Shards::open(Options::in_memory("t", 1)).await.unwrap();
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
@@ -43,7 +43,7 @@ async fn world_with(sinks: Vec<Arc<dyn EventSink>>) -> World {
         let command = Command::Register(Box::new(registration));
         shards.propose(ShardId(0), command).await.unwrap();
     }
-    let Role::Leader(leadership) = *shards.role(ShardId(0)).borrow() else { panic!("it leads") };
+    let Role::Leader(leadership) = *shards.role(ShardId(0)).borrow() else { panic!("this node is the leader") };
     let metrics = Metrics::default();
     let common = Common {
         shards: shards.clone(),
@@ -60,7 +60,7 @@ async fn world_with(sinks: Vec<Arc<dyn EventSink>>) -> World {
 }
 
 impl World {
-    /// Waits until a resource has ended `more` slots from now on.
+    /// Waits until `more` further slots of a resource have ended.
     async fn slots_end(&self, id: &str, more: u64) {
         let next = self.next(id).await;
         let mut applied = self.shards.applied(ShardId(0));
@@ -81,7 +81,7 @@ impl World {
         read.value.unwrap().resource
     }
 
-    /// How many checks have passed, by this node's own count.
+    /// Returns the number of passed checks, from this node's metrics.
     fn probes(&self) -> u64 {
         let labels = crate::metrics::CheckLabels { check: "tcp".to_owned(), outcome: "ok" };
         self.metrics.checks.get_or_create(&labels).get()
@@ -105,7 +105,7 @@ async fn an_actor_that_crashes_is_started_again_alone_and_its_slots_are_counted(
     world.slots_end("a", 1).await;
     let crash = ShardMessage::Crash("a".parse().unwrap());
     world.supervisor.cast(crash).unwrap();
-    // Back after a second of back-off: by then about five slots were due.
+    // The actor restarts after one second of backoff, in which about five slots are due.
     world.slots_end("a", 8).await;
     world.slots_end("b", 1).await;
     assert_eq!(world.metrics.restarts.get(), 1);
@@ -142,7 +142,7 @@ async fn reports_that_wait_for_each_other_land_in_order_and_none_is_lost_at_the_
     world.slots_end("a", 5).await;
     world.supervisor.stop_and_wait(None, Some(LIMIT)).await.unwrap();
     for id in ["a", "b"] {
-        // One that was overtaken, or dropped at the stop, would be missed.
+        // A report that was reordered, or dropped at the stop, would count as missed.
         let coverage = world.coverage(id).await;
         assert!(coverage.adds_up() && coverage.missed.is_empty(), "{coverage:?}");
     }
@@ -156,7 +156,7 @@ async fn reports_that_wait_for_each_other_land_in_order_and_none_is_lost_at_the_
 async fn semantics_23_slots_go_on_while_a_stop_waits_for_a_silent_sink() {
     let sink = Arc::new(Silent::default());
     let world = world_with(vec![Arc::clone(&sink) as Arc<dyn EventSink>]).await;
-    timeout(LIMIT, sink.taken.notified()).await.expect("it is sent events");
+    timeout(LIMIT, sink.taken.notified()).await.expect("the sink receives events");
     world.slots_end("a", 1).await;
     let next = world.next("a").await;
     world.supervisor.stop_and_wait(None, Some(LIMIT)).await.unwrap();
@@ -170,7 +170,7 @@ async fn reports_of_many_slots_share_an_entry() {
     let world = world().await;
     world.slots_end("a", 3).await;
     let Role::Leader(leadership) = *world.shards.role(ShardId(0)).borrow() else {
-        panic!("it leads")
+        panic!("this node is the leader")
     };
     let (shards, metrics) = (world.shards.clone(), world.metrics.clone());
     let collector = collect(shards.clone(), metrics.clone());
@@ -182,7 +182,7 @@ async fn reports_of_many_slots_share_an_entry() {
     let before = *world.shards.applied(ShardId(0)).borrow();
     futures_util::future::join_all(commits).await;
     let entries = world.shards.applied(ShardId(0)).borrow().0 - before.0;
-    // Those of the two resources come in between.
+    // Reports of the two resources add further entries.
     assert!(entries <= 10, "{entries} entries for a hundred reports");
     world.stop().await;
 }

@@ -1,7 +1,6 @@
-//! Takes over the maintenance windows of `meta` that the shard lacks (SEMANTICS 18).
+//! Copies maintenance windows that a shard is missing from the `meta` group (SEMANTICS 18).
 //!
-//! Whoever sets a window proposes it to every shard at once; this is for shards that did not
-//! answer then.
+//! A new window is proposed to every shard immediately; this catches up the shards that did not respond then.
 
 use std::time::Duration;
 
@@ -12,13 +11,13 @@ use tracing::warn;
 
 const PAUSE: Duration = Duration::from_secs(1);
 
-/// Looks when the term begins and whenever `meta` has moved.
+/// Catches up at the start of the term and whenever `meta` changes.
 pub(super) async fn follow(shards: Shards, shard: ShardId) {
     let mut moved = shards.meta_applied();
     loop {
         moved.borrow_and_update();
         while let Err(error) = shards.catch_up_maintenance(shard).await {
-            warn!(%shard, %error, "this shard does not know the maintenance windows yet; trying again");
+            warn!(%shard, %error, "cannot copy the maintenance windows to this shard; retrying");
             sleep(PAUSE).await;
         }
         if moved.changed().await.is_err() {

@@ -1,4 +1,4 @@
-//! Sinks that fail: nothing is lost, everything is shown, nobody else waits.
+//! Tests with failing sinks: no event is lost, errors are reported, and other sinks are not delayed.
 
 use prometheus_client::{encoding::text::encode, registry::Registry};
 
@@ -60,7 +60,7 @@ async fn a_sink_that_hangs_is_shown_and_holds_up_a_stop_for_two_seconds_at_most(
     sink.set(Mood::Hanging);
     let running = Running::start(publisher(&shards, Arc::clone(&sink) as Arc<dyn EventSink>));
     let health = running.until(|health| health.state == SinkState::Retrying).await;
-    assert!(health.last_error.unwrap().contains("memory has not answered for"));
+    assert!(health.last_error.unwrap().contains("memory has not responded for"));
     let asked = tokio::time::Instant::now();
     running.stop().await;
     assert!(asked.elapsed() < DRAIN + Duration::from_secs(2), "{:?}", asked.elapsed());

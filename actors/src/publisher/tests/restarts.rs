@@ -1,5 +1,5 @@
-//! The file sink under publishers that are killed at random points, with and without their
-//! cursor. Each run is found again by its seed.
+//! Tests of the file sink with publishers that are killed at random points, with and without their cursor. Each run is
+//! reproducible from its seed.
 
 use std::path::Path;
 
@@ -9,18 +9,18 @@ use tokio::sync::Notify;
 
 use super::*;
 
-/// What happens to the batch at which a publisher is killed.
+/// The fate of the batch at which a publisher is killed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Cut {
-    /// It is never handed over.
+    /// It is never sent.
     Before,
-    /// It is handed over, and nobody waits.
+    /// It is sent, but its receipt is not awaited.
     During,
     /// It is durable, but its receipt is lost.
     After,
 }
 
-/// Stops the n-th batch and calls for the kill.
+/// A sink that blocks at the n-th batch and signals the test to kill the publisher.
 struct Tripwire {
     inner: Arc<FileSink>,
     name: String,
@@ -87,7 +87,7 @@ impl Connection for Tripped<'_> {
 
 #[tokio::test]
 async fn semantics_10_each_event_is_in_the_file_once_and_in_order_whatever_was_killed() {
-    // Side by side, because each waits for its cursor, which moves once a second.
+    // Run concurrently, because each run waits for its cursor, which is committed once a second.
     for first in [0, 12, 24] {
         join_all((first..first + 12).map(run)).await;
     }
@@ -120,7 +120,7 @@ async fn round_until_killed(
 ) {
     let inner = open(path, shards).await;
     let cut = [Cut::Before, Cut::During, Cut::After][dice.random_range(0..3)];
-    // Under a new name nothing is known but what the file holds.
+    // Under a new name there is no cursor, only the file's contents.
     let name = if dice.random_bool(0.5) { "file".to_owned() } else { format!("lost-{round}") };
     let left = AtomicU64::new(dice.random_range(1..6));
     let tripwire =

@@ -1,4 +1,4 @@
-//! Where a sink begins, and what becomes of one that falls behind what is kept.
+//! Tests of a sink's start position, and of sinks that fall behind retention.
 
 use model::delivery::Change;
 use raft::{Command, SinkChange};
@@ -116,7 +116,7 @@ async fn a_sink_that_holds_more_than_the_shard_ever_decided_is_broken() {
     assert!(error.contains("up to offset 50") && error.contains("ends at 3"), "{error}");
     running.stop().await;
     let cursor = shards.sink_cursor(SHARD, "memory").expect("the shard is new");
-    assert_eq!(cursor.offset, Offset(0), "nothing comes of what it holds");
+    assert_eq!(cursor.offset, Offset(0), "the sink's offset is not stored in the cursor");
 }
 
 #[tokio::test]
@@ -130,7 +130,7 @@ async fn a_reset_does_not_make_a_shard_good_that_went_back() {
     running.stop().await;
     let error = health.last_error.unwrap();
     assert!(error.contains("up to offset 50") && error.contains("ends at 3"), "{error}");
-    // Also where it has come further since, and the sink was told to go on with what comes.
+    // The same holds after the shard has advanced further and the sink was reset to the latest offset.
     declare(&shards, 3..60).await;
     *sink.last.lock() = Some(Told { id: uuid::Uuid::from_u128(1), time: WallTime(1) });
     let latest = Change::Reset { offset: Offset(60) };
@@ -140,8 +140,8 @@ async fn a_reset_does_not_make_a_shard_good_that_went_back() {
     let health = running.until(|health| health.state == SinkState::Broken).await;
     running.stop().await;
     let error = health.last_error.unwrap();
-    assert!(error.contains("another event at offset 50"), "{error}");
-    assert_eq!(sink.offsets(), Vec::<u64>::new(), "its consumers would take them for repeats");
+    assert!(error.contains("a different event at offset 50"), "{error}");
+    assert_eq!(sink.offsets(), Vec::<u64>::new(), "consumers would discard the events as duplicates");
 }
 
 #[tokio::test]
@@ -152,14 +152,14 @@ async fn a_shard_that_went_back_and_has_come_as_far_again_is_found() {
     sink.batches.lock().push(kit::testing::batch(0, 1..=3));
     let third = shards.outbox(SHARD, Offset(2), 1).await.unwrap().events.remove(0);
     let own = Told { id: third.id(shards.cluster()), time: third.time };
-    // The n-th event of a resource has the same id in each history.
+    // The n-th event of a resource has the same id before and after a rollback.
     *sink.last.lock() = Some(Told { time: WallTime(third.time.0 - 1), ..own });
     let running = Running::start(publisher(&shards, Arc::clone(&sink) as Arc<dyn EventSink>));
     let health = running.until(|health| health.state == SinkState::Broken).await;
     let error = health.last_error.unwrap();
-    assert!(error.contains("another event at offset 3"), "{error}");
+    assert!(error.contains("a different event at offset 3"), "{error}");
     running.stop().await;
-    assert_eq!(sink.offsets(), [1, 2, 3], "nothing goes on after it");
+    assert_eq!(sink.offsets(), [1, 2, 3], "no further events are sent");
     *sink.last.lock() = Some(own);
     let running = Running::start(publisher(&shards, Arc::clone(&sink) as Arc<dyn EventSink>));
     caught_up(&shards, "memory").await;
@@ -195,10 +195,10 @@ async fn semantics_9_a_sink_of_a_new_shard_begins_with_it_although_it_never_answ
             tokio::time::sleep(Duration::from_millis(2)).await;
         }
     };
-    timeout(PATIENCE, begun).await.expect("it has a cursor");
+    timeout(PATIENCE, begun).await.expect("the cursor is created");
     declare(&shards, 0..5).await;
     running.kill().await;
-    // Who leads next finds a shard that is new no more.
+    // For the next leader, the shard is no longer new.
     sink.set(Mood::Good);
     let publisher = publisher(&shards, Arc::clone(&sink) as Arc<dyn EventSink>);
     let running = Running::start(Publisher { from_start: false, ..publisher });

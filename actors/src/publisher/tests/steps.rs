@@ -1,4 +1,4 @@
-//! What is done with each kind of page.
+//! Tests of the step chosen for each kind of outbox page.
 
 use kit::{
     sink::Gap,
@@ -36,7 +36,7 @@ fn semantics_9_what_retention_took_is_a_gap_before_the_first_event() {
     let sent = Step::Send(Batch { gap: gap(3, 12), ..batch(0, []) });
     assert_eq!(step(2, page([], 13, 12)), sent, "all of it is gone");
     let sent = Step::Send(Batch { gap: gap(3, 10), ..batch(0, 11..=12) });
-    assert_eq!(step(2, page(11..=12, 10, 12)), sent, "more was taken while it was read");
+    assert_eq!(step(2, page(11..=12, 10, 12)), sent, "retention deleted more during the read");
 }
 
 #[test]
