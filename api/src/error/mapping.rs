@@ -23,7 +23,7 @@ impl From<ProposeError> for ApiError {
                  this response"
             ),
             ProposeError::DiskFull { .. } => format!("{error}; nothing was changed"),
-            other => format!("{other}; nothing was changed, retry"),
+            other => format!("{other}; nothing was changed, so it is safe to retry"),
         };
         Self::new(kind, detail)
     }

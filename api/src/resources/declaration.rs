@@ -62,7 +62,7 @@ pub(crate) struct Declaration {
     /// for this one are suppressed. Cycles are rejected in a configuration file, and suppress nothing.
     #[schema(max_items = 64)]
     depends_on: Option<Vec<String>>,
-    /// What to check, and how.
+    /// The check to run, and its settings.
     #[schema(value_type = Check)]
     check: Value,
     /// Interval between checks, such as `10s`.

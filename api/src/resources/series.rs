@@ -152,7 +152,7 @@ impl Span {
 fn was_selected(selector: &Selector, series: &series::Labels, current: &Labels) -> bool {
     let former = selector.keys().filter_map(|key| {
         let value = series.get(&label_name(key));
-        // A series does not store empty labels; only the current labels can tell empty from absent.
+        // A series does not store empty labels, so only the current labels distinguish empty from absent.
         let is_set = !value.is_empty() || current.get(key).is_some_and(|now| now.is_empty());
         is_set.then(|| (key, value.into()))
     });

@@ -243,7 +243,7 @@ fn names_that_clients_ask_by_are_read_as_people_write_them() {
     let problems = hosts("[a.example, \"https://a.example\"]").problems();
     let [problem] = &problems[..] else { panic!("{problems:?}") };
     assert!(
-        problem.starts_with("b.yaml:1: listen.hosts[1]: expected the name of a host"),
+        problem.starts_with("b.yaml:1: listen.hosts[1]: expected a host name"),
         "{problem}"
     );
     assert!(problem.ends_with("found \"https://a.example\""), "{problem}");

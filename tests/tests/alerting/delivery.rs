@@ -104,7 +104,7 @@ async fn bad_alerts_and_silences_are_refused_with_the_reason_and_a_bad_reload_ke
         (
             "/api/v2/alerts",
             json!([{"labels": {"alertname": "Good"}}, {"labels": {}}]),
-            "alert 1: an alert needs labels",
+            "alert 1: an alert must have at least one label",
         ),
         ("/api/v2/alerts", json!([{"labels": {"a": "b".repeat(20_000)}}]), "at most 16384 bytes"),
         ("/api/v2/alerts", json!([{"labels": {"a": "b"}, "endsAt": "soon"}]), "RFC 3339"),

@@ -40,7 +40,7 @@ async fn a_chat_is_told_what_is_down_for_how_long_it_was_and_that_a_removal_is_n
     for url in [&*link, alerts[0]["generatorURL"].as_str().unwrap_or_default()] {
         let page = client.get(url.trim_start_matches(&base)).await?.text;
         // The second case is the placeholder page of a binary built without Node.js.
-        ensure!(page.contains("<html") || page.contains("without its pages"), "{url}: {page}");
+        ensure!(page.contains("<html") || page.contains("without the web UI"), "{url}: {page}");
     }
     for fact in [
         "503",

@@ -38,7 +38,7 @@ async fn a_rule_reads_what_the_one_before_records_and_its_timer_outlasts_a_kill(
     files.write("a.rules", &rules(100))?;
     node.signal(rustix::process::Signal::HUP)?;
     assert_eq!(calls(&to, "/team", 2).await?[1].body["status"], "resolved");
-    says(&node, &["why-not", "Big"], "its query finds nothing").await?;
+    says(&node, &["why-not", "Big"], "the rule's query returns no results").await?;
     Ok(())
 }
 

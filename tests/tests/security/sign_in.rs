@@ -58,7 +58,7 @@ async fn integration_oidc_people_sign_in_and_see_what_their_groups_may() -> Resu
         signed_in.push(browser);
     }
     let (status, told) = sign_in(&node, &mut Browser::new()?, "guest").await?;
-    ensure!(status == 403 && told.contains("names no group of yours"), "{status} {told}");
+    ensure!(status == 403 && told.contains("lists no groups for you"), "{status} {told}");
 
     provider.kill()?;
     // The node still redirects to the provider, so it is the browser that reports the provider as unreachable.

@@ -120,7 +120,7 @@ async fn a_cluster_is_founded_once_and_answers_at_every_node() -> Result<()> {
     for node in &cluster.nodes {
         let again = node.cli(&["cluster", "init"])?;
         let said = text(&again.stderr);
-        ensure!(again.status.code() == Some(1) && said.contains("which is founded"), "{said}");
+        ensure!(again.status.code() == Some(1) && said.contains("which is already bootstrapped"), "{said}");
         let shown = node.cli(&["cluster", "status"])?;
         ensure!(shown.status.success(), "{}", text(&shown.stderr));
         let table = text(&shown.stdout);

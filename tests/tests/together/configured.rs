@@ -87,7 +87,7 @@ async fn semantics_19_a_cluster_has_one_configuration_that_any_node_takes() -> R
     refused(
         one,
         &["apply", short, "--allow-removals", "--if-version", "7"],
-        "version 1 is in force",
+        "the active version is 1, not 7",
     )?;
     ensure!(done(one, &["apply", short, "--allow-removals"])?.contains("Removed   service:job1"));
     let history = done(two, &["history"])?;
@@ -95,7 +95,7 @@ async fn semantics_19_a_cluster_has_one_configuration_that_any_node_takes() -> R
     let back = done(two, &["rollback"])?;
     ensure!(back.contains("Added") && back.contains("version 3"), "{back}");
     ensure!(one.client().resource("service:job39").await?["managed_by"] == "config");
-    refused(two, &["rollback", "9"], "there are: 3, 2, 1")?;
+    refused(two, &["rollback", "9"], "retained versions: 3, 2, 1")?;
 
     // The configuration can still be applied after a node fails.
     cluster.nodes[0].kill()?;

@@ -24,7 +24,7 @@ impl Silent {
     pub(super) fn check(&self, shard: ShardId, is_led: bool) -> Result<(), ApiError> {
         let mut silent = self.0.lock();
         if silent.get(&shard).is_some_and(|since| !is_led || since.elapsed() < MOMENT) {
-            let detail = format!("shard {shard} does not respond; nothing was changed, retry");
+            let detail = format!("shard {shard} does not respond; nothing was changed, so it is safe to retry");
             return Err(ApiError::new(Kind::Unavailable, detail));
         }
         silent.remove(&shard);
