@@ -34,7 +34,7 @@ async function pageProblems(page: Page): Promise<string[]> {
   ];
 }
 
-test("axe finds nothing on any page, and markup stays text", async ({ shop, page }) => {
+test("every page passes axe and escapes user-supplied markup", async ({ shop, page }) => {
   test.setTimeout(400_000);
   await shop.request("GET", "/api/v1/incidents/2");
   for (const [colorScheme, width] of [
@@ -67,7 +67,7 @@ async function tabTo(page: Page, name: string): Promise<void> {
   throw new Error(`Tab does not reach ${name}`);
 }
 
-test("the keyboard finds, takes, mutes, undoes and announces work", async ({ shop, page }) => {
+test("search, acknowledge, silence, undo and maintenance work by keyboard", async ({ shop, page }) => {
   const [keys, problems] = [page.keyboard, page.getByRole("region", { name: "Problems" })];
   await page.goto(shop.url);
   await expect(problems.getByRole("button", { name: "Acknowledge database:orders" })).toBeVisible();
@@ -106,7 +106,7 @@ test("the keyboard finds, takes, mutes, undoes and announces work", async ({ sho
   ]);
 });
 
-test("a stranger's five questions are answered within one click", async ({ shop, page }) => {
+test("cause, impact, duration and notifications are at most one click away", async ({ shop, page }) => {
   await page.goto(shop.url);
   const row = page.getByRole("region", { name: "Problems" }).getByRole("listitem").first();
   // One row shows the resource, reason, impact, location, duration and notified receivers.
@@ -121,7 +121,7 @@ test("a stranger's five questions are answered within one click", async ({ shop,
   await expect(page.getByRole("definition").filter({ hasText: "pod:cart" })).toHaveText("pod:cartpod:shoppod:search");
 });
 
-test("the first load is at most 120 KB, and asks nobody else", async ({ shop, page, context }) => {
+test("the first load is at most 120 KB and makes no third-party requests", async ({ shop, page, context }) => {
   const files = new Set<string>();
   context.on("request", (request) => files.add(request.url()));
   await page.goto(shop.url);

@@ -14,7 +14,7 @@ async function signIn(page: Page, token: string): Promise<void> {
   await page.getByRole("button", { name: "Sign in with token" }).click();
 }
 
-test("people sign in with a token, and are offered what their role may", async ({ start, page }) => {
+test("users sign in with a token and see only the controls their role allows", async ({ start, page }) => {
   const [node] = await start(1, { auth: {} });
   node.token = node.newToken("--role", "admin", "root");
   for (const team of ["shop", "office"]) await node.declare(`service:${team}`, { labels: { team } });
@@ -40,7 +40,7 @@ test("people sign in with a token, and are offered what their role may", async (
   await expect(page).toHaveTitle("Sign in · Bellwether");
 });
 
-test("a threshold shows what it would have done, is saved and undone", async ({ shop, page }) => {
+test("a threshold change can be previewed, saved and undone", async ({ shop, page }) => {
   const thresholds = async () => (await shop.request("GET", "/api/v1/infrastructure/resources/host:odd")).thresholds;
   const before = await thresholds();
   await page.goto(`${shop.url}/ui/resources/host:odd`);
@@ -53,7 +53,7 @@ test("a threshold shows what it would have done, is saved and undone", async ({ 
   await expect.poll(thresholds).toEqual(before);
 });
 
-test("a template is changed and restored, and a dashboard of Grafana is imported", async ({ shop, page }) => {
+test("a template can be edited and reset, and a Grafana dashboard imported", async ({ shop, page }) => {
   const press = (name: string) => page.getByRole("button", { name, exact: true }).click();
   const panel = (name: string) => page.locator(".card", { has: page.getByRole("heading", { name, exact: true }) });
   await page.goto(`${shop.url}/ui/dashboards/system-overview`);
@@ -84,7 +84,7 @@ test("a template is changed and restored, and a dashboard of Grafana is imported
   await expect(panel("Critical").locator(".stat")).toHaveText("3");
 });
 
-test("the node takes every query of the templates and of the dashboards for Grafana", async ({ shop }) => {
+test("the node accepts every query in the templates and Grafana dashboards", async ({ shop }) => {
   const files = readdirSync(GRAFANA).map((name) => importDashboard(readFileSync(`${GRAFANA}/${name}`, "utf8")));
   expect(files.flatMap(({ notes }) => notes.filter((note) => note.includes("was skipped")))).toEqual([]);
   const boards = [...Object.values(TEMPLATES), ...files.map(({ board }) => board)];

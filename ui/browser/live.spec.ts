@@ -7,11 +7,7 @@ import { type Node, test } from "./nodes";
 
 const headline = (page: Page) => page.getByRole("heading", { level: 1 });
 
-test("an outage appears as it happens, in more tabs than a browser has connections", async ({
-  start,
-  page,
-  context,
-}) => {
+test("an outage appears live in more tabs than the browser's connection limit", async ({ start, page, context }) => {
   const [node] = await start();
   await node.declare("service:shop");
   const tabs = [page, ...(await Promise.all(Array.from({ length: 7 }, () => context.newPage())))];
@@ -26,7 +22,7 @@ test("an outage appears as it happens, in more tabs than a browser has connectio
   await expect(headline(page)).toHaveText("All systems operational");
 });
 
-test("a wrong clock of the laptop changes no age", async ({ start, page }) => {
+test("browser clock skew does not affect durations", async ({ start, page }) => {
   const [node] = await start();
   await node.declare("service:shop");
   await node.report("service:shop", "critical");
@@ -37,7 +33,7 @@ test("a wrong clock of the laptop changes no age", async ({ start, page }) => {
   await expect(page.getByRole("region", { name: "Problems" }).locator("time")).toHaveText(/^\d+ s$/);
 });
 
-test("nothing is missed while leaders and the page's own node are killed", async ({ start, page }) => {
+test("no update is missed when leaders and the serving node are killed", async ({ start, page }) => {
   const [own, ...others] = await start(3);
   const ids = Array.from({ length: 12 }, (_, n) => `service:s${n}`);
   for (const id of ids) await own.declare(id);
@@ -62,7 +58,7 @@ test("nothing is missed while leaders and the page's own node are killed", async
   expect(await page.evaluate("window.isSamePage")).toBe(true);
 });
 
-test("a node without a majority, and one that is gone, cannot tell", async ({ start, page }) => {
+test("the status is unknown when the node loses quorum or is down", async ({ start, page }) => {
   const [own, ...others] = await start(3);
   await own.declare("service:shop");
   await page.goto(own.url);
@@ -90,7 +86,7 @@ test("a node without a majority, and one that is gone, cannot tell", async ({ st
   expect(await colour()).not.toBe(green);
 });
 
-test("a tab that was frozen shows now when it is back", async ({ start, page, context }) => {
+test("a frozen tab catches up when it resumes", async ({ start, page, context }) => {
   const seconds = Number(process.env.BELLWETHER_AWAY_SECONDS ?? 12);
   test.setTimeout(120_000 + seconds * 1000);
   const [node] = await start();
@@ -120,7 +116,7 @@ test("a tab that was frozen shows now when it is back", async ({ start, page, co
   await expect(page.getByRole("row")).toHaveText([/Resource/, /service:shop.*while the tab was hidden/]);
 });
 
-test("the reference client of GraphQL resumes at another node when its own is killed", async ({ start }) => {
+test("a graphql-ws subscription resumes on another node after its node is killed", async ({ start }) => {
   const [first, second] = (await start(3)) as [Node, Node];
   await first.declare("service:shop");
   const response = await first.request("POST", "/graphql", { query: "{ resources { cursor } }" });

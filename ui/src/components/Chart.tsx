@@ -11,8 +11,8 @@ import { alignLines, type Line } from "./lines";
 /** Series palette. It avoids the health colours, which are reserved for series named after a health status. */
 const COLOURS = ["#2f7ed8", "#d9730d", "#0f9bb3", "#c2509b", "#7c8a1e", "#7b6fe0", "#a8714f", "#7d8794"];
 const MAX_LEGEND_ENTRIES = 12;
-const colour = (name: string, place: number) =>
-  HEALTH_STATUSES.some((health) => health === name) ? `var(--${name})` : (COLOURS[place % COLOURS.length] ?? "");
+const colour = (name: string, index: number) =>
+  HEALTH_STATUSES.some((health) => health === name) ? `var(--${name})` : (COLOURS[index % COLOURS.length] ?? "");
 
 interface Props {
   title: string;
@@ -63,7 +63,7 @@ export function Chart({ title, lines, period, unit = "", height = 180, limits, z
       CRITICAL: paint("var(--CRITICAL)"),
     };
     const axis = {
-      stroke: paint("var(--quiet)"),
+      stroke: paint("var(--muted)"),
       grid: { stroke: paint("var(--line)"), width: 1 },
       ticks: { show: false },
     };
@@ -123,7 +123,7 @@ export function Chart({ title, lines, period, unit = "", height = 180, limits, z
   return (
     <figure className="chart">
       <div ref={place} role="img" aria-label={`${title} over time`} style={{ height }} />
-      {at !== undefined && <span className="pointed quiet">{formatTimestamp(at * 1000)}</span>}
+      {at !== undefined && <span className="cursor-time muted">{formatTimestamp(at * 1000)}</span>}
       <figcaption>
         {lines.slice(0, MAX_LEGEND_ENTRIES).map((line, n) => (
           // biome-ignore lint/suspicious/noArrayIndexKey: names can repeat, and the index determines the colour
@@ -133,7 +133,7 @@ export function Chart({ title, lines, period, unit = "", height = 180, limits, z
             <b>{formatValue(hovered === null ? last(line) : data[n + 1]?.[hovered], unit)}</b>
           </span>
         ))}
-        {amount > MAX_LEGEND_ENTRIES && <span className="quiet">and {number(amount - MAX_LEGEND_ENTRIES)} more</span>}
+        {amount > MAX_LEGEND_ENTRIES && <span className="muted">and {number(amount - MAX_LEGEND_ENTRIES)} more</span>}
       </figcaption>
     </figure>
   );

@@ -28,7 +28,11 @@ export function HealthTimeline({ timeline, period }: Pick<Timeline, "timeline"> 
     Math.min(100, Math.max(0, (100 * (Date.parse(time) - period.from)) / (period.to - period.from)));
   const spans = timeline.filter(({ from, to }) => at(to) > at(from));
   return (
-    <div className="strip" role="img" aria-label={`Health history: ${count(Math.max(0, spans.length - 1), "change")}`}>
+    <div
+      className="timeline"
+      role="img"
+      aria-label={`Health history: ${count(Math.max(0, spans.length - 1), "change")}`}
+    >
       {spans.map(({ from, to, health_status: health, reason, duration_seconds: seconds }) => (
         <span
           key={from}
@@ -43,7 +47,7 @@ export function HealthTimeline({ timeline, period }: Pick<Timeline, "timeline"> 
 
 export function Axis({ period }: { period: TimeRange }) {
   return (
-    <div className="axis quiet">
+    <div className="axis muted">
       <span>{formatTimestamp(period.from)}</span>
       <span>{formatTimestamp(period.to)}</span>
     </div>

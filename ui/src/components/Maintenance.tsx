@@ -34,7 +34,7 @@ export function MaintenanceButton({ ids, done }: { ids: string[]; done?: () => v
       {name && (
         <Dialog title={`Maintenance for ${what}`} close={() => setName(undefined)}>
           <Form action="Start maintenance" submit={submit}>
-            <p className="quiet">
+            <p className="muted">
               During maintenance, no notifications are sent and the time does not count against uptime.
             </p>
             <label>

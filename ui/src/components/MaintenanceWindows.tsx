@@ -45,7 +45,7 @@ export function MaintenanceWindows({ all }: { all: MaintenanceWindow[] }) {
         ]}
       />
       {all.some(hasBegun) && (
-        <p className="quiet">
+        <p className="muted">
           Maintenance is not retroactive: a window is excluded from uptime only from the time it was saved.
         </p>
       )}

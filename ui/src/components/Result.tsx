@@ -40,16 +40,16 @@ export function ResultChart({
   height?: number;
 }) {
   const [lines, time] = [useMemo(() => namedSeries(results), [results]), useTimeRange()];
-  if (!results[0] || lines.length === 0) return <p className="quiet empty">No data in this time range.</p>;
+  if (!results[0] || lines.length === 0) return <p className="muted empty">No data in this time range.</p>;
   return <Chart {...{ title, lines, unit, height }} period={results[0].period} zoom={time.setAbsolute} />;
 }
 
 export function LastValues({ results, unit }: { results: Results; unit?: string }) {
-  const rows = namedSeries(results).map((one, index) => ({ ...one, place: index, value: one.points.at(-1)?.[1] }));
+  const rows = namedSeries(results).map((one, index) => ({ ...one, index, value: one.points.at(-1)?.[1] }));
   return (
     <Table
       rows={rows.sort((a, b) => (b.value ?? 0) - (a.value ?? 0))}
-      id={({ place: index }) => index}
+      id={({ index }) => index}
       emptyText="No data in this time range."
       columns={[
         {

@@ -8,14 +8,16 @@ import { useStore } from "../base/store";
 import { resourcePage } from "../base/url";
 
 export function HealthIcon({ health }: { health: Health }) {
-  return <span className={`mark ${health}`} role="img" aria-label={capitalize(health)} title={capitalize(health)} />;
+  return (
+    <span className={`health-icon ${health}`} role="img" aria-label={capitalize(health)} title={capitalize(health)} />
+  );
 }
 
 /** A health icon with its label. */
 export function HealthLabel({ health }: { health: Health }) {
   return (
     <span className="state">
-      <span className={`mark ${health}`} />
+      <span className={`health-icon ${health}`} />
       {capitalize(health)}
     </span>
   );
@@ -23,7 +25,7 @@ export function HealthLabel({ health }: { health: Health }) {
 
 export function ResourceLink({ id, health }: { id: string; health?: Health }) {
   return (
-    <span className="named">
+    <span className="with-icon">
       {health && <HealthIcon health={health} />}
       <Link href={resourcePage(id)}>{id}</Link>
     </span>
@@ -63,7 +65,7 @@ export function HealthTiles({ resources }: { resources: ResourceHealth[] }) {
     <span className="tiles" aria-hidden>
       {resources.map(({ resource_id: id, health_status: health }) => (
         <Link key={id} href={resourcePage(id)} title={`${id}: ${capitalize(health)}`} tabIndex={-1}>
-          <span className={`mark ${health}`} />
+          <span className={`health-icon ${health}`} />
         </Link>
       ))}
     </span>
@@ -73,9 +75,9 @@ export function HealthTiles({ resources }: { resources: ResourceHealth[] }) {
 /** An icon and a count for each health status other than healthy. */
 export function UnhealthyCounts({ counts }: { counts: Counts }) {
   return (
-    <span className="tally">
+    <span className="counts">
       {HEALTH_STATUSES.filter((health) => health !== "HEALTHY" && counts[health] > 0).map((health) => (
-        <span key={health} className="named">
+        <span key={health} className="with-icon">
           <HealthIcon health={health} />
           {number(counts[health])}
         </span>

@@ -37,13 +37,13 @@ export function Card({ title, tools, children }: { title: string; tools?: ReactN
 
 export function Warning({ children }: { children: ReactNode }) {
   return (
-    <p className="trouble" role="status">
+    <p className="inline-warning" role="status">
       {children}
     </p>
   );
 }
 
-export const Hint = ({ children }: { children: ReactNode }) => <p className="quiet">{children}</p>;
+export const Hint = ({ children }: { children: ReactNode }) => <p className="muted">{children}</p>;
 
 /** Renders a query's loading, error or data state. Missing data never looks like an empty result. */
 export function QueryView<T>({ query, children }: { query: QueryState<T>; children: (data: T) => ReactNode }) {
@@ -56,7 +56,7 @@ export function QueryView<T>({ query, children }: { query: QueryState<T>; childr
           {failure.message.replace(/^./, (first) => first.toUpperCase())}
         </Warning>
       )}
-      {data === undefined ? !failure && <p className="quiet loading">Loading…</p> : children(data)}
+      {data === undefined ? !failure && <p className="muted loading">Loading…</p> : children(data)}
     </>
   );
 }
@@ -64,12 +64,12 @@ export function QueryView<T>({ query, children }: { query: QueryState<T>; childr
 /** Labelled values shown side by side. */
 export function StatList({ all }: { all: [string, ReactNode, ReactNode?][] }) {
   return (
-    <dl className="facts">
+    <dl className="stat-list">
       {all.map(([name, value, note]) => (
         <div key={name}>
           <dt>{name}</dt>
-          <dd className="figure">{value}</dd>
-          {note && <dd className="quiet">{note}</dd>}
+          <dd className="large-value">{value}</dd>
+          {note && <dd className="muted">{note}</dd>}
         </div>
       ))}
     </dl>

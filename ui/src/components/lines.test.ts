@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { alignLines } from "./lines";
 
-test("no curve is drawn through time without data", () => {
+test("lines are not connected across gaps in the data", () => {
   const one = {
     name: "a",
     maxGap: 15,

@@ -33,7 +33,7 @@ export function undoLast(): void {
 export function Toasts() {
   const shown = useStore(toast);
   return (
-    <div role="status" className="notices">
+    <div role="status" className="toasts">
       {shown && (
         <p className={shown.isError ? "failed" : undefined}>
           <span>{shown.text}</span>

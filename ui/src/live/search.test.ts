@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import type { Row } from "./fleet";
 import { commonLabels, filterForLabel, parseSelector, search } from "./search";
 
-test("selectors read as the node reads them", () => {
+test("label selectors are parsed as the node parses them", () => {
   const labels = { team: "Shop & Web", tier: "api", "a.b/c": "" };
   const yes = [
     "",
@@ -31,14 +31,14 @@ const rows = Array.from({ length: 20 }, (_, n): Row => {
   };
 });
 
-test("the worst come first, and the counts are of every health", () => {
+test("results are sorted by severity, and counts ignore the health filter", () => {
   const result = search(rows, new URLSearchParams("q=H1&health_status=critical,warning"));
   expect(result.rows.map((row) => row.name)).toEqual(["host:h11", "host:h15", "host:h19"]);
   expect(result.counts).toMatchObject({ CRITICAL: 3, HEALTHY: 8 });
   expect(search(rows, new URLSearchParams()).rows[0]?.name).toBe("host:h3");
 });
 
-test("what sick resources share is what the others have not", () => {
+test("common labels exclude those that other resources also have", () => {
   const unhealthy = search(rows, new URLSearchParams("q=power")).rows;
   expect(commonLabels(unhealthy, rows).map(({ pair }) => pair)).toEqual(["rack=r3"]);
 });

@@ -10,7 +10,7 @@ const NOW = 1_000_000;
 const statusOf = (situation: Situation, age: number, sinceHeartbeat: number) =>
   overallStatus({ situation, heartbeat: { at: 5_000_000, receivedAt: NOW, age } }, NOW + sinceHeartbeat, 0);
 
-test("all is well only with fresh data of checks that were made", () => {
+test("a healthy status requires fresh data and enough check coverage", () => {
   expect(statusOf(healthy, 200, 900)).toMatchObject({ health: "HEALTHY", headline: "All systems operational" });
   expect(statusOf(healthy, 11_000, 0).staleReason).toContain("lost quorum");
   expect(statusOf(healthy, 0, 11_000).staleReason).toContain("is not responding");

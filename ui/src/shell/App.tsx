@@ -68,7 +68,7 @@ function Pages() {
     <main id="page" ref={main} tabIndex={-1}>
       <StatusBanner />
       <ErrorBoundary key={path}>
-        <Suspense fallback={<p className="quiet loading">Loading…</p>}>
+        <Suspense fallback={<p className="muted loading">Loading…</p>}>
           <Switch>
             <Route path="/" component={Overview} />
             <Route path="/resources" component={Resources} />

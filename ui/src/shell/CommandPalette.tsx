@@ -39,17 +39,17 @@ export function CommandPalette({ close }: { close: () => void }) {
   return (
     <Dialog title="Search" close={close}>
       <input
-        className="whole"
+        className="full-width"
         aria-label="Search pages and resources"
         placeholder="Search pages and resources"
         value={typed}
         onChange={(event) => setTyped(event.target.value)}
         onKeyDown={pressed}
       />
-      <ul className="found">
+      <ul className="results">
         {results.map(({ path, name, health }) => (
           <li key={path}>
-            <Link href={path} className="named" onClick={close} onKeyDown={pressed}>
+            <Link href={path} className="with-icon" onClick={close} onKeyDown={pressed}>
               {health && <HealthIcon health={health} />}
               {name}
             </Link>

@@ -14,7 +14,7 @@ function Brand() {
     <Link href="/" className="brand" title={headline}>
       <HealthIcon health={health} />
       Bellwether
-      <span className="unseen" aria-live="polite">
+      <span className="sr-only" aria-live="polite">
         {headline}
       </span>
     </Link>
@@ -57,10 +57,10 @@ export function Header() {
           </Link>
         ))}
       </nav>
-      <button type="button" className="plain find" onClick={() => setOpen("palette")}>
+      <button type="button" className="plain search" onClick={() => setOpen("palette")}>
         Search <kbd>Ctrl K</kbd>
       </button>
-      <button type="button" className="plain who" onClick={() => setOpen("settings")}>
+      <button type="button" className="plain account" onClick={() => setOpen("settings")}>
         {caller?.name || "Settings"}
       </button>
       {open === "palette" && <CommandPalette close={close} />}

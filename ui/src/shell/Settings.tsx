@@ -48,7 +48,7 @@ export function Settings({ close }: { close: () => void }) {
           options={{ system: "System theme", light: "Light theme", dark: "Dark theme" }}
           onChange={theme.set}
         />
-        <label className="named">
+        <label className="with-icon">
           <input
             type="checkbox"
             checked={shortcuts === "on"}

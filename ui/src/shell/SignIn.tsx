@@ -44,7 +44,7 @@ export function SignIn() {
   // The shared stream resumes once another tab has signed in.
   useEffect(() => liveState.subscribe(() => liveState.get().rejection ?? location.reload()), []);
   return (
-    <main className="door">
+    <main className="sign-in">
       <h1>Sign in to Bellwether</h1>
       {hasProvider && (
         <button type="button" className="primary" onClick={redirectToProvider}>
@@ -57,7 +57,7 @@ export function SignIn() {
           <input name="token" type="password" required placeholder="bw_…" autoComplete="current-password" />
         </label>
       </Form>
-      <p className="quiet">
+      <p className="muted">
         An administrator can create a token with <code>bellwether token create --role viewer NAME</code>.
       </p>
     </main>

@@ -16,14 +16,14 @@ export function StatusBanner() {
   useEffect(() => {
     document.title = [headline, title, "Bellwether"].filter(Boolean).join(" · ");
     document.querySelector("link[rel=icon]")?.setAttribute("href", ICONS[health]);
-    document.documentElement.classList.toggle("blind", cause !== undefined);
+    document.documentElement.classList.toggle("stale", cause !== undefined);
   }, [health, headline, cause, title]);
   if (cause === undefined) return null;
   const { situation } = liveState.get();
   const isOther = (api: string) => /^https?:\/\//.test(api) && api !== location.origin;
   const others = situation?.nodes.filter(({ api }) => isOther(api) && situation.nodes.length > 1) ?? [];
   return (
-    <p className="blindness" role="alert">
+    <p className="stale-banner" role="alert">
       <b>{headline}.</b> {cause} {situation && "Showing the last known state."}{" "}
       {others.length > 0 && "Try another node: "}
       {others.map(({ name, api }) => (

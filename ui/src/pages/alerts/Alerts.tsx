@@ -28,7 +28,7 @@ const TITLE_COLUMN: Column<Incident> = {
   name: "Incident",
   kind: "wide",
   cell: (incident) => (
-    <span className="named wraps">
+    <span className="with-icon wraps">
       <HealthIcon health={healthOf(incident)} />
       <Link href={`/incidents/${incident.id}`}>{incident.title}</Link>
     </span>
@@ -53,7 +53,7 @@ function OpenIncidents({ all, matchesSilence }: { all: Incident[]; matchesSilenc
   return (
     <div {...pointer}>
       {`${shown.map(({ id }) => id)}` !== `${all.map(({ id }) => id)}` && (
-        <button type="button" className="primary news" onClick={release}>
+        <button type="button" className="primary pending-changes" onClick={release}>
           Show changes
         </button>
       )}

@@ -30,7 +30,7 @@ function Details({ incident }: { incident: IncidentData }) {
   useShortcut("m", () => end ?? actions?.silence(incident));
   return (
     <>
-      <p className="figure">{incident.title}</p>
+      <p className="large-value">{incident.title}</p>
       <section className="card" aria-label="Summary">
         <StatList
           all={[
@@ -59,11 +59,11 @@ function Details({ incident }: { incident: IncidentData }) {
       </section>
       {impact > 0 && (
         <Card title={`Affected resources (${number(impact)})`}>
-          <p className="tools apart">
+          <p className="tools spaced">
             {affected.map((other) => (
               <ResourceLink key={other} id={other} />
             ))}
-            {impact > affected.length && <span className="quiet">and {number(impact - affected.length)} more</span>}
+            {impact > affected.length && <span className="muted">and {number(impact - affected.length)} more</span>}
           </p>
         </Card>
       )}

@@ -9,7 +9,7 @@ import { CheckCoverage } from "./CheckCoverage";
 
 function HealthName({ health, name }: { health: Health; name: string }) {
   return (
-    <span className="named">
+    <span className="with-icon">
       <HealthIcon health={health} />
       {name}
     </span>
@@ -24,8 +24,8 @@ function Nodes({ members: { nodes, node_id: own, meta, shards, moves } }: { memb
     return (
       <li key={name} className={health}>
         <HealthName health={health} name={name} />
-        <span className="quiet">{leader === null ? "no leader" : `leader: ${node(leader)?.name ?? leader}`}</span>
-        <span className="quiet">{`${reachable} of ${count(voters.length, "voter")} up${more}`}</span>
+        <span className="muted">{leader === null ? "no leader" : `leader: ${node(leader)?.name ?? leader}`}</span>
+        <span className="muted">{`${reachable} of ${count(voters.length, "voter")} up${more}`}</span>
       </li>
     );
   };
@@ -63,7 +63,7 @@ function Nodes({ members: { nodes, node_id: own, meta, shards, moves } }: { memb
         />
       </Card>
       <Card title="Shards">
-        <ul className="machines">
+        <ul className="node-grid">
           {group("meta", meta)}
           {shards.map((one) => group(`shard ${one.shard}`, one, `, ${count(one.resources, "resource")}`))}
         </ul>
@@ -80,7 +80,7 @@ export default function Cluster() {
   const discovered = ({ resources }: Source) => {
     const counts = { ...zeroCounts(), ...resources };
     return (
-      <span className="named">
+      <span className="with-icon">
         {count(total(counts), "resource")} <UnhealthyCounts counts={counts} />
       </span>
     );

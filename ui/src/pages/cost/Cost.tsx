@@ -39,7 +39,7 @@ function Daily({ report: { rows, totals } }: { report: CostReport }) {
             />
           ))}
         </div>
-        <div className="axis quiet">
+        <div className="axis muted">
           <span>{days[0]?.key}</span>
           <span>{max}</span>
           <span>{days.at(-1)?.key}</span>

@@ -45,7 +45,7 @@ function Tile({ name, title, about }: { name: string; title: string; about?: str
   return (
     <Link href={`/dashboards/${encodeSegment(name)}`} className="card">
       <b>{title || name}</b>
-      {about && <span className="quiet">{about}</span>}
+      {about && <span className="muted">{about}</span>}
     </Link>
   );
 }
@@ -76,7 +76,7 @@ export default function Dashboards() {
           </>
         )}
       </Heading>
-      <div className="boards">
+      <div className="card-grid">
         {Object.entries(TEMPLATES).map(([name, { title, about }]) => {
           const saved = query.data?.find((one) => one.name === name);
           return (
@@ -90,7 +90,7 @@ export default function Dashboards() {
           const own = all.filter(({ name }) => !Object.hasOwn(TEMPLATES, name));
           if (own.length === 0) return <Hint>No custom dashboards yet. Create one, or import one from Grafana.</Hint>;
           return (
-            <div className="boards">
+            <div className="card-grid">
               {own.map((one) => (
                 <Tile key={one.name} {...one} />
               ))}

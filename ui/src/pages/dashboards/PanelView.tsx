@@ -15,14 +15,14 @@ function Visualization({ panel: { kind, title, unit }, results }: { panel: Panel
   if (kind === "table" || all.length > 1)
     return (
       // biome-ignore lint/a11y/noNoninteractiveTabindex: a scrollable region must be focusable
-      <div className="short" tabIndex={0}>
+      <div className="scroll-box" tabIndex={0}>
         <LastValues results={results} unit={unit} />
       </div>
     );
   return all[0] ? (
     <p className="stat">{formatValue(all[0].points.at(-1)?.[1], unit)}</p>
   ) : (
-    <p className="quiet">No data</p>
+    <p className="muted">No data</p>
   );
 }
 

@@ -26,7 +26,7 @@ const file = {
   ],
 };
 
-test("common panels are kept, and the rest is named", () => {
+test("supported panels are imported, and skipped ones are reported", () => {
   const { board, notes } = importDashboard(JSON.stringify({ dashboard: file }));
   const expr = 'rate(read{job="node",host=~".*",disk!~"(sda|sdb)"}[$__rate_interval])';
   expect(board.panels).toMatchObject([
@@ -36,13 +36,13 @@ test("common panels are kept, and the rest is named", () => {
   expect(notes.join(" ")).toMatch(/“Map” was skipped.*geomap.*job is replaced with node/);
 });
 
-test("what is exported here is imported as it was", () => {
+test("an exported dashboard is imported unchanged", () => {
   for (const { title, panels } of Object.values(TEMPLATES)) {
     expect(importDashboard(JSON.stringify({ title, panels })).board).toMatchObject({ title, panels });
   }
 });
 
-test("a file is read as editors save it, or the message says why not", () => {
+test("common encodings are decoded, and invalid files are rejected with a reason", () => {
   const json = JSON.stringify(file);
   const wide = Buffer.from(`\ufeff${json}`, "utf16le");
   const saved = [

@@ -67,7 +67,7 @@ function Health({ id }: { id: string }) {
   const { data } = useTimeline(id, useTimeRange());
   return (
     data && (
-      <div className="under">
+      <div className="timeline-row">
         <ResourceLink id={id} />
         <HealthTimeline {...data} />
       </div>

@@ -79,10 +79,10 @@ function Maps({ cluster, all }: { cluster: string; all: Row[] }) {
         {more(namespaces.length)}
       </Card>
       <Card title="Pods by node">
-        <ul className="machines">
+        <ul className="node-grid">
           {worst.slice(0, MAX_GROUPS).map(({ resource_id: id, name, health_status: health }) => (
             <li key={id} className={health}>
-              <span className="named">
+              <span className="with-icon">
                 <HealthIcon health={health} />
                 <Link href={resourcePage(id)}>{name}</Link>
               </span>
@@ -109,7 +109,7 @@ export default function Kubernetes({ cluster: wanted }: { cluster?: string }) {
     return (
       <>
         <Heading title={`Kubernetes: ${cluster}`}>
-          {!isComplete && <span className="quiet loading">Still loading…</span>}
+          {!isComplete && <span className="muted loading">Still loading…</span>}
           {clusters.length > 1 && <Link href="/kubernetes">All clusters</Link>}
         </Heading>
         {staleWarning}
@@ -122,18 +122,18 @@ export default function Kubernetes({ cluster: wanted }: { cluster?: string }) {
     <>
       <Heading title="Kubernetes" />
       {staleWarning}
-      {!isComplete && <p className="quiet loading">Loading…</p>}
+      {!isComplete && <p className="muted loading">Loading…</p>}
       {isComplete && (wanted || clusters.length === 0) && (
         <Hint>
           {wanted ? `Cluster ${wanted} was not found.` : "No Kubernetes clusters are monitored."} To monitor one, add{" "}
           <code>{"sources: [{ kubernetes: { name: prod } }]"}</code> to the configuration.
         </Hint>
       )}
-      <div className="boards">
+      <div className="card-grid">
         {clusters.map(([id, parts]) => (
           <Link key={id} href={`/kubernetes/${encodeSegment(id)}`} className="card">
             <b>{id}</b>
-            <span className="quiet">{count(parts.length, "resource")}</span>
+            <span className="muted">{count(parts.length, "resource")}</span>
             <HealthBar counts={countByHealth(parts)} />
             <UnhealthyCounts counts={countByHealth(parts)} />
           </Link>

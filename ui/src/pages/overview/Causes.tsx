@@ -38,12 +38,12 @@ function CauseRow({ cause, isOver }: { cause: Cause; isOver: boolean }) {
   const root = cause.resources === 1 ? cause.subject : null;
   const affected = `${number(followers)} more affected`;
   return (
-    <li className={owner || isOver ? "taken" : undefined} data-cause={key(cause)}>
-      <span className="named what">
+    <li className={owner || isOver ? "dimmed" : undefined} data-cause={key(cause)}>
+      <span className="with-icon subject">
         {!isOver && <HealthIcon health={cause.health_status} />}
         <Subject cause={cause} />
       </span>
-      <span className="why">
+      <span className="reason">
         <span title={cause.reason}>{isOver ? "Resolved or changed." : cause.reason}</span>
         {followers > 0 && (
           <Link href={incidents.length === 1 ? `/incidents/${incidents[0]}` : buildUrl("/topology", { root })}>
@@ -51,7 +51,7 @@ function CauseRow({ cause, isOver }: { cause: Cause; isOver: boolean }) {
           </Link>
         )}
       </span>
-      <span className="where">
+      <span className="location">
         {place && (
           <Link href={labelFilterUrl(place)} title={place}>
             {place
@@ -61,13 +61,13 @@ function CauseRow({ cause, isOver }: { cause: Cause; isOver: boolean }) {
           </Link>
         )}
       </span>
-      <span className="when">
+      <span className="duration">
         <Age since={cause.since} />
       </span>
-      <span className="who">
+      <span className="notified">
         <NotificationStatus cause={cause} />
       </span>
-      <span className="take">
+      <span className="action">
         {actions && !owner && !isOver && incidents.length > 0 && (
           <button
             type="button"
@@ -100,7 +100,7 @@ export function Causes({ situation: { causes, problems } }: { situation: Situati
         ))}
       </ul>
       {waiting > 0 && (
-        <button type="button" className="primary news" onClick={release}>
+        <button type="button" className="primary pending-changes" onClick={release}>
           {waiting} new
         </button>
       )}

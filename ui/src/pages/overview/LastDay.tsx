@@ -42,7 +42,7 @@ export function LastDay() {
                   />
                 ))}
               </div>
-              <div className="axis quiet">
+              <div className="axis muted">
                 <span>24 h ago</span>
                 <span>{max ? `up to ${count(max, "resource")}` : "none recorded"}</span>
                 <span>now</span>

@@ -45,14 +45,14 @@ function MonitorStatus({ situation: { coverage, nodes, cluster } }: { situation:
   const { age = 0, staleReason } = useOverallStatus();
   const reachable = nodes.filter((node) => node.answers !== false).length;
   return (
-    <p className="eyesight">
+    <p className="monitor-status">
       <span>
         {coverage === null
           ? "Check coverage is not available yet"
           : `${percent(coverage * 100)} of scheduled checks ran in the last 5 min`}
       </span>
       {nodes.length > 0 && (
-        <Link href="/cluster" className="named">
+        <Link href="/cluster" className="with-icon">
           {reachable < nodes.length && <HealthIcon health="WARNING" />}
           {reachable} of {count(nodes.length, "node")} up in cluster {cluster}
         </Link>
@@ -77,7 +77,7 @@ const Details = memo(({ situation }: { situation: Situation }) => (
   <>
     <Causes situation={situation} />
     <MonitorStatus situation={situation} />
-    <div className="beside">
+    <div className="columns">
       <FleetMap cells={situation.cells} />
       <div className="stack">
         <LastDay />
@@ -87,7 +87,7 @@ const Details = memo(({ situation }: { situation: Situation }) => (
             {situation.changes.map(({ at, resource_id: id, health_status: health, reason }) => (
               <li key={`${id} ${at} ${health}`} title={reason}>
                 <ResourceLink id={id} health={health} />
-                <span className="quiet">
+                <span className="muted">
                   <Age since={at} /> ago
                 </span>
               </li>

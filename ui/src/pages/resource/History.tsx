@@ -82,7 +82,7 @@ export function History({ resource }: { resource: Resource }) {
               {!time.isAbsolute && (
                 <p>
                   Uptime <b>{percent(data.uptime_percent)}</b>{" "}
-                  <span className="quiet">
+                  <span className="muted">
                     ({describeCounts(data.seconds, (seconds) => formatDuration(seconds * 1000))})
                   </span>
                 </p>
@@ -103,7 +103,7 @@ export function History({ resource }: { resource: Resource }) {
                 ))}
               </div>
               {names.length > INITIAL_CHARTS && (
-                <button type="button" className="own" onClick={() => setShowsAll(!showsAll)}>
+                <button type="button" className="align-start" onClick={() => setShowsAll(!showsAll)}>
                   {showsAll ? "Show fewer metrics" : `Show all ${names.length} metrics`}
                 </button>
               )}

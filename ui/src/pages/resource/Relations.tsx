@@ -17,7 +17,7 @@ const QUERY = `query ($id: String!) { resource(id: $id, stale: true) {
 } }`;
 
 function Links({ all }: { all: Related }) {
-  if (all.length === 0) return <span className="quiet">None</span>;
+  if (all.length === 0) return <span className="muted">None</span>;
   return all.map(({ id, healthStatus }) => <ResourceLink key={id} id={id} health={healthStatus} />);
 }
 

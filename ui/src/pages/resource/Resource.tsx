@@ -36,7 +36,7 @@ function Source({ id }: { id: string }) {
     5,
   );
   return (
-    <span className="named">
+    <span className="with-icon">
       monitored by <ResourceLink id={id} health={failure ? undefined : data?.health_status} />
     </span>
   );
@@ -69,7 +69,7 @@ function Summary({ resource }: { resource: ResourceData }) {
             <>
               {resource.reason}
               {about !== id && (
-                <span className="named">
+                <span className="with-icon">
                   Caused by <ResourceLink id={about} />
                 </span>
               )}
@@ -125,7 +125,7 @@ function Details({ resource }: { resource: ResourceData }) {
   return (
     <>
       <p className="tools">
-        <span className="quiet">
+        <span className="muted">
           {capitalize(typeName(resource.resource_type))} “{name}”, managed by {resource.managed_by}
         </span>
         {pairs.map(([key, value]) => (

@@ -3,7 +3,7 @@ import { countFirings } from "./firings";
 
 const points = [50, 91, 88, 92, 93, 94, 40, 95].map((value, n): [number, number] => [10 * n, value]);
 
-test("an alarm has to last, and ends beyond its hysteresis", () => {
+test("the firing count respects duration, hysteresis and direction", () => {
   expect(countFirings(points, 90, {})).toBe(3);
   expect(countFirings(points, 90, { hysteresis: 5 })).toBe(2);
   expect(countFirings(points, 90, { for: "20s" })).toBe(1);

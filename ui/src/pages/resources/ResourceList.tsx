@@ -64,7 +64,7 @@ export function ResourceList({ cluster }: { cluster?: string }) {
         <input
           ref={field}
           type="search"
-          className="grows"
+          className="grow"
           aria-label="Filter by name, label or reason"
           placeholder="Filter by name, label or reason  ( / )"
           value={parameters.get("q") ?? ""}
@@ -78,7 +78,7 @@ export function ResourceList({ cluster }: { cluster?: string }) {
         />
         {HEALTH_STATUSES.map((health) => (
           <button key={health} type="button" aria-pressed={healths.includes(health)} onClick={() => toggle(health)}>
-            <HealthLabel health={health} /> <span className="quiet">{number(counts[health])}</span>
+            <HealthLabel health={health} /> <span className="muted">{number(counts[health])}</span>
           </button>
         ))}
       </div>
@@ -99,7 +99,7 @@ export function ResourceList({ cluster }: { cluster?: string }) {
             {name}: {parameters.getAll(name).join(", ")} ✕
           </button>
         ))}
-        <span className="grows" />
+        <span className="grow" />
         {selected.size > 0 && <MaintenanceButton ids={[...selected]} done={() => setSelected(new Set())} />}
         {(selected.size > 0 || (rows.length > 0 && rows.length < fleet.rows.length)) && (
           <button type="button" onClick={() => setComparing(true)}>

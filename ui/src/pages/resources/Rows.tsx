@@ -46,18 +46,18 @@ export function Rows({ rows: fresh, byId, queryKey, selected, onSelect }: Props)
   return (
     <div className="card rows" {...pointer}>
       {rows !== fresh && (
-        <button type="button" className="primary news" onClick={release}>
+        <button type="button" className="primary pending-changes" onClick={release}>
           {fresh.length > rows.length ? `${number(fresh.length - rows.length)} new` : "Refresh list"}
         </button>
       )}
       <div ref={scroller} className="scroller">
-        <table aria-rowcount={rows.length + 1} className={onSelect ? "choosable" : undefined}>
+        <table aria-rowcount={rows.length + 1} className={onSelect ? "selectable" : undefined}>
           <thead>
             <tr aria-rowindex={1}>
               {onSelect && (
                 <th scope="col">
                   <label>
-                    <span className="unseen">Select all (up to {number(MAX_SELECTED)})</span>
+                    <span className="sr-only">Select all (up to {number(MAX_SELECTED)})</span>
                     <input
                       type="checkbox"
                       checked={isAll}
@@ -68,19 +68,19 @@ export function Rows({ rows: fresh, byId, queryKey, selected, onSelect }: Props)
                   </label>
                 </th>
               )}
-              <th scope="col" className="what">
+              <th scope="col" className="subject">
                 Resource
               </th>
               <th scope="col" className="type">
                 Type
               </th>
-              <th scope="col" className="where">
+              <th scope="col" className="location">
                 Location
               </th>
-              <th scope="col" className="when">
+              <th scope="col" className="duration">
                 Duration
               </th>
-              <th scope="col" className="why">
+              <th scope="col" className="reason">
                 Reason
               </th>
             </tr>
@@ -102,13 +102,13 @@ export function Rows({ rows: fresh, byId, queryKey, selected, onSelect }: Props)
                       />
                     </td>
                   )}
-                  <td className="what" title={held.name}>
+                  <td className="subject" title={held.name}>
                     <ResourceLink id={id} health={row?.health_status} />
                   </td>
                   <td className="type">{typeName(held.resource_type)}</td>
-                  <td className="where">{[held.region, held.namespace].filter(Boolean).join(" · ")}</td>
-                  <td className="when">{row && <Age since={row.health_since} />}</td>
-                  <td className="why" title={row?.reason}>
+                  <td className="location">{[held.region, held.namespace].filter(Boolean).join(" · ")}</td>
+                  <td className="duration">{row && <Age since={row.health_since} />}</td>
+                  <td className="reason" title={row?.reason}>
                     {row?.reason ?? "Resource deleted."}
                   </td>
                 </tr>

@@ -35,7 +35,7 @@ export function GraphView({ all, root, isOutline, hovered, onHover, opened, open
     const [on, off] = [() => onHover(key), () => onHover(undefined)];
     const some = siblings && `${number(siblings)} ${opened.has(key) ? "more " : ""}${typeName(type, siblings)}`;
     const shared = {
-      className: ["box", some && "many", highlighted.has(key) && "lit", key === root && "root"]
+      className: ["box", some && "group", highlighted.has(key) && "highlighted", key === root && "root"]
         .filter(Boolean)
         .join(" "),
       style: { left: left(box), top: top(box), height: HEIGHT, ...(isOutline ? { right: 0 } : { width: WIDTH }) },
@@ -68,7 +68,7 @@ export function GraphView({ all, root, isOutline, hovered, onHover, opened, open
               <path
                 key={`${key} ${box.key}`}
                 d={line(byKey.get(key) ?? box, box)}
-                className={highlighted.has(key) ? "lit" : undefined}
+                className={highlighted.has(key) ? "highlighted" : undefined}
               />
             )),
           )}

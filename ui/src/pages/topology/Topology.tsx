@@ -30,13 +30,13 @@ export default function Topology() {
         {root && <Link href={resourcePage(root)}>Open {root}</Link>}
         {root && <Link href="/topology">Show all</Link>}
       </Heading>
-      <p className="quiet caption" role="status">
+      <p className="muted caption" role="status">
         {about
           ? `${about} has ${count(dependentCount, "direct or indirect dependent")}.`
           : "Each resource depends on those to its left. Hover over one to highlight its dependents."}
       </p>
       {fleet.staleReason && <Warning>This data may be out of date. {fleet.staleReason}</Warning>}
-      {!fleet.isComplete && <p className="quiet loading">Loading…</p>}
+      {!fleet.isComplete && <p className="muted loading">Loading…</p>}
       {all.length >= MAX_BOXES && (
         <Warning>
           The graph is limited to {MAX_BOXES} boxes. Select a resource to see its dependencies and dependents.

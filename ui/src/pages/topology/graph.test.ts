@@ -12,7 +12,7 @@ function drawn(rows: ListedResource[], root: string | null) {
   );
 }
 
-test("the way to trouble is drawn, and healthy siblings are one box", () => {
+test("paths to unhealthy resources are expanded, and healthy siblings collapse", () => {
   const rows = [row("switch:a", []), row("alone:a", [])];
   for (let n = 0; n < 50; n++) {
     rows.push(row(`host:${n}`, ["switch:a"]));
@@ -23,6 +23,6 @@ test("the way to trouble is drawn, and healthy siblings are one box", () => {
   expect(drawn(rows, "pod:7-1")).toEqual(["0 switch:a", "1 host:7", "2 pod:7-1"]);
 });
 
-test("a circle and a parent that is not there end the way", () => {
+test("layout handles dependency cycles and missing parents", () => {
   expect(drawn([row("a:1", ["a:2", "gone:1"]), row("a:2", ["a:1"])], "a:1")).toHaveLength(2);
 });

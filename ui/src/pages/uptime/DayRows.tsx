@@ -35,7 +35,7 @@ function Row({ id, since }: { id: string; since: string }) {
           ))}
         </span>
       ) : (
-        <span className="quiet">{failure?.message ?? "…"}</span>
+        <span className="muted">{failure?.message ?? "…"}</span>
       )}
       <span className="number">{data && percent(data.uptime_percent, 3)}</span>
     </li>
@@ -51,7 +51,7 @@ export function DayRows({ ids, since }: { ids: string[]; since: string }) {
           <Row key={id} id={id} since={since} />
         ))}
       </ul>
-      <p className="tools quiet">
+      <p className="tools muted">
         {HEALTH_STATUSES.toReversed().map((health) => (
           <HealthLabel key={health} health={health} />
         ))}

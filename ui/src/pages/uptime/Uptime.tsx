@@ -18,7 +18,7 @@ function ErrorBudget({ objective }: { objective: Objective }) {
   // Unchecked time consumes no error budget, so low coverage must not look like success.
   const isKnown = (uptime.coverage_percent ?? 0) >= 90 && all > 0;
   return (
-    <span className="named">
+    <span className="with-icon">
       <HealthIcon health={left < 0 ? "CRITICAL" : !isKnown ? "UNKNOWN" : left < all / 4 ? "WARNING" : "HEALTHY"} />
       {left < 0
         ? `exceeded by ${lasted(-left)}`
