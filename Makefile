@@ -1,64 +1,64 @@
 .PHONY: help run cluster pulsar-demo kubernetes-demo clouds-demo deploy-demo regions-demo package image test test-integration verify fix chaos chaos-mutants soak coverage fuzz bench profile
 
-help: ## Say what there is to make (the default)
+help: ## List the targets (default)
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-15s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
 
-run: ## Install what is missing, build, and watch this host; ARGS='…' goes to `bellwether run`, FEATURES=aws adds an SDK
+run: ## Install build dependencies, build, and monitor this host; ARGS='…' is passed to `bellwether run`, FEATURES=aws adds an SDK
 	@scripts/run $(ARGS)
 
-cluster: ## Start three nodes on this machine, and say how to look at them and how to hurt one
+cluster: ## Start a three-node cluster on this machine
 	@scripts/cluster
 
-pulsar-demo: ## Show what a consumer in Pulsar sees while a target and the leader go down
+pulsar-demo: ## Demo: consume events from Pulsar while a target and its shard leader fail
 	@scripts/pulsar-demo
 
-kubernetes-demo: ## Show what a person sees of a Kubernetes cluster while a node dies; KEEP=1 lets it run on
+kubernetes-demo: ## Demo: monitor a Kubernetes cluster while a node fails; KEEP=1 leaves it running
 	@KEEP='$(KEEP)' scripts/kubernetes-demo
 
-clouds-demo: ## Show what a person sees of three clouds while instances fail and a region goes dark; KEEP=1 lets it run on
+clouds-demo: ## Demo: monitor three mock clouds while instances and a region fail; KEEP=1 leaves it running
 	@KEEP='$(KEEP)' AZURE_EXAMPLES='$(AZURE_EXAMPLES)' scripts/clouds-demo
 
-deploy-demo: ## Show the Helm chart on real kubelets, through losses, an upgrade and scaling; needs root
+deploy-demo: ## Demo: run the Helm chart on real kubelets through failures, an upgrade and scaling; needs root
 	@KEEP='$(KEEP)' scripts/deploy-demo
 
-regions-demo: ## Show five nodes in three regions while one is cut off; needs root
+regions-demo: ## Demo: run five nodes in three regions and partition one region; needs root
 	@scripts/regions-demo
 
-package: ## Build a Debian package with a systemd unit, and say where it lies
+package: ## Build a Debian package with a systemd unit, and print its path
 	@scripts/package
 
-image: ## Build a container image, without a daemon, and say where it lies
+image: ## Build a container image, without a daemon, and print its path
 	@scripts/image
 
-test: ## Run the tests that need no other server, or with CRATE=model those of one crate
+test: ## Run the tests that need no external server; CRATE=model selects one crate
 	@scripts/test $(CRATE)
 
-test-integration: ## Run the tests against real components, or with AREA=pulsar those of one area
+test-integration: ## Run the tests against real components; AREA=pulsar selects one area
 	@scripts/test-integration $(AREA)
 
 verify: ## Check formatting, lints, licences and documentation; changes nothing
 	@scripts/verify
 
-coverage: ## Say how many lines the tests reach, by crate; fails below the floors
+coverage: ## Report line coverage per crate; fails below the minimum
 	@scripts/coverage
 
-fuzz: ## Fuzz what reads bytes of others, with nightly Rust; TARGET=cursor SECONDS=600
+fuzz: ## Fuzz the parsers of untrusted input; needs nightly Rust; TARGET=cursor SECONDS=600
 	@scripts/fuzz $(or $(TARGET),all) $(or $(SECONDS),60)
 
-chaos: ## Hurt a real node in every way and judge it; ROWS=11,dns ROUNDS=3 for a part
+chaos: ## Inject faults into real nodes and check the invariants; ROWS=11,dns ROUNDS=3 runs a subset
 	@ROWS='$(ROWS)' ROUNDS='$(ROUNDS)' SEED='$(SEED)' ARGS='$(ARGS)' scripts/chaos run
 
-chaos-mutants: ## Show that every seeded bug is caught, by which scenario, in which round
+chaos-mutants: ## Verify that every seeded bug is detected, and report the scenario and round
 	@BUGS='$(BUGS)' ROUNDS='$(ROUNDS)' SEED='$(SEED)' ARGS='$(ARGS)' scripts/chaos mutants
 
-soak: ## Hurt three nodes every minute for an hour, and hold their ledger against the targets
+soak: ## Inject a fault into three nodes every minute for an hour, and compare their check counts with the targets'
 	@MINUTES='$(MINUTES)' SEED='$(SEED)' ARGS='$(ARGS)' scripts/chaos soak
 
-bench: ## Measure beside peers, in pairs; never a gate; ONLY=13 for one, ARGS='--pairs 3 --quick'
+bench: ## Run paired benchmarks against other systems (not part of CI); ONLY=13 selects one; ARGS='--pairs 3 --quick'
 	@scripts/bench $(if $(ONLY),--only $(ONLY)) $(ARGS)
 
-profile: ## Draw where the time of the write path goes, as a flame graph
+profile: ## Profile the write path and generate a flame graph
 	@scripts/profile
 
-fix: ## Apply formatting and the lints' suggestions
+fix: ## Apply formatting and lint fixes, and update generated files
 	@scripts/fix

@@ -1,47 +1,47 @@
-# Sourced by demonstrations after lib.sh: they start programs, wait for what these do, and stop them all.
+# Helpers for the demos, sourced after lib.sh: track background processes, wait for conditions, and clean up on exit.
 # shellcheck shell=bash
 
 demo=$(basename "$0")
 home=${DEMO_DIR:-$root/data}/$demo
 rm -rf "$home"
 mkdir -p "$home"
-# Other users of the machine have no business in it.
+# Deny access to other users.
 chmod go= "$home"
 
-# Everything that was started, by its process id.
+# The PIDs of all background processes.
 pids=()
 stopped() { trap - EXIT INT TERM; for pid in "${pids[@]}"; do kill "$pid" 2>/dev/null || true; done; wait; }
 trap stopped EXIT
 trap 'exit 1' INT TERM
 
-# Nobody misses this one from here on.
+# Stops tracking a process, so that its exit is not treated as a failure.
 forget() {
     local pid left=()
     for pid in "${pids[@]}"; do [ "$pid" = "$1" ] || left+=("$pid"); done
     pids=("${left[@]}")
 }
 
-# Waits until a command succeeds, or says what it waited for in vain: seconds, what, command. None of
-# what was started may end meanwhile.
+# Polls a command until it succeeds. Exits with an error on timeout, or if a tracked process exits.
+# Arguments: the timeout in seconds, a description of the condition, the command.
 until_it() {
     local seconds=$1 what=$2 waited=0 pid
     shift 2
     until "$@" >/dev/null 2>&1; do
         waited=$((waited + 1))
-        [ "$waited" -le $((seconds * 2)) ] || die "$demo: $what; see $home"
+        [ "$waited" -le $((seconds * 2)) ] || die "$demo: timed out waiting for $what; see $home"
         for pid in "${pids[@]}"; do
-            kill -0 "$pid" 2>/dev/null || die "$demo: $what, because something has ended; see $home"
+            kill -0 "$pid" 2>/dev/null || die "$demo: a background process exited while waiting for $what; see $home"
         done
         sleep 0.5
     done
 }
 
-# Dies if somebody listens on one of these ports of the loopback interface: what to do, the ports.
+# Exits with an error if one of the loopback ports is in use. Arguments: the remedy to suggest, the ports.
 must_be_free() {
     local remedy=$1 port
     shift
     for port in "$@"; do
         ! (exec 3<>"/dev/tcp/127.0.0.1/$port") 2>/dev/null ||
-            die "$demo: something listens on port $port; $remedy first"
+            die "$demo: port $port is in use; $remedy first"
     done
 }

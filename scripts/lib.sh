@@ -1,14 +1,14 @@
-# Sourced by every script: where things are kept, and how we speak.
+# Shared paths and helper functions, sourced by every script.
 #
-# What is expensive to build lives outside the clone, so that a fresh clone does not compile
-# RocksDB again: $BELLWETHER_CACHE, or bellwether/ in the user's cache directory.
+# Expensive build outputs are cached outside the clone, so that a fresh clone does not compile RocksDB again. The cache
+# is $BELLWETHER_CACHE, or bellwether/ in the user's cache directory.
 # shellcheck shell=bash
 set -euo pipefail
 
 root=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
 cd "$root"
 
-# Scripts talk on standard error; what a program prints stays alone on standard output.
+# Messages go to standard error, so that standard output contains only results.
 say() { printf '%s\n' "$*" >&2; }
 
 die() {
@@ -16,29 +16,30 @@ die() {
     exit 1
 }
 
-# Whether a person sits there who can be asked.
+# Succeeds if the script may prompt the user.
 can_ask() { [ -t 0 ] && [ -z "${CI:-}" ] && [ "${BELLWETHER_YES:-}" != 1 ]; }
 
-# Installs packages of Debian or Ubuntu, without recommended extras, so that the machine stays as small as
-# it was: who wants them, the packages. Says first what it runs, and asks a person; fails where the answer is no.
+# Installs Debian or Ubuntu packages without their recommended extras. Prints the commands first and, on a terminal,
+# prompts for confirmation. Fails if the user declines.
+# Arguments: the prefix for messages, the packages.
 install_packages() {
     local who=$1 rights=() install answer
     shift
     [ "$(id -u)" = 0 ] || rights=(sudo)
     install=("${rights[@]}" env DEBIAN_FRONTEND=noninteractive apt-get install -q -y --no-install-recommends "$@")
-    say "$who: this machine lacks the packages $*; they are installed by"
+    say "$who: the packages $* are missing; installing them with:"
     say "  ${rights[*]:+sudo }apt-get update -q"
     say "  ${install[*]}"
     if can_ask; then
-        printf 'Go on? [Y/n] ' >&2
+        printf 'Continue? [Y/n] ' >&2
         read -r answer || answer=n
         case $answer in "" | [Yy] | [Yy][Ee][Ss]) ;; *) return 1 ;; esac
     fi
-    "${rights[@]}" apt-get update -q >&2 || say "$who: apt-get update failed; trying with the lists there are"
+    "${rights[@]}" apt-get update -q >&2 || say "$who: apt-get update failed; continuing with the existing package lists"
     "${install[@]}" >&2
 }
 
-# Tracked files and those about to be, less the ones about to go.
+# Lists tracked and untracked files, except ignored and deleted ones.
 ours() {
     local file
     git ls-files --cached --others --exclude-standard -- "$@" | while read -r file; do
@@ -46,18 +47,18 @@ ours() {
     done
 }
 
-# The version of a package that Cargo.lock pins.
+# Prints the version of a package in Cargo.lock.
 locked_version() {
     awk -F '"' -v name="$1" '/^name = /{ found = $2 == name } /^version = / && found { print $2; exit }' Cargo.lock
 }
 
 cache=${BELLWETHER_CACHE:-${XDG_CACHE_HOME:-${HOME:?is not set; set BELLWETHER_CACHE}/.cache}/bellwether}
-# cargo would take a relative path as one below each folder that it is called in.
+# cargo would resolve a relative path against each directory that it runs in.
 case $cache in /*) ;; *) cache=$root/$cache ;; esac
 export CARGO_TARGET_DIR=${CARGO_TARGET_DIR:-$cache/target}
 
-# The RocksDB libraries that scripts/rocksdb provides. The number after the version grows with each change of how
-# they are built.
+# The RocksDB libraries that scripts/rocksdb provides. Increment the number after the version whenever their build
+# changes.
 rocksdb_release=$cache/rocksdb/$(locked_version librocksdb-sys)-2
 rocksdb_dev=$rocksdb_release-dev
 
@@ -69,7 +70,7 @@ select_rocksdb() {
 }
 select_rocksdb
 
-# The folder of a profile's outputs: cargo calls that of `dev` and `test` "debug".
+# Prints the output directory of a profile. cargo uses "debug" for both `dev` and `test`.
 profile_dir() {
     case $1 in
         dev | test) printf '%s/debug\n' "$CARGO_TARGET_DIR" ;;
@@ -92,7 +93,7 @@ cargo_arguments() {
     for feature in core ${2//,/ }; do printf ' --features bellwether-node/%s' "$feature"; done
 }
 
-# Builds binaries: the profile, then cargo's arguments. $features limits the optional features.
+# Builds binaries. $features limits the optional features. Arguments: the profile, then cargo's arguments.
 build() {
     local profile=$1
     shift
@@ -100,12 +101,12 @@ build() {
     cargo build $(cargo_arguments "$profile" "${features-all}") "$@"
 }
 
-# Before every build. cargo tells outputs of two clones apart by nothing but the age of the
-# sources: when another clone has built here before, what it built of ours is forgotten.
+# Must run before every build. Clones share the target directory, and cargo detects changes only by modification time.
+# So if another clone built last, this deletes the fingerprints of the workspace crates.
 prepare_build() {
     local claim=$CARGO_TARGET_DIR/.bellwether-clone
     select_rocksdb
-    # Once, however many scripts call each other.
+    # Build the dashboard only once, even if scripts call each other.
     [ -n "${BELLWETHER_PAGES_TRIED:-}" ] || scripts/ui
     export BELLWETHER_PAGES_TRIED=1
     mkdir -p "$CARGO_TARGET_DIR"

@@ -1,10 +1,10 @@
-# Sourced by scripts/test and scripts/test-integration: compiles test binaries, runs them side by side, and reports.
+# Sourced by scripts/test and scripts/test-integration: compiles test binaries, runs them in parallel, and reports.
 #
 # A test that cannot run on a machine writes "skipped: NAME: why" to standard error. With BELLWETHER_STRICT=1 that
 # is a failure.
 # shellcheck shell=bash
 
-# Test binaries of which every test is an integration test, with their area. In other binaries such a test is named
+# Prints the area of a binary that contains only integration tests. In other binaries, integration tests are named
 # `integration_AREA_…`.
 area_of() {
     case $1 in
@@ -55,7 +55,7 @@ run_binaries() {
             [[ $name = $pattern && ! -e $work/${executable##*/}.started ]] || continue
             touch "$work/${executable##*/}.started"
             filter=$(filter_of "$name") || continue
-            # A binary that cannot list its tests is run, so that its error shows.
+            # A binary that cannot list its tests is run, so that its error is reported.
             "$executable" --list $filter 2>&1 | grep '^0 tests' >/dev/null && continue
             while [ "$(jobs -rp | wc -l)" -ge "$parallel" ]; do sleep 0.2; done
             run_binary "$name" "$executable" "$directory" $filter &
@@ -64,10 +64,10 @@ run_binaries() {
     wait
 }
 
-# Runs a command whose output counts for the summary.
+# Runs a command and includes its output in the summary.
 run_logged() { "$@" 2>&1 | tee -a "$log" || echo "$*" >>"$work/failed"; }
 
-# Adds up a number in the last lines of libtest, Vitest and Playwright.
+# Sums a count, such as `passed`, over the summary lines of libtest, Vitest and Playwright.
 count() {
     { grep -aE '^test result:|^ +Tests |^ +[0-9]+ (passed|failed)' "$log" | grep -aoE "[0-9]+ $1" || true; } |
         awk '{ n += $1 } END { print n + 0 }'
