@@ -1,15 +1,15 @@
-# Sourced by deploy-demo after demo.sh, in namespaces of its own: a Kubernetes with one machine in each of three regions.
-# Each machine has a containerd, a kubelet and a network for its pods, 10.244.N.0/24.
-# shellcheck shell=bash disable=SC2154 # home and group_name are the caller's
+# Runs a Kubernetes cluster with one node in each of three regions. Each node has a containerd, a kubelet and the pod
+# network 10.244.N.0/24. deploy-demo sources this after demo.sh, inside its namespaces.
+# shellcheck shell=bash disable=SC2154 # home and group_name are set by the caller
 
 regions=([1]=eu [2]=us [3]=ap)
 kubelets=()
-# The host's own address, that of the API server and of the cluster's DNS.
+# The address of the host, the API server and the cluster DNS.
 host=10.99.0.1
 export KUBECONFIG=$home/kubeconfig HELM_CACHE_HOME=$home/helm HELM_CONFIG_HOME=$home/helm HELM_DATA_HOME=$home/helm
 export CONTAINERD_NAMESPACE=k8s.io
 
-# Starts a program that runs until the end: its name for the log, the command.
+# Starts a background process that runs until the demo ends. Arguments: the name of its log, the command.
 start() {
     local name=$1
     shift
@@ -19,9 +19,9 @@ start() {
 
 network() {
     local folder
-    # What others have in /run is none of its business.
+    # Hide the host's /run.
     mount -t tmpfs tmpfs /run
-    # Kubelets and their plugins write there, whatever they are told: another kubelet of this machine may, too.
+    # Kubelets and their plugins write to these paths regardless of configuration, and the host may run its own kubelet.
     mkdir -p /var/lib/{kubelet,cni} /var/log/containers
     for folder in /var/lib/{kubelet,cni} /var/log/containers; do mount -t tmpfs tmpfs "$folder"; done
     ip link set lo up
@@ -41,19 +41,19 @@ control_plane() {
         --advertise-address="$host" --secure-port=6443 --cert-dir="$home/certs" --authorization-mode=RBAC \
         --token-auth-file="$home/tokens.csv" --service-cluster-ip-range=10.96.0.0/16 \
         --kubelet-preferred-address-types=InternalIP
-    until_it 60 "the API server makes no certificate" test -s "$home/certs/apiserver.crt"
+    until_it 60 "the API server's certificate" test -s "$home/certs/apiserver.crt"
     kubectl config set-cluster demo --server="https://$host:6443" --certificate-authority="$home/certs/apiserver.crt" \
         --embed-certs >/dev/null
     kubectl config set-credentials admin --token=secret >/dev/null
     kubectl config set-context demo --cluster=demo --user=admin >/dev/null
     kubectl config use-context demo >/dev/null
-    until_it 60 "the API server is not ready" kubectl get --raw /readyz
+    until_it 60 "the API server to be ready" kubectl get --raw /readyz
     start kube-controller-manager kube-controller-manager --kubeconfig="$KUBECONFIG" \
         --service-account-private-key-file="$home/sa.key" --root-ca-file="$home/certs/apiserver.crt"
     start kube-scheduler kube-scheduler --kubeconfig="$KUBECONFIG"
 }
 
-# The container that holds a pod's namespaces: Kubernetes' own comes from a registry.
+# Builds the pause image, which Kubernetes would otherwise pull from a registry.
 pause_image() {
     local digest
     mkdir -p "$home/pause"
@@ -89,10 +89,10 @@ state = "/run/containerd-$n"
     conf_dir = "$own/cni"
 END
     start "containerd-$n" containerd --config "$own/containerd.toml"
-    until_it 30 "containerd does not come up" ctr version
+    until_it 30 "containerd to start" ctr version
     ctr images import "$home/pause.tar" >/dev/null
     ctr images import "$DEMO_IMAGE" >/dev/null
-    # The next version, as far as Kubernetes can tell.
+    # A second tag for the same image simulates an upgrade.
     ctr images tag "docker.io/library/bellwether:$(locked_version bellwether-node)" docker.io/library/bellwether:next >/dev/null
 }
 
@@ -121,10 +121,10 @@ END
         --node-ip="$host" --cert-dir="$own/pki" --hostname-override="$name" \
         --node-labels="topology.kubernetes.io/region=${regions[n]}"
     kubelets[n]=$!
-    until_it 60 "$name is not ready" kubectl wait --for=condition=Ready "node/$name" --timeout=1s
+    until_it 60 "$name to be ready" kubectl wait --for=condition=Ready "node/$name" --timeout=1s
 }
 
-# Once for all machines, which share one table of routes.
+# One kube-proxy and one CoreDNS serve all nodes, because they share a routing table.
 services() {
     start kube-proxy kube-proxy --kubeconfig="$KUBECONFIG" --hostname-override=node-eu --cluster-cidr=10.244.0.0/16 \
         --conntrack-max-per-core=0 --conntrack-tcp-timeout-established=0 --conntrack-tcp-timeout-close-wait=0
@@ -141,7 +141,7 @@ END
     start coredns coredns -conf "$home/Corefile"
 }
 
-# A claim waits for its pod, and so gets a volume in the pod's region.
+# WaitForFirstConsumer binds each claim to a volume in its pod's region.
 storage_class() {
     kubectl apply -f - >/dev/null <<END
 apiVersion: storage.k8s.io/v1
@@ -152,7 +152,7 @@ volumeBindingMode: WaitForFirstConsumer
 END
 }
 
-# A machine has no provisioner: what a cloud would make on demand is here already.
+# Creates the volumes in advance, because there is no dynamic provisioner.
 volumes() {
     local n
     for n in "$1"{a,b,c}; do
@@ -188,7 +188,7 @@ kubernetes() {
     services
 }
 
-# Nothing is heard of a machine and its pods (off), until it is back (on).
+# Disconnects a node and its pods, or reconnects them. Arguments: the node's number, `off` or `on`.
 connection() {
     local n=$1 rule=-D signal=CONT chain
     [ "$2" = on ] || rule=-I signal=STOP
