@@ -61,6 +61,6 @@ mod tests {
     #[tokio::test]
     async fn a_component_that_nobody_knows_is_missing_with_a_reason() {
         let missing = find("no-such-component").await.unwrap_err();
-        assert!(missing.to_string().contains("there is no no-such-component"), "{missing}");
+        assert!(missing.to_string().contains("unknown component no-such-component"), "{missing}");
     }
 }
