@@ -1,10 +1,10 @@
-# Three nodes on one machine, as a cluster that survives the loss of one. `make image` builds the image, and
-# `docker load` takes it.
+# A three-node cluster on one machine, which tolerates the loss of one node. Build the image with `make image`, and
+# import it with `docker load`.
 #
 #   docker compose -f deploy/compose.yaml up --detach --wait
 #   docker compose -f deploy/compose.yaml exec n1 bellwether get -w
 #
-# n1 answers at https://127.0.0.1:7420, n2 at port 7430, n3 at 7440.
+# n1 listens on https://127.0.0.1:7420, n2 on port 7430, and n3 on port 7440.
 name: bellwether
 
 x-program: &program
@@ -16,7 +16,7 @@ x-program: &program
 x-node: &node
   <<: *program
   restart: unless-stopped
-  # A second signal would end it at once.
+  # Allow time for a graceful shutdown before the container is killed.
   stop_grace_period: 1m
   depends_on: { certs: { condition: service_completed_successfully } }
   healthcheck:
@@ -25,8 +25,8 @@ x-node: &node
     start_period: 1m
 
 services:
-  # Makes certificates, and new ones at each start. The volume has the authority's key, too: on machines of their own,
-  # nodes must not see that.
+  # Creates the certificates, and renews them on each start. The volume also contains the CA key. When nodes run on
+  # separate machines, do not give them that key.
   certs:
     <<: *program
     command: [certs, --renew, --out, /var/lib/bellwether, n1, n2, n3, clients]

@@ -1,4 +1,4 @@
-# All three nodes of ../compose.yaml. What is a node's own stands in its environment.
+# Shared by the three nodes of ../compose.yaml. Per-node settings are in environment variables.
 cluster: { name: home, founder: n1 }
 node: { data_dir: /var/lib/bellwether }
 listen:

@@ -1,6 +1,6 @@
 """Prints each event of a Bellwether cluster once and in order, from its topic in Apache Pulsar.
 
-Shows how to drop what is sent again: the offsets that were handled are kept for each shard.
+Shows how to deduplicate redelivered events, by storing the processed offsets of each shard.
 
     pip install pulsar-client==3.13.0
     python consumer.py [URL] [TOPIC]
@@ -14,7 +14,7 @@ import pulsar
 
 URL = sys.argv[1] if len(sys.argv) > 1 else "pulsar://127.0.0.1:6650"
 TOPIC = sys.argv[2] if len(sys.argv) > 2 else "persistent://public/default/infrastructure-status"
-# Which offsets of each shard were handled. Keep them where the effect of handling is kept, so that both last.
+# The processed offsets of each shard. In a real consumer, store them together with the results of processing.
 PROGRESS = os.environ.get("PROGRESS", "events-progress.json")
 
 
@@ -35,7 +35,7 @@ def save(handled):
 
 
 def is_new(handled, shard, first, last):
-    """Whether any of these offsets was not handled before. They are kept as ranges."""
+    """Records the offsets as a range, and returns whether any of them is new."""
     ranges = handled.get(shard, [])
     if any(low <= first and last <= high for low, high in ranges):
         return False
@@ -73,7 +73,7 @@ def main():
     while True:
         message = consumer.receive()
         event = message.properties()
-        # Whoever may write to the topic can have sent something else.
+        # Skip messages from other producers on this topic.
         if not event.get("type", "").startswith("io.bellwether.infrastructure."):
             consumer.acknowledge(message)
             continue

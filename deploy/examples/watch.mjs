@@ -1,7 +1,7 @@
-// Watches the resources of a Bellwether cluster over REST, and comes back after every interruption.
+// Watches the resources of a Bellwether cluster over REST, and reconnects after every interruption.
 //
-// Shows what a browser's EventSource does not do: it goes on after an answer of 429, 503 or 410, too.
-// `watch` works in browsers and in Node.js 18 or newer, where this file also runs by itself:
+// Unlike a browser's EventSource, it also retries after a 429, 503 or 410 response.
+// `watch` works in browsers and in Node.js 18 or newer, where this file also runs as a script:
 //
 //     node watch.mjs http://127.0.0.1:7420 'health_status=CRITICAL&labels=team=shop'
 
@@ -21,7 +21,7 @@ export async function* watch(server, { signal, ...filters } = {}) {
           yield event;
         }
       } else if (response.status === 410) {
-        cursor = null; // it is too old: all rows come again
+        cursor = null; // the cursor has expired: start over with a full snapshot
         pause = 0;
       } else if (response.status === 429 || response.status >= 500) {
         pause = 1_000 * (Number(response.headers.get("Retry-After")) || 2);

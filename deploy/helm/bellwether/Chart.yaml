@@ -1,6 +1,6 @@
 apiVersion: v2
 name: bellwether
-description: Watches infrastructure, this Kubernetes cluster included, from several nodes that stand in for each other
+description: Highly available monitoring for infrastructure, including the Kubernetes cluster that it runs in
 type: application
 version: 0.3.0
 appVersion: 0.3.0

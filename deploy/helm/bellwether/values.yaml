@@ -1,98 +1,97 @@
-# Where the image is: `make image` builds one, which you push to a registry of yours.
+# The container image. Build it with `make image`, and push it to your registry.
 image:
   repository: bellwether
-  # The chart's appVersion if empty.
+  # Defaults to the chart's appVersion.
   tag: ""
-  # sha256:… names one image for good, whatever the tag.
+  # Pins the image by digest (sha256:…). Takes precedence over the tag.
   digest: ""
   pullPolicy: IfNotPresent
-  # Names of Secrets.
+  # Names of image pull Secrets.
   pullSecrets: []
 
-# How many pods there are, in each region. Three survive the loss of one.
+# Number of pods per region. Three pods tolerate the loss of one.
 replicas: 3
 
-# One StatefulSet for each, on Kubernetes nodes with this label topology.kubernetes.io/region:
-#   - { name: eu-1, replicas: 2 }     `replicas` as above if absent
-# Empty: one StatefulSet, on any nodes.
+# Creates one StatefulSet per region, on the Kubernetes nodes whose topology.kubernetes.io/region label matches:
+#   - { name: eu-1, replicas: 2 }     `replicas` defaults to the value above
+# If empty, there is one StatefulSet, which runs on any nodes.
 regions: []
 
-# How many pods of each region found the cluster. Never change it afterwards, however you scale.
+# Number of pods per region that bootstrap the cluster. Never change it after installation, even when scaling.
 founders: 3
 
-# Whether pods learn the zone of their Kubernetes node, so that the replicas of a shard are put into different ones.
-# It matters from four pods on. Needs Kubernetes 1.35, and the label topology.kubernetes.io/zone on all nodes.
+# Passes each Kubernetes node's zone to its pod, so that a shard's replicas are placed in different zones. Only matters
+# with four or more pods. Requires Kubernetes 1.35 and the label topology.kubernetes.io/zone on all nodes.
 zones: false
 
-# How nodes know each other, and clients know them.
+# TLS certificates, for mutual TLS between nodes and for the API.
 certificates:
-  # Whether cert-manager makes and renews them, with an authority for this cluster alone.
+  # Issue and renew them with cert-manager, using a CA dedicated to this cluster.
   certManager: false
-  # Otherwise the Secret with files of `bellwether certs`; NAME-certs if empty.
+  # Without cert-manager: the Secret that contains the output of `bellwether certs`. Defaults to NAME-certs.
   secret: ""
 
-# What this Kubernetes cluster is called as a source, `source:here`. Empty: it is not watched.
+# Name of the source that monitors this Kubernetes cluster, as in `source:here`. An empty name disables it.
 kubernetes:
   name: here
 
-# What else is watched: `resources`, `sources`, `templates` and `defaults`, as in a configuration file. A Job applies
-# them to the whole cluster, and again with each upgrade: what is not here is removed.
+# Additional `resources`, `sources`, `templates` and `defaults`, as in a configuration file. A Job applies them to the
+# cluster on installation and on each upgrade. Entries that are no longer listed here are removed.
 declarations: {}
-# Whether that may remove more than a tenth. Otherwise the Job fails, and its log says why.
+# Allow the Job to remove more than 10% of the resources. Otherwise it fails and logs the reason.
 allowRemovals: false
 
-# Any other section of the configuration, such as `sinks`, `secrets`, `targets` or `auth`. It counts more than what the
-# chart writes.
+# Other configuration sections, such as `sinks`, `secrets`, `targets` or `auth`. These override the chart's values.
 config: {}
 
-# Of each pod. Requests for checks and the whole state have to fit into the memory.
+# Resources per pod. The memory limit must cover running checks and the entire state.
 resources:
   requests: { cpu: 250m, memory: 512Mi }
   limits: { memory: 1Gi }
 
-# Each pod's own volume.
+# The persistent volume of each pod.
 persistence:
   size: 10Gi
-  # The cluster's default class if empty. With regions, it needs `volumeBindingMode: WaitForFirstConsumer`.
+  # Defaults to the cluster's default class. With regions, it needs `volumeBindingMode: WaitForFirstConsumer`.
   storageClass: ""
-  # What becomes of the volumes of pods that you scale away. `Delete` also empties all of them if you scale to 0.
+  # Retention policy for volumes on scale-down. With `Delete`, scaling to 0 deletes all data.
   whenScaled: Retain
 
-# How long a pod may wait for its turn to stop, in seconds: one is away at a time. After that Kubernetes stops it
-# all the same. `helm uninstall` leaves pods running for so long, too.
+# Seconds that a terminating pod waits for the restart lock, which lets only one pod stop at a time. After this timeout,
+# Kubernetes stops the pod anyway. Pods also keep running this long after `helm uninstall`.
 turnSeconds: 600
 
-# The one region whose pods an upgrade restarts; all if empty. Try an upgrade there first: an image that never gets
-# ready would otherwise stop a pod in every region.
+# Restricts an upgrade to the pods of one region; empty means all regions. Upgrade one region first: an image that never
+# becomes ready would otherwise take down a pod in every region.
 rollOnly: ""
 
-# Limits who may connect to the pods, never whom they reach: a monitor without a way out calls everything down.
+# Restricts ingress only. Restricting egress would make checks report their targets as down.
 networkPolicy:
   enabled: false
-  # Who may ask, as `from` of a NetworkPolicy; everybody if empty.
+  # Allowed API clients, in the format of a NetworkPolicy's `from`. Empty allows all.
   clients: []
 
 # For the Prometheus operator.
 serviceMonitor:
   enabled: false
-  # By which the operator chooses what it scrapes.
+  # Labels that the operator's serviceMonitorSelector matches.
   labels: {}
-  # The Secret with a viewer's token: bellwether token create --role viewer prometheus
+  # The Secret that contains a viewer token, created with: bellwether token create --role viewer prometheus
   tokenSecret: { name: "", key: token }
 
 service:
   type: ClusterIP
   annotations: {}
 
-# What gives the pods an identity at a cloud, such as `eks.amazonaws.com/role-arn`.
+# Annotations for cloud workload identity, such as `eks.amazonaws.com/role-arn`.
 serviceAccountAnnotations: {}
 
-# Added to those of the pods.
+# Extra annotations, labels, environment variables, volumes and mounts for the pods.
 podAnnotations: {}
 podLabels: {}
 env: []
 volumes: []
 volumeMounts: []
 
-# Anything else of the pods' `spec`, such as `tolerations`, `nodeSelector` or `priorityClassName`.
+# Extra fields for the pod `spec`, such as `tolerations`, `nodeSelector` or `priorityClassName`.
 pod: {}

@@ -1,4 +1,4 @@
-# Grafana takes both variables from its environment. The token is that of a viewer; an open node needs none.
+# Grafana reads both variables from its environment. Use a viewer token; a node without `auth` needs none.
 apiVersion: 1
 datasources:
   - name: Bellwether

@@ -1,10 +1,10 @@
-{{/* Short enough for what is added to it: a region, a number, a Service's domain. */}}
+{{/* Truncated, so that names stay valid with a suffix: a region, an ordinal or a Service's domain. */}}
 {{- define "bellwether.name" -}}
 {{- if contains "bellwether" .Release.Name }}{{ .Release.Name | trunc 40 | trimSuffix "-" }}
 {{- else }}{{ printf "%s-bellwether" (.Release.Name | trunc 29 | trimSuffix "-") }}{{ end }}
 {{- end }}
 
-{{/* Immutable, wherever it selects: nothing that an upgrade changes. */}}
+{{/* Selectors are immutable, so these labels must not change in an upgrade. */}}
 {{- define "bellwether.selector" -}}
 app.kubernetes.io/name: bellwether
 app.kubernetes.io/instance: {{ .Release.Name }}
@@ -33,7 +33,7 @@ labels:
 {{- end }}
 {{- end }}
 
-{{/* By which clients ask for any pod, and how the files of that certificate are called. */}}
+{{/* The host name of the client Service. Also the base name of its certificate and key files. */}}
 {{- define "bellwether.host" -}}
 {{ include "bellwether.name" . }}.{{ .Release.Namespace }}.svc
 {{- end }}
@@ -42,7 +42,7 @@ labels:
 {{ .Values.certificates.secret | default (printf "%s-certs" (include "bellwether.name" .)) }}
 {{- end }}
 
-{{/* OpenShift gives each namespace users of its own, and refuses others. */}}
+{{/* OpenShift assigns each namespace a UID range, and rejects other UIDs. */}}
 {{- define "bellwether.podSecurity" -}}
 runAsNonRoot: true
 seccompProfile: { type: RuntimeDefault }

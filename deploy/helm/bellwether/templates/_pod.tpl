@@ -1,4 +1,4 @@
-{{/* The pods' `spec`. What a person should know about it stands in docs/deploy.md: comments do not survive a merge. */}}
+{{/* The pod `spec`. It is documented in docs/deploy.md, because merging it with `pod` drops YAML comments. */}}
 {{- define "bellwether.pod" -}}
 {{- $name := include "bellwether.name" .root }}
 {{- $probe := dict "port" "http" "scheme" "HTTPS" }}
@@ -15,7 +15,7 @@ imagePullSecrets:
 terminationGracePeriodSeconds: {{ add .Values.turnSeconds 60 }}
 securityContext:
   {{- include "bellwether.podSecurity" . | nindent 2 }}
-  {{- /* Echo requests without a capability. */}}
+  {{- /* Allows ICMP checks without CAP_NET_RAW. */}}
   sysctls: [{ name: net.ipv4.ping_group_range, value: "0 2147483647" }]
 topologySpreadConstraints:
   {{- range tuple "topology.kubernetes.io/zone" "kubernetes.io/hostname" }}
@@ -55,7 +55,7 @@ containers:
       - { name: http, containerPort: 7420 }
       - { name: grpc, containerPort: 7421 }
       - { name: peer, containerPort: 7422 }
-    {{- /* Neither of the first two depends on other nodes: what waits for them must not be killed. */}}
+    {{- /* The startup and liveness probes do not depend on other nodes, so a pod that waits for a quorum is not killed. */}}
     startupProbe: { httpGet: {{ set (deepCopy $probe) "path" "/startupz" | toJson }}, periodSeconds: 2, failureThreshold: 300 }
     livenessProbe: { httpGet: {{ set (deepCopy $probe) "path" "/livez" | toJson }}, timeoutSeconds: 5, failureThreshold: 6 }
     readinessProbe: { httpGet: {{ set (deepCopy $probe) "path" "/readyz" | toJson }}, timeoutSeconds: 5, periodSeconds: 5 }
@@ -78,8 +78,8 @@ volumes:
   {{- with .root.Values.volumes }}{{ toYaml . | nindent 2 }}{{ end }}
 {{- end }}
 
-{{/* Folders, because files of a `subPath` are never renewed. All pods share one template, so each sees the files of
-     all; those of pods that may come later are in it already, so that scaling restarts nobody. */}}
+{{/* Mounted as a directory, because `subPath` mounts are never updated. All pods share one template, so each sees
+     every pod's files. Entries for future pods are included, so that scaling restarts no pod. */}}
 {{- define "bellwether.certsVolume" -}}
 {{- if not .Values.certificates.certManager -}}
 - { name: certs, secret: { secretName: {{ include "bellwether.certs" . }}, defaultMode: 0440 } }

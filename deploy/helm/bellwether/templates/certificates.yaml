@@ -1,7 +1,7 @@
 {{- if .Values.certificates.certManager }}
 {{- $name := include "bellwether.name" . }}
 {{- $host := include "bellwether.host" . }}
-# An authority for this cluster alone: whoever has a certificate of it may ask to join.
+# A CA dedicated to this cluster, because any holder of a certificate from it can request to join.
 apiVersion: cert-manager.io/v1
 kind: Issuer
 metadata:
@@ -31,7 +31,7 @@ metadata:
 spec:
   ca: { secretName: {{ $name }}-ca }
 ---
-# What clients are shown, by all pods. It cannot be used to join.
+# The server certificate that all pods present to API clients. It cannot be used to join.
 apiVersion: cert-manager.io/v1
 kind: Certificate
 metadata:

@@ -4,7 +4,7 @@
 {{- $sets := include "bellwether.sets" . | fromYamlArray }}
 {{- $peers := list }}
 {{- range $set := $sets }}
-{{- /* A founder that had nobody to ask would found a second cluster once its volume is lost. */}}
+{{- /* List further peers: a bootstrap node with no peer to query would create a second cluster after losing its volume. */}}
 {{- $asked := $.Values.founders }}
 {{- if eq (len $sets) 1 }}{{ $asked = max $asked (min 3 $set.replicas) }}{{ end }}
 {{- range until (int $asked) }}
@@ -21,7 +21,7 @@
   "auth" dict }}
 {{- mergeOverwrite $own (deepCopy .Values.config) | toYaml }}
 {{- end }}
-# The same for all nodes. What is a node's own stands in its environment.
+# Shared by all nodes. Per-node settings are in environment variables.
 apiVersion: v1
 kind: ConfigMap
 metadata:

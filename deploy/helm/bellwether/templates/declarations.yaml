@@ -7,19 +7,19 @@
 {{- with $declared }}{{ toYaml . }}{{ end }}
 {{- end }}
 
-{{- /* The node's own socket obeys whoever may read its volume, so that the Job needs no token: it runs beside the first
-       pod, and mounts the same claim. */}}
+{{- /* The node's Unix socket trusts any process that can read its volume. So the Job needs no token: it runs on the
+       same Kubernetes node as the first pod, and mounts the same claim. */}}
 {{- define "bellwether.declaring" -}}
 {{- $name := include "bellwether.name" . }}
 {{- $first := printf "%s-0" (include "bellwether.sets" . | fromYamlArray | first).name }}
-# The nodes may have to wait for their certificates.
+# Retry for a long time, because the nodes may be waiting for their certificates.
 backoffLimit: 100000
-# A finished pod would keep the first pod's claim from being deleted.
+# A finished pod would block deletion of the first pod's claim.
 ttlSecondsAfterFinished: 30
 template:
   metadata:
     labels:
-      # Not those of the nodes, which the Services and the disruption budget select.
+      # These must differ from the nodes' labels, which the Services and the disruption budget select.
       app.kubernetes.io/name: bellwether-declarations
       app.kubernetes.io/instance: {{ .Release.Name }}
   spec:
@@ -72,7 +72,7 @@ data:
   declarations.yaml: |
     {{- . | nindent 4 }}
 ---
-# Declares to the whole cluster what it watches. Jobs are immutable, so another content makes another Job.
+# Applies the declarations to the cluster. Jobs are immutable, so the name includes a hash of the content.
 apiVersion: batch/v1
 kind: Job
 metadata:

@@ -1,5 +1,5 @@
 {{- $name := include "bellwether.name" . }}
-# For clients: pods that are ready.
+# For API clients. Routes only to ready pods.
 apiVersion: v1
 kind: Service
 metadata:
@@ -18,7 +18,7 @@ spec:
     - { name: http, port: 7420, targetPort: http }
     - { name: grpc, port: 7421, targetPort: grpc }
 ---
-# For the nodes themselves, which need each other's names before any of them is ready.
+# For traffic between nodes, which must resolve each other's names before any of them is ready.
 apiVersion: v1
 kind: Service
 metadata:
@@ -33,7 +33,7 @@ spec:
   ports:
     - { name: peer, port: 7422, targetPort: peer }
 ---
-# One over all regions: with one for each, a pod of every region could be evicted at once.
+# One budget covers all regions. With one per region, a pod in every region could be evicted at the same time.
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:

@@ -9,7 +9,7 @@ metadata:
 spec:
   replicas: {{ .replicas }}
   serviceName: {{ $name }}-peers
-  # After an outage the first pod waits for a majority, which has to start beside it.
+  # After an outage, no pod is ready until a quorum is running, so pods must start in parallel.
   podManagementPolicy: Parallel
   updateStrategy:
     type: RollingUpdate
@@ -30,7 +30,7 @@ spec:
         bellwether.dev/region: {{ . | quote }}
         {{- end }}
       annotations:
-        # A node takes over a changed file only when it starts.
+        # Restarts the pods when the configuration changes, because nodes do not watch the file.
         checksum/config: {{ include "bellwether.config" $ | sha256sum }}
         {{- with $.Values.podAnnotations }}{{ toYaml . | nindent 8 }}{{ end }}
     spec:

@@ -1,4 +1,4 @@
-# One pod that watches nothing by itself.
+# A single pod without the Kubernetes source.
 replicas: 1
 founders: 1
 kubernetes: { name: "" }

@@ -1,4 +1,4 @@
-# Every key that adds something.
+# Enables every optional feature.
 image: { repository: registry.example/bellwether, tag: "1", pullSecrets: [registry], pullPolicy: Always }
 replicas: 5
 certificates: { secret: mine }

@@ -1,4 +1,4 @@
-# Five pods in three regions, with certificates by cert-manager.
+# Five pods in three regions, with certificates from cert-manager.
 regions:
   - { name: eu-1, replicas: 2 }
   - { name: us-1, replicas: 2 }
