@@ -1,6 +1,6 @@
-# What `bellwether run` watches without a configuration file: this host, and this node itself.
-# `bellwether config init` prints a file to go on from. ${HTTP}, ${DATA_DIR} and ${NODE} stand for the values
-# in force and work in this embedded document only.
+# The configuration of `bellwether run` without a file: it monitors this host and this node. `bellwether config init`
+# prints a starter file. ${HTTP}, ${DATA_DIR} and ${NODE} are replaced with the effective values, only in this embedded
+# document.
 cluster: { name: home, shards: 16 }
 node: { name: n1, data_dir: ./data }
 listen: { http: "127.0.0.1:7420", grpc: "127.0.0.1:7421", peer: "127.0.0.1:7422" }
@@ -9,7 +9,7 @@ defaults:
   timeout: 3s
   failures: 2
   successes: 1
-  flapping: { changes: 6, window: 10m }      # what goes up and down all the time is one condition
+  flapping: { changes: 6, window: 10m }      # treat frequent status changes as one problem
 sinks:
   - file: { path: "${DATA_DIR}/events.jsonl" }
 resources:

@@ -1,14 +1,14 @@
 
-  # What cannot be found from here: take the `#` away, and write your own names. `bellwether explain` shows all kinds of
-  # check, and `bellwether explain http` what one of them can do.
+  # Examples of resources that cannot be discovered. Uncomment them and fill in your own names. `bellwether explain`
+  # lists all kinds of check, and `bellwether explain http` shows the options of one kind.
   #
-  # A website, what has to be on it, and how many days its certificate must last.
+  # A website that must contain a text, and whose certificate must be valid for at least 14 more days.
   # - { type: ENDPOINT, name: shop, url: "https://shop.example/", check: { http: { body_contains: Cart, min_days: 14 } } }
   #
-  # A device that answers a ping.
+  # A device that responds to ping.
   # - { type: NETWORK_DEVICE, name: router, host: 192.0.2.1 }
   #
-  # A plugin of Nagios or Icinga, which `commands` has to name.
+  # A Nagios or Icinga plugin. It must also be listed in `commands`, below.
   # - { type: HOST, name: clock, check: { exec: { command: clock, args: [-H, ntp.example] } } }
 
 # commands: { clock: { path: check_ntp_time } }
