@@ -1,4 +1,5 @@
-// Watches a node through a gate that refuses twice, and then breaks the first stream: node watch_test.mjs SERVER
+// Watches a node through a proxy that rejects two requests and then interrupts the first stream.
+// Usage: node watch_test.mjs SERVER
 import assert from "node:assert/strict";
 import { createServer, request } from "node:http";
 import { watch } from "../../deploy/examples/watch.mjs";
@@ -28,7 +29,7 @@ const told = [];
 try {
   for await (const event of watch(`http://127.0.0.1:${gate.address().port}`, { signal: stop.signal, name: "sh" })) {
     told.push(event.kind);
-    // After the stream broke: a bookmark says that nothing was missed.
+    // After reconnecting, a bookmark confirms that no event was missed.
     if (event.kind === "bookmark") break;
   }
 } finally {
@@ -38,7 +39,7 @@ try {
 }
 assert.deepEqual(told, ["snapshot", "synced", "bookmark"]);
 assert.deepEqual(asked.slice(0, 3), [null, null, null]);
-assert.ok(asked[3], "it comes back with its last cursor");
+assert.ok(asked[3], "the client must reconnect with its last cursor");
 
 await assert.rejects(async () => {
   for await (const event of watch(server, { no_such_filter: "1" })) told.push(event);

@@ -1,5 +1,5 @@
-"""What schemathesis cannot know of the API: values that only the node can make, and texts
-whose grammar no regular expression tells. Their formats are named in /openapi.json."""
+"""Generators for values that schemathesis cannot derive from the schema: tokens that only the node can issue, and
+strings whose grammar is not a regular expression. /openapi.json refers to them by format name."""
 
 import json
 import os
@@ -12,7 +12,7 @@ from hypothesis import strategies as st
 BASE = os.environ["BELLWETHER_SERVER"]
 RESOURCES = f"{BASE}/api/v1/infrastructure/resources"
 
-# Checks of every kind; nothing of them is probed within a run, their interval is too long.
+# One check of each kind. Their interval is too long for any of them to run during a test.
 CHECKS = [
     {"push": {"ttl": "1h"}},
     {"tcp": {"address": "127.0.0.1:9"}},
@@ -24,7 +24,7 @@ CHECKS = [
 
 
 def tokens():
-    """A cursor and a page token that the node itself has handed out."""
+    """Returns a cursor and a page token issued by the node."""
     with urllib.request.urlopen(f"{RESOURCES}?limit=1", timeout=10) as answer:
         cursor, link = answer.headers["Bellwether-Cursor"], answer.headers["Link"]
     return cursor, link.split("continue=")[1].split(">")[0]
@@ -54,10 +54,10 @@ schemathesis.openapi.format(
         st.integers(0, 2**63).map('W/"g1.r{0}"'.format),
     ),
 )
-# An answer with fewer fields than its schema requires is what `fields` is for: so all are named here.
+# Always request all fields, because a partial response would violate the schema's `required` list.
 schemathesis.openapi.format("bellwether-fields", st.permutations(FIELDS).map(",".join))
 schemathesis.openapi.format("asterisk", st.just("*"))
-# Times before 1970 are refused, which the format alone does not tell.
+# The API rejects times before 1970, which the format does not express.
 schemathesis.openapi.format(
     "date-time",
     st.datetimes(min_value=datetime(1970, 1, 2), max_value=datetime(9999, 12, 30)).map(
@@ -76,19 +76,19 @@ schemathesis.openapi.format(
 
 @schemathesis.hook
 def before_load_schema(context, raw_schema):
-    """Any object for a check: a wrong one would be none any more once `map_body` has chosen another."""
+    """Accepts any object as a check, because `map_body` would replace an invalid check with a valid one."""
     raw_schema["components"]["schemas"]["Check"] = {"type": "object"}
 
 
 @schemathesis.hook
 def filter_query(context, query):
-    """A head of more than 64 KiB is refused before there is a request, by an answer without a body."""
+    """Skips long queries: a request head over 64 KiB is rejected before routing, with an empty response body."""
     return sum(len(str(value).encode("utf-8", "replace")) for value in (query or {}).values()) < 15_000
 
 
 @schemathesis.hook
 def map_body(context, body):
-    """Lets most declarations through to where they are stored: next to no object is a check."""
+    """Substitutes valid checks, so that most declarations reach storage. Random objects are almost never valid."""
     operation = context.operation
     name = operation.definition.raw.get("operationId") if operation else None
     if name == "putResources" and isinstance(body, list):
@@ -97,7 +97,7 @@ def map_body(context, body):
 
 
 def with_check(body):
-    """A declaration with one of the checks that probe nobody."""
+    """Replaces the declaration's check with one from CHECKS, which target only loopback."""
     if isinstance(body, dict) and isinstance(body.get("check"), dict):
         return {**body, "check": CHECKS[len(repr(body)) % len(CHECKS)]}
     return body
@@ -108,6 +108,6 @@ REPEATABLE = {"resource_type", "health_status", "namespace", "region", "cluster_
 
 @schemathesis.hook
 def filter_case(context, case):
-    """These filters may be repeated, which a schema of one value cannot tell."""
+    """These filters may be repeated, which their single-value schema does not express."""
     query = case.query if isinstance(case.query, dict) else {}
     return not any(isinstance(query.get(name), (list, dict)) for name in REPEATABLE)

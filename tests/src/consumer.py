@@ -1,5 +1,5 @@
-"""Writes every message of a topic into a file, as a CloudEvent a line, as they come. None is dropped: who
-reads the file sees what was sent again."""
+"""Appends every message of a topic to a file, one CloudEvent per line, in order of arrival. Duplicates are not
+dropped, so that tests can detect redelivery."""
 
 import json
 import sys
@@ -19,7 +19,7 @@ with open(path, "a", encoding="utf-8") as file:
     while True:
         message = consumer.receive()
         event = dict(message.properties(), data=json.loads(message.data()))
-        # Who begins anew may be at a broker that gives the same ids to others.
+        # Prefix the id with the run number, because after a restart the broker may reuse message ids.
         event["message"] = f"{life}/{message.message_id()}"
         file.write(json.dumps(event) + "\n")
         file.flush()

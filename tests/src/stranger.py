@@ -1,6 +1,5 @@
-"""Sends into each partition what is none of ours: batches of bytes that are no JSON, some of them larger than
-what a reader lets a broker send ahead, an event of another cluster far ahead of all, one whose attributes make no
-sense, and nothing at all."""
+"""Sends foreign messages to each partition: batches of non-JSON bytes, some larger than a reader's receive queue;
+an event from another cluster with the highest offset; an event with invalid attributes; and an empty message."""
 
 import sys
 

@@ -1,7 +1,7 @@
 //go:build tools
 
-// Package tools names the programs that scripts/components builds, so that go.mod and go.sum fix
-// their version and those of everything below them.
+// Package tools imports the programs that scripts/components builds, so that go.mod and go.sum pin
+// their versions and their dependencies.
 package tools
 
 import (

@@ -1,7 +1,7 @@
 //go:build tools
 
-// Package tools names the program that scripts/components builds, so that go.mod and go.sum fix
-// its version and those of everything below it.
+// Package tools imports the program that scripts/components builds, so that go.mod and go.sum pin
+// its version and its dependencies.
 package tools
 
 import _ "sigs.k8s.io/kwok/cmd/kwok"

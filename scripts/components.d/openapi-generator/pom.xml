@@ -1,5 +1,5 @@
 <?xml version="1.0" encoding="UTF-8"?>
-<!-- Names the generator of API clients that scripts/components fetches with Maven. All it needs is in its one file. -->
+<!-- Pins the API client generator that scripts/components downloads with Maven. Its jar includes all dependencies. -->
 <project>
   <modelVersion>4.0.0</modelVersion>
   <groupId>dev.bellwether.components</groupId>

@@ -1,16 +1,16 @@
-// Judges by porcupine whether a recorded history is linearizable, one register for each key.
+// Checks with porcupine whether a recorded history is linearizable. Each key is one register.
 //
-// Standard input is one JSON object a line, in any order:
+// Standard input is one JSON object per line, in any order:
 //
 //	{"id":7,"client":1,"key":"push:a","op":"put","value":"5","call":1000,"return":2400}
 //
 // An operation is "put", "clear" or "get"; an absent value is the empty register. An operation
 // without a return has an unknown outcome: it may take effect at any time after its call, or
-// never. Times are whole numbers of one clock; equal ones count as at the same time.
+// never. Times are integers from a single clock; equal times count as concurrent.
 //
-// Standard output is one JSON object: how many keys and operations there were, for each key that
-// is not linearizable the first operation at which every order of what came before it fails, and
-// the keys that could not be decided in time.
+// Standard output is one JSON object: the numbers of keys and operations; for each key that is not
+// linearizable, the first operations that no valid order can include; and the keys whose check
+// timed out.
 package main
 
 import (
@@ -39,10 +39,10 @@ type operation struct {
 
 type offence struct {
 	Key string `json:"key"`
-	// The operations of the longest orders that are possible, and those that fit in none.
+	// The length of the longest valid order, and the operations that cannot follow it.
 	Ordered int   `json:"ordered"`
 	Stuck   []int `json:"stuck"`
-	// What the register held at the end of one such order.
+	// The last operations of that order.
 	Last []int `json:"last"`
 }
 
@@ -53,10 +53,10 @@ type verdict struct {
 	Undecided  []string  `json:"undecided"`
 }
 
-// How many operations at the end of a longest order are told.
+// The number of operations that are reported from the end of the longest order.
 const shown = 6
 
-// A register: the state is the value that was put last, "" where it is empty.
+// A register: the state is the value that was put last, or "" if it is empty.
 var register = porcupine.Model{
 	Init: func() interface{} { return "" },
 	Step: func(state, input, _ interface{}) (bool, interface{}) {
@@ -76,7 +76,7 @@ func held(op operation) string {
 }
 
 func main() {
-	limit := flag.Duration("limit", 60*time.Second, "how long all keys together may take")
+	limit := flag.Duration("limit", 60*time.Second, "total time limit for all keys")
 	flag.Parse()
 	history, err := read(os.Stdin)
 	if err == nil {
@@ -98,7 +98,7 @@ func read(from io.Reader) (map[string][]operation, error) {
 			return nil, fmt.Errorf("line %d: %w", line, err)
 		}
 		if op.Op != "put" && op.Op != "get" && op.Op != "clear" {
-			return nil, fmt.Errorf("line %d: there is no operation %q", line, op.Op)
+			return nil, fmt.Errorf("line %d: unknown operation %q", line, op.Op)
 		}
 		if op.Return != nil && *op.Return < op.Call {
 			return nil, fmt.Errorf("line %d: operation %d returns before its call", line, op.ID)
@@ -119,7 +119,7 @@ func judge(history map[string][]operation, limit time.Duration) verdict {
 	sort.Strings(keys)
 	for _, key := range keys {
 		left := time.Until(until)
-		// No limit at all is what 0 would mean.
+		// porcupine treats a timeout of 0 as unlimited.
 		if left <= 0 {
 			result.Undecided = append(result.Undecided, key)
 			continue
@@ -135,10 +135,10 @@ func judge(history map[string][]operation, limit time.Duration) verdict {
 	return result
 }
 
-// Leaves out what decides nothing and costs the most: a get without an answer, and a put of
-// unknown outcome whose value nobody has seen. Where an order with such a put exists, one without
-// it does too, since no get stands between it and the next write; and it may stand at the very
-// end.
+// Drops operations that cannot affect the result but dominate the search time: a get without a
+// response, and a put of unknown outcome whose value was never read. If a valid order with such a
+// put exists, so does one without it, because no get lies between it and the next write.
+// Conversely, the put can always be placed last.
 func relevant(ops []operation) []porcupine.Operation {
 	seen := map[string]bool{}
 	for _, op := range ops {
@@ -161,7 +161,7 @@ func relevant(ops []operation) []porcupine.Operation {
 	return kept
 }
 
-// The longest order, and the operations that must come next and cannot.
+// Finds the longest valid order, and the operations that must come next but cannot.
 func explain(key string, ops []porcupine.Operation, limit time.Duration) offence {
 	found := offence{Key: key, Stuck: []int{}, Last: []int{}}
 	_, info := porcupine.CheckOperationsVerbose(register, ops, limit)
@@ -182,7 +182,7 @@ func explain(key string, ops []porcupine.Operation, limit time.Duration) offence
 		}
 	}
 	found.Ordered = len(longest)
-	// What returns first of the rest has to come before all that was called later.
+	// The remaining operation that returns first must precede all operations that were called later.
 	first := int64(math.MaxInt64)
 	for _, op := range ops {
 		if !ordered[op.Input.(operation).ID] && op.Return < first {

@@ -65,7 +65,7 @@ func TestWhatTakesTooLongIsUndecidedAndNeverHeld(t *testing.T) {
 func TestALineThatIsNoOperationIsRefused(t *testing.T) {
 	for _, line := range []string{`{`, `{"op":"cas"}`, `{"op":"get","call":5,"return":4}`} {
 		if _, err := read(strings.NewReader(line)); err == nil {
-			t.Fatalf("%s was taken", line)
+			t.Fatalf("%s was accepted", line)
 		}
 	}
 }

@@ -1,5 +1,5 @@
 <?xml version="1.0" encoding="UTF-8"?>
-<!-- Names the broker that scripts/components fetches with Maven, and with it everything below it. -->
+<!-- Pins the broker that scripts/components downloads with Maven, together with its dependencies. -->
 <project>
   <modelVersion>4.0.0</modelVersion>
   <groupId>dev.bellwether.components</groupId>

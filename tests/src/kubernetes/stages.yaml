@@ -1,5 +1,5 @@
-# What simulated nodes do, and the pods on them, for kwok (https://kwok.sigs.k8s.io/docs/user/stages-configuration/).
-# Images say how pods fare: one with the tag `missing` cannot be pulled, and one with the tag `failing` exits with 1.
+# Lifecycle stages of simulated nodes and pods, for kwok (https://kwok.sigs.k8s.io/docs/user/stages-configuration/).
+# The image tag selects a pod's behaviour: `missing` cannot be pulled, and `failing` exits with 1.
 apiVersion: kwok.x-k8s.io/v1alpha1
 kind: Stage
 metadata: { name: node-ready }
@@ -38,7 +38,7 @@ spec:
         systemUUID: ""
       phase: Running
 ---
-# The lease says that it lives. This is for those who read when the conditions were looked at.
+# The lease signals liveness. This stage is for clients that read the heartbeat times of the node conditions.
 apiVersion: kwok.x-k8s.io/v1alpha1
 kind: Stage
 metadata: { name: node-heartbeat }
@@ -144,7 +144,7 @@ spec:
         state: { waiting: { reason: ImagePullBackOff, message: {{ printf "Back-off pulling image %q" .image | Quote }} } }
       {{ end }}
 ---
-# Its node was taken for dead, and is back.
+# Restores a pod after its unreachable node has recovered.
 apiVersion: kwok.x-k8s.io/v1alpha1
 kind: Stage
 metadata: { name: pod-is-ready-again }

@@ -22,7 +22,7 @@ tests:
       - expr: count by (alertstate) (ALERTS)
         eval_time: 3m
         exp_samples: [{labels: '{alertstate="pending"}', value: 1}]
-  - name: numbers for people
+  - name: humanize functions
     interval: 1m
     input_series:
       - {series: 'number{n="small"}', values: "0.00123456"}

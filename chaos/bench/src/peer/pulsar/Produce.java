@@ -15,11 +15,11 @@ import org.apache.pulsar.client.api.Producer;
 import org.apache.pulsar.client.api.PulsarClient;
 
 /**
- * Sends one message again and again, with the settings of `pulsar-perf produce`.
+ * Sends one message repeatedly, with the settings of `pulsar-perf produce`.
  *
- * Arguments: the broker's URL, the topic, messages a second (0: as many as go), seconds that do not count,
- * seconds that do, a file with the body, a file with the properties, one `key=value` a line. The event time
- * of a message is when it was due, in microseconds since 1970. Prints one line of JSON.
+ * Arguments: the broker URL, the topic, messages per second (0: unlimited), warm-up seconds, measured seconds,
+ * a file with the body, and a file with one `key=value` property per line. A message's event time is its
+ * scheduled send time, in microseconds since the Unix epoch. Prints one line of JSON.
  */
 public final class Produce {
     private static final long LONGEST_MICROS = TimeUnit.MINUTES.toMicros(5);
@@ -39,7 +39,7 @@ public final class Produce {
                 Producer<byte[]> producer = producer(client, topic)) {
             new Produce().run(producer, rate, warm, span, body, properties);
         }
-        // Threads of the libraries below would keep the program.
+        // The client's threads would otherwise keep the JVM running.
         System.exit(0);
     }
 
@@ -56,7 +56,7 @@ public final class Produce {
         return properties;
     }
 
-    /** The defaults of `pulsar-perf produce`; what is not named here it leaves to the client. */
+    /** The defaults of `pulsar-perf produce`; it uses the client's defaults for all other settings. */
     private static Producer<byte[]> producer(PulsarClient client, String topic) throws Exception {
         return client.newProducer()
                 .topic(topic)
@@ -113,7 +113,7 @@ public final class Produce {
 
     private void report(long begin, long end) throws Exception {
         if (!failures.isEmpty()) {
-            throw new Exception("a message was not kept", failures.peek());
+            throw new Exception("a message was not acknowledged", failures.peek());
         }
         Histogram times = recorder.getIntervalHistogram();
         String line = String.format(
