@@ -1,10 +1,9 @@
 //! Load shedding: limits the checks in flight while the node is short of CPU.
 //!
-//! Checks share their threads with consensus, so a backlog of them delays heartbeats. Schedulers wait
-//! here instead. A slot that ends meanwhile costs no CPU: the resource's next report records it as
-//! missed for `overload`.
+//! Checks share their threads with consensus, so a backlog of them delays heartbeats. Schedulers wait here instead. A
+//! slot that ends meanwhile costs no CPU: the resource's next report records it as missed for `overload`.
 //!
-//! Invariant: with enough CPU nothing is counted and nobody waits.
+//! Invariant: with enough CPU, nothing is counted and no scheduler waits.
 
 use std::{
     sync::{

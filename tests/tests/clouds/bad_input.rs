@@ -33,12 +33,12 @@ async fn a_region_a_zone_or_an_account_that_fails_harms_no_other() -> Result<()>
         Rule::new(Cloud::Azure, Fault::Throttled),
     ]);
     scene.until(&scene.world.instance("api-1"), "UNKNOWN", "before that HEALTHY").await?;
-    scene.until(&scene.world.instance("test-1"), "UNKNOWN", "credentials are refused").await?;
+    scene.until(&scene.world.instance("test-1"), "UNKNOWN", "authentication failed").await?;
     scene
         .until("instance:shop-prod:us-east1-c:cache-1", "UNKNOWN", "us-east1-c: compute: failed")
         .await?;
     scene.until("source:azure", "CRITICAL", "throttled").await?;
-    scene.until("source:aws", "WARNING", "listings fail").await?;
+    scene.until("source:aws", "WARNING", "listings are failing").await?;
     // Two AWS instances with their volumes, one Google instance, and all Azure resources.
     scene.until_listed("health_status=UNKNOWN", 4 + 1 + World::SIZES[2]).await?;
     scene.clouds.proxy.set([]);
@@ -63,7 +63,7 @@ async fn what_can_be_mended_by_the_source_is_and_the_rest_is_unknown() -> Result
     // The unknown states are only visible after credentials are renewed and, on AWS, after correcting for clock skew.
     everywhere(&[Fault::Expired, Fault::ClockOff, Fault::Strange]);
     for (id, cloud) in instances.into_iter().zip(Cloud::ALL) {
-        scene.until(id, "UNKNOWN", "which this version does not know").await?;
+        scene.until(id, "UNKNOWN", "unrecognised ").await?;
         scene.until(&format!("source:{}", cloud.kind()), "WARNING", "clock is 20m behind").await?;
     }
     everywhere(&[]);

@@ -37,7 +37,7 @@ async fn instances_are_found_stopped_broken_and_terminated_in_one_vocabulary() -
             .zip(failing)
             .map(|(cloud, name)| Rule::new(cloud, Fault::Failing(name.to_owned()))),
     );
-    scene.until(&world.instance("web-1"), "CRITICAL", "status check fails").await?;
+    scene.until(&world.instance("web-1"), "CRITICAL", "status check failed").await?;
     scene
         .until("instance:shop-prod:europe-west1-b:search-1", "CRITICAL", "host has failed")
         .await?;

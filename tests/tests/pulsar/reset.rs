@@ -70,7 +70,7 @@ async fn a_reset_does_not_let_a_shard_that_went_back_publish_other_events() -> R
     let before = offsets(broker, "went-back", 0).await?;
     let shards = open().await?;
     // First the shards are behind the topic; then they have passed it with different events.
-    for (numbers, trouble) in [(100..101, "ends at"), (101..300, "another event at offset")] {
+    for (numbers, trouble) in [(100..101, "ends at"), (101..300, "a different event at offset")] {
         declare(&shards, numbers).await?;
         for to in ["oldest", "latest"] {
             reset(&shards, to).await?;

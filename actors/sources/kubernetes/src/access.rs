@@ -22,7 +22,7 @@ const READ: Duration = Duration::from_secs(10);
 /// Environment variable that is set inside a pod.
 const IN_POD: &str = "KUBERNETES_SERVICE_HOST";
 
-/// Where the cluster's address and credentials come from.
+/// The source of the cluster's address and credentials.
 #[derive(Debug, Clone)]
 pub(crate) enum Access {
     /// The service account inside a pod; otherwise the default kubeconfig, as for `kubectl`.

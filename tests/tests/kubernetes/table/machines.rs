@@ -29,10 +29,10 @@ fn nodes() -> Vec<Row> {
         well("virtual").with("metadata.labels.type", "virtual-kubelet").is("HEALTHY", ""),
         node("unready", &[condition("Ready", "False", "KubeletNotReady", 11)])
             .is("CRITICAL", "KubeletNotReady"),
-        silent("silent", 1).is("WARNING", "silent since"),
-        silent("dead", 6).is("CRITICAL", "silent since"),
-        short_of("memory", "MemoryPressure").is("WARNING", "memory pressure"),
-        short_of("disk", "DiskPressure").is("WARNING", "disk pressure"),
+        silent("silent", 1).is("WARNING", "unreachable since"),
+        silent("dead", 6).is("CRITICAL", "unreachable since"),
+        short_of("memory", "MemoryPressure").is("WARNING", "MemoryPressure: the kubelet"),
+        short_of("disk", "DiskPressure").is("WARNING", "DiskPressure: the kubelet"),
         short_of("pids", "PIDPressure").is("WARNING", "too many processes"),
         tainted("cordoned", "node.kubernetes.io/unschedulable", 1).is("MAINTENANCE", "cordoned"),
         tainted("forgotten", "node.kubernetes.io/unschedulable", 25 * 60).is("WARNING", "cordoned"),
@@ -75,7 +75,7 @@ fn pods_that_wait() -> Vec<Row> {
         pod("no-secret", waiting("CreateContainerConfigError")).is("WARNING", "ConfigError"),
         pod("initializing", initializing)
             .with("spec.initContainers", json!([{"name": "setup", "image": IMAGE}]))
-            .is("WARNING", "init setup"),
+            .is("WARNING", "init container setup"),
         pod("static", waiting("ContainerCreating"))
             .with("metadata.annotations", json!({"kubernetes.io/config.mirror": "1"}))
             .is("HEALTHY", "Pending"),
@@ -94,15 +94,15 @@ fn crashed(reason: &str, exit: u8, restarts: u8) -> Value {
 fn pods_that_ran() -> Vec<Row> {
     let evicted = || json!({"phase": "Failed", "reason": "Evicted", "message": "low on disk"});
     vec![
-        pod("crashing", crashed("Error", 1, 7)).is("WARNING", "exit 1, 7 restarts"),
-        pod("starving", crashed("OOMKilled", 137, 2)).is("WARNING", "out of memory"),
+        pod("crashing", crashed("Error", 1, 7)).is("WARNING", "CrashLoopBackOff: exit code 1, 7 restarts"),
+        pod("starving", crashed("OOMKilled", 137, 2)).is("WARNING", "repeatedly OOMKilled"),
         pod("closed", unready("Running", &running()))
             .with("spec.readinessGates", json!([{"conditionType": "example.org/balancer"}]))
-            .is("WARNING", "gate example.org/balancer closed"),
+            .is("WARNING", "gate example.org/balancer is not satisfied"),
         pod("held", Value::Null)
             .with("metadata.finalizers", json!(["example.org/hold"]))
             .deleted()
-            .will_be("WARNING", "held by example.org/hold"),
+            .will_be("WARNING", "blocked by finalizer example.org/hold"),
         pod("evicted", evicted()).is("WARNING", "disk"),
         pod("replaced", evicted())
             .with("metadata.ownerReferences", owner("apps/v1", "ReplicaSet", "other"))
@@ -111,6 +111,6 @@ fn pods_that_ran() -> Vec<Row> {
             .is("HEALTHY", "Succeeded"),
         pod("stranded", json!({"phase": "Running"}))
             .with("spec.nodeName", "dead")
-            .is("UNKNOWN", "node dead silent"),
+            .is("UNKNOWN", "node dead unreachable"),
     ]
 }

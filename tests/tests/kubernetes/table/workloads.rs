@@ -35,7 +35,7 @@ fn replicated() -> Vec<Row> {
         deployment("paused", (1, 1), stuck()).with("spec.paused", true).is("HEALTHY", "paused"),
         deployment("refused", (1, 2), refused).is("WARNING", "exceeded quota: small"),
         Row::of(stateful_set(SPACE, "db", 3), replicas(2, &[])).will_be("WARNING", "2 of 3"),
-        Row::of(agent, missing).will_be("WARNING", "missing on"),
+        Row::of(agent, missing).will_be("WARNING", "pod unavailable on"),
     ]
 }
 
@@ -72,10 +72,10 @@ fn services() -> Vec<Row> {
     };
     vec![
         slice("serving", json!({})),
-        service("serving").is("HEALTHY", "1 of 1 ready"),
+        service("serving").is("HEALTHY", "1 of 1 endpoints ready"),
         slice("down", json!({"ready": false})),
-        service("down").will_be("CRITICAL", "0 of 1 ready"),
-        service("misspelt").will_be("WARNING", "no pod has the labels"),
+        service("down").will_be("CRITICAL", "0 of 1 endpoints ready"),
+        service("misspelt").will_be("WARNING", "no pod matches the selector"),
         service("headless").with("spec.clusterIP", "None").is("HEALTHY", "no endpoints"),
     ]
 }
@@ -91,8 +91,8 @@ fn claims() -> Vec<Row> {
     vec![
         Row::of(class, Value::Null),
         claim("unused", "Pending").with("spec.storageClassName", "lazy").is("HEALTHY", ""),
-        claim("unbound", "Pending").will_be("WARNING", "no volume fits"),
-        claim("lost", "Lost").with("spec.volumeName", "v1").is("CRITICAL", "v1 is gone"),
+        claim("unbound", "Pending").will_be("WARNING", "no matching PersistentVolume"),
+        claim("lost", "Lost").with("spec.volumeName", "v1").is("CRITICAL", "v1 no longer exists"),
     ]
 }
 
@@ -107,7 +107,7 @@ fn autoscalers() -> Vec<Row> {
         )
     };
     vec![
-        at_ten("busy", 1).is("WARNING", "at its maximum, 10"),
+        at_ten("busy", 1).is("WARNING", "at maxReplicas (10)"),
         at_ten("fixed", 10).is("HEALTHY", ""),
     ]
 }
@@ -115,8 +115,8 @@ fn autoscalers() -> Vec<Row> {
 fn namespaces() -> Vec<Row> {
     let used_up = json!({"hard": {"pods": "2"}, "used": {"pods": "2"}});
     vec![
-        Row::of(namespace("ending"), Value::Null).deleted().will_be("WARNING", "being deleted"),
-        Row::of(namespace("full"), Value::Null).is("HEALTHY", "quota small is used up"),
+        Row::of(namespace("ending"), Value::Null).deleted().will_be("WARNING", "Terminating"),
+        Row::of(namespace("full"), Value::Null).is("HEALTHY", "quota small is exhausted"),
         Row::of(object("v1", "ResourceQuota", "small"), used_up)
             .with("metadata.namespace", "full")
             .with("spec.hard.pods", "2"),
