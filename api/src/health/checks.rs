@@ -75,7 +75,7 @@ fn level(behind: &[GroupName]) -> ReadinessCheck {
             format!("{LACKS}: {first}{others}")
         }
     };
-    check("catch-up", behind.is_empty(), &detail)
+    check("level", behind.is_empty(), &detail)
 }
 
 fn check(name: &str, ok: bool, detail: &str) -> ReadinessCheck {
