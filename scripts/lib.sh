@@ -9,38 +9,38 @@ root=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
 cd "$root"
 
 # Messages go to standard error, so that standard output contains only results.
-say() { printf '%s\n' "$*" >&2; }
+log() { printf '%s\n' "$*" >&2; }
 
 die() {
-    say "$*"
+    log "$*"
     exit 1
 }
 
 # Succeeds if the script may prompt the user.
-can_ask() { [ -t 0 ] && [ -z "${CI:-}" ] && [ "${BELLWETHER_YES:-}" != 1 ]; }
+can_prompt() { [ -t 0 ] && [ -z "${CI:-}" ] && [ "${BELLWETHER_YES:-}" != 1 ]; }
 
 # Installs Debian or Ubuntu packages without their recommended extras. Prints the commands first and, on a terminal,
 # prompts for confirmation. Fails if the user declines.
 # Arguments: the prefix for messages, the packages.
 install_packages() {
-    local who=$1 rights=() install answer
+    local prefix=$1 sudo=() install reply
     shift
-    [ "$(id -u)" = 0 ] || rights=(sudo)
-    install=("${rights[@]}" env DEBIAN_FRONTEND=noninteractive apt-get install -q -y --no-install-recommends "$@")
-    say "$who: the packages $* are missing; installing them with:"
-    say "  ${rights[*]:+sudo }apt-get update -q"
-    say "  ${install[*]}"
-    if can_ask; then
+    [ "$(id -u)" = 0 ] || sudo=(sudo)
+    install=("${sudo[@]}" env DEBIAN_FRONTEND=noninteractive apt-get install -q -y --no-install-recommends "$@")
+    log "$prefix: the packages $* are missing; installing them with:"
+    log "  ${sudo[*]:+sudo }apt-get update -q"
+    log "  ${install[*]}"
+    if can_prompt; then
         printf 'Continue? [Y/n] ' >&2
-        read -r answer || answer=n
-        case $answer in "" | [Yy] | [Yy][Ee][Ss]) ;; *) return 1 ;; esac
+        read -r reply || reply=n
+        case $reply in "" | [Yy] | [Yy][Ee][Ss]) ;; *) return 1 ;; esac
     fi
-    "${rights[@]}" apt-get update -q >&2 || say "$who: apt-get update failed; continuing with the existing package lists"
+    "${sudo[@]}" apt-get update -q >&2 || log "$prefix: apt-get update failed; continuing with the existing package lists"
     "${install[@]}" >&2
 }
 
 # Lists tracked and untracked files, except ignored and deleted ones.
-ours() {
+project_files() {
     local file
     git ls-files --cached --others --exclude-standard -- "$@" | while read -r file; do
         if [ -f "$file" ]; then printf '%s\n' "$file"; fi
@@ -104,13 +104,13 @@ build() {
 # Must run before every build. Clones share the target directory, and cargo detects changes only by modification time.
 # So if another clone built last, this deletes the fingerprints of the workspace crates.
 prepare_build() {
-    local claim=$CARGO_TARGET_DIR/.bellwether-clone
+    local owner_file=$CARGO_TARGET_DIR/.bellwether-clone
     select_rocksdb
     # Build the dashboard only once, even if scripts call each other.
     [ -n "${BELLWETHER_PAGES_TRIED:-}" ] || scripts/ui
     export BELLWETHER_PAGES_TRIED=1
     mkdir -p "$CARGO_TARGET_DIR"
-    [ "$(cat "$claim" 2>/dev/null)" = "$root" ] && return
+    [ "$(cat "$owner_file" 2>/dev/null)" = "$root" ] && return
     rm -rf "$CARGO_TARGET_DIR"/*/.fingerprint/bellwether-*
-    printf '%s\n' "$root" >"$claim"
+    printf '%s\n' "$root" >"$owner_file"
 }

@@ -79,20 +79,20 @@ finish() {
     # libtest may have begun the line already.
     skips=$(grep -aoE 'skipped: [A-Za-z0-9_.:-]+: .*' "$log" | sort -u || true)
     totals="$(count passed) passed, $(count failed) failed"
-    say ""
+    log ""
     if [ -n "$skips" ]; then
-        say "$skips"
+        log "$skips"
         totals+=", $(grep -c . <<<"$skips") skipped"
-        [ "${BELLWETHER_STRICT:-}" != 1 ] || { say "test: BELLWETHER_STRICT=1 allows no skipped test" && status=1; }
+        [ "${BELLWETHER_STRICT:-}" != 1 ] || { log "test: BELLWETHER_STRICT=1 allows no skipped test" && status=1; }
     fi
     if [ -s "$work/failed" ]; then
-        say "test: failed: $(paste -sd, "$work/failed")"
+        log "test: failed: $(paste -sd, "$work/failed")"
         grep -aE '^test .* FAILED$' "$log" >&2 || true
         status=1
     fi
-    [ "$(count passed)" != 0 ] || { say "test: no test passed" && status=1; }
-    say "test: $(count ignored) ignored, $((SECONDS / 60)) min $((SECONDS % 60)) s"
+    [ "$(count passed)" != 0 ] || { log "test: no test passed" && status=1; }
+    log "test: $(count ignored) ignored, $((SECONDS / 60)) min $((SECONDS % 60)) s"
     echo "$totals"
-    [ $# = 0 ] || say "$1"
+    [ $# = 0 ] || log "$1"
     exit "$status"
 }

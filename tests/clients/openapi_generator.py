@@ -40,8 +40,8 @@ with api.ApiClient(api.Configuration(host=sys.argv[1])) as client:
 
     listed = resources.list_resources(labels='team="Shop & Web"')
     assert [one.resource_id for one in listed] == [ID], listed
-    told = events.list_events(ID)
-    assert told[-1].data.infrastructure_status.health_status == "WARNING", told
+    history = events.list_events(ID)
+    assert history[-1].data.infrastructure_status.health_status == "WARNING", history
 
     try:
         resources.put_resource(ID, declaration, if_none_match="*")

@@ -47,11 +47,11 @@ with Client(base_url=sys.argv[1]) as client:
 
     listed = list_resources.sync(client=client, labels='team="Shop & Web"')
     assert [one.resource_id for one in listed] == [ID], listed
-    told = list_events.sync(ID, client=client)
-    assert told[-1].data.infrastructure_status.health_status == "WARNING", told
+    history = list_events.sync(ID, client=client)
+    assert history[-1].data.infrastructure_status.health_status == "WARNING", history
 
-    refused = put_resource.sync_detailed(ID, client=client, body=declaration, if_none_match="*")
-    assert refused.status_code == 412, refused
+    rejected = put_resource.sync_detailed(ID, client=client, body=declaration, if_none_match="*")
+    assert rejected.status_code == 412, rejected
 
     delete_resource.sync_detailed(ID, client=client)
     assert list_resources.sync(client=client, managed_by="api") == []

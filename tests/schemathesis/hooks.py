@@ -25,8 +25,8 @@ CHECKS = [
 
 def tokens():
     """Returns a cursor and a page token issued by the node."""
-    with urllib.request.urlopen(f"{RESOURCES}?limit=1", timeout=10) as answer:
-        cursor, link = answer.headers["Bellwether-Cursor"], answer.headers["Link"]
+    with urllib.request.urlopen(f"{RESOURCES}?limit=1", timeout=10) as response:
+        cursor, link = response.headers["Bellwether-Cursor"], response.headers["Link"]
     return cursor, link.split("continue=")[1].split(">")[0]
 
 

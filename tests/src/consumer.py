@@ -6,7 +6,7 @@ import sys
 
 import pulsar
 
-url, topic, path, life = sys.argv[1:5]
+url, topic, path, run_number = sys.argv[1:5]
 client = pulsar.Client(url, logger=pulsar.ConsoleLogger(pulsar.LoggerLevel.Error))
 consumer = client.subscribe(
     topic,
@@ -20,7 +20,7 @@ with open(path, "a", encoding="utf-8") as file:
         message = consumer.receive()
         event = dict(message.properties(), data=json.loads(message.data()))
         # Prefix the id with the run number, because after a restart the broker may reuse message ids.
-        event["message"] = f"{life}/{message.message_id()}"
+        event["message"] = f"{run_number}/{message.message_id()}"
         file.write(json.dumps(event) + "\n")
         file.flush()
         consumer.acknowledge(message)

@@ -37,7 +37,7 @@ type operation struct {
 	Return *int64  `json:"return"`
 }
 
-type offence struct {
+type violation struct {
 	Key string `json:"key"`
 	// The length of the longest valid order, and the operations that cannot follow it.
 	Ordered int   `json:"ordered"`
@@ -47,14 +47,14 @@ type offence struct {
 }
 
 type verdict struct {
-	Keys       int       `json:"keys"`
-	Operations int       `json:"operations"`
-	Illegal    []offence `json:"illegal"`
-	Undecided  []string  `json:"undecided"`
+	Keys       int         `json:"keys"`
+	Operations int         `json:"operations"`
+	Illegal    []violation `json:"illegal"`
+	Undecided  []string    `json:"undecided"`
 }
 
 // The number of operations that are reported from the end of the longest order.
-const shown = 6
+const maxReported = 6
 
 // A register: the state is the value that was put last, or "" if it is empty.
 var register = porcupine.Model{
@@ -62,13 +62,13 @@ var register = porcupine.Model{
 	Step: func(state, input, _ interface{}) (bool, interface{}) {
 		op := input.(operation)
 		if op.Op == "get" {
-			return state.(string) == held(op), state
+			return state.(string) == valueOf(op), state
 		}
-		return true, held(op)
+		return true, valueOf(op)
 	},
 }
 
-func held(op operation) string {
+func valueOf(op operation) string {
 	if op.Op == "clear" || op.Value == nil {
 		return ""
 	}
@@ -80,7 +80,7 @@ func main() {
 	flag.Parse()
 	history, err := read(os.Stdin)
 	if err == nil {
-		err = json.NewEncoder(os.Stdout).Encode(judge(history, *limit))
+		err = json.NewEncoder(os.Stdout).Encode(check(history, *limit))
 	}
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "porcupine:", err)
@@ -108,8 +108,8 @@ func read(from io.Reader) (map[string][]operation, error) {
 	return history, lines.Err()
 }
 
-func judge(history map[string][]operation, limit time.Duration) verdict {
-	result := verdict{Keys: len(history), Illegal: []offence{}, Undecided: []string{}}
+func check(history map[string][]operation, limit time.Duration) verdict {
+	result := verdict{Keys: len(history), Illegal: []violation{}, Undecided: []string{}}
 	until := time.Now().Add(limit)
 	keys := make([]string, 0, len(history))
 	for key, ops := range history {
@@ -143,7 +143,7 @@ func relevant(ops []operation) []porcupine.Operation {
 	seen := map[string]bool{}
 	for _, op := range ops {
 		if op.Op == "get" && op.Return != nil {
-			seen[held(op)] = true
+			seen[valueOf(op)] = true
 		}
 	}
 	kept := make([]porcupine.Operation, 0, len(ops))
@@ -151,7 +151,7 @@ func relevant(ops []operation) []porcupine.Operation {
 		end := int64(math.MaxInt64)
 		if op.Return != nil {
 			end = *op.Return
-		} else if op.Op == "get" || op.Op == "put" && !seen[held(op)] {
+		} else if op.Op == "get" || op.Op == "put" && !seen[valueOf(op)] {
 			continue
 		}
 		kept = append(kept, porcupine.Operation{
@@ -162,8 +162,8 @@ func relevant(ops []operation) []porcupine.Operation {
 }
 
 // Finds the longest valid order, and the operations that must come next but cannot.
-func explain(key string, ops []porcupine.Operation, limit time.Duration) offence {
-	found := offence{Key: key, Stuck: []int{}, Last: []int{}}
+func explain(key string, ops []porcupine.Operation, limit time.Duration) violation {
+	found := violation{Key: key, Stuck: []int{}, Last: []int{}}
 	_, info := porcupine.CheckOperationsVerbose(register, ops, limit)
 	var longest []porcupine.Operation
 	for _, orders := range info.PartialLinearizationsOperations() {

@@ -6,17 +6,17 @@ import (
 	"time"
 )
 
-func judged(t *testing.T, lines string) verdict {
+func checked(t *testing.T, lines string) verdict {
 	t.Helper()
 	history, err := read(strings.NewReader(strings.TrimSpace(lines)))
 	if err != nil {
 		t.Fatal(err)
 	}
-	return judge(history, time.Minute)
+	return check(history, time.Minute)
 }
 
-func TestAStaleReadAfterANewerAcknowledgedWriteIsFound(t *testing.T) {
-	found := judged(t, `
+func TestAStaleReadAfterANewerAcknowledgedWriteIsDetected(t *testing.T) {
+	found := checked(t, `
 {"id":1,"key":"a","op":"put","value":"1","call":0,"return":10}
 {"id":2,"key":"a","op":"put","value":"2","call":20,"return":30}
 {"id":3,"key":"a","op":"get","value":"1","call":40,"return":50}
@@ -35,18 +35,18 @@ func TestAWriteOfUnknownOutcomeMayComeLateButNotGoBack(t *testing.T) {
 {"id":2,"key":"a","op":"put","value":"2","call":20,"return":30}
 {"id":3,"key":"a","op":"get","value":"2","call":40,"return":50}
 {"id":4,"key":"a","op":"get","value":"1","call":60,"return":70}`
-	if found := judged(t, history); len(found.Illegal) != 0 {
+	if found := checked(t, history); len(found.Illegal) != 0 {
 		t.Fatalf("%+v", found)
 	}
 	back := history + `
 {"id":5,"key":"a","op":"get","value":"2","call":80,"return":90}`
-	if found := judged(t, back); len(found.Illegal) != 1 {
+	if found := checked(t, back); len(found.Illegal) != 1 {
 		t.Fatalf("%+v", found)
 	}
 }
 
-func TestAClearEmptiesAndAReadOfWhatNobodyWroteIsFound(t *testing.T) {
-	if found := judged(t, `
+func TestAClearEmptiesAndAReadOfAnUnwrittenValueIsDetected(t *testing.T) {
+	if found := checked(t, `
 {"id":1,"key":"a","op":"put","value":"1","call":0,"return":10}
 {"id":2,"key":"a","op":"clear","call":20,"return":30}
 {"id":3,"key":"a","op":"get","call":25,"return":40}
@@ -55,14 +55,14 @@ func TestAClearEmptiesAndAReadOfWhatNobodyWroteIsFound(t *testing.T) {
 	}
 }
 
-func TestWhatTakesTooLongIsUndecidedAndNeverHeld(t *testing.T) {
+func TestATimedOutCheckIsUndecided(t *testing.T) {
 	history := map[string][]operation{"a": {{Key: "a", Op: "get"}}}
-	if found := judge(history, 0); len(found.Undecided) != 1 {
+	if found := check(history, 0); len(found.Undecided) != 1 {
 		t.Fatalf("%+v", found)
 	}
 }
 
-func TestALineThatIsNoOperationIsRefused(t *testing.T) {
+func TestAnInvalidLineIsRejected(t *testing.T) {
 	for _, line := range []string{`{`, `{"op":"cas"}`, `{"op":"get","call":5,"return":4}`} {
 		if _, err := read(strings.NewReader(line)); err == nil {
 			t.Fatalf("%s was accepted", line)

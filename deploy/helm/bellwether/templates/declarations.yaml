@@ -1,15 +1,15 @@
 {{- define "bellwether.declarations" -}}
 {{- $declared := deepCopy .Values.declarations }}
 {{- with .Values.kubernetes.name }}
-{{- $own := dict "kubernetes" (dict "name" .) }}
-{{- $declared = set $declared "sources" (prepend ($declared.sources | default list) $own) }}
+{{- $source := dict "kubernetes" (dict "name" .) }}
+{{- $declared = set $declared "sources" (prepend ($declared.sources | default list) $source) }}
 {{- end }}
 {{- with $declared }}{{ toYaml . }}{{ end }}
 {{- end }}
 
 {{- /* The node's Unix socket trusts any process that can read its volume. So the Job needs no token: it runs on the
        same Kubernetes node as the first pod, and mounts the same claim. */}}
-{{- define "bellwether.declaring" -}}
+{{- define "bellwether.declarationsJob" -}}
 {{- $name := include "bellwether.name" . }}
 {{- $first := printf "%s-0" (include "bellwether.sets" . | fromYamlArray | first).name }}
 # Retry for a long time, because the nodes may be waiting for their certificates.
@@ -62,7 +62,7 @@ template:
 
 {{- with include "bellwether.declarations" . }}
 {{- $name := include "bellwether.name" $ }}
-{{- $job := include "bellwether.declaring" $ }}
+{{- $job := include "bellwether.declarationsJob" $ }}
 apiVersion: v1
 kind: ConfigMap
 metadata:
