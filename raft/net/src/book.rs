@@ -1,4 +1,4 @@
-//! Where nodes are reached.
+//! The peer addresses of the cluster's nodes.
 
 use std::{
     collections::BTreeMap,
@@ -13,25 +13,25 @@ use tokio::sync::watch;
 
 use crate::host::Member;
 
-/// The most members that hearsay tells of.
+/// Maximum number of members accepted from one peer's report.
 const MOST: usize = 10_000;
 
-/// Addresses by node, and a wake-up for each change. Clones share it.
+/// Addresses by node, with change notifications. Clones share the same state.
 #[derive(Debug, Clone, Default)]
 pub struct AddressBook {
     members: Arc<watch::Sender<BTreeMap<NodeId, Member>>>,
-    /// The last id that the cluster has given, as this node knows.
+    /// The highest node id that the cluster has assigned, as far as this node knows.
     last: Arc<Mutex<NodeId>>,
-    /// Where nodes have answered themselves. Kept apart, because what the cluster says of one that
-    /// has moved is out of date until a majority is connected.
+    /// Addresses at which nodes have responded directly. Stored separately, because the cluster's record of a node that
+    /// has moved stays out of date until a quorum is connected.
     heard: Arc<Mutex<BTreeMap<NodeId, String>>>,
-    /// How often somebody came whom only others can know.
+    /// Counts connections from unknown nodes. A change triggers a new query of the seeds.
     doubts: Arc<watch::Sender<u64>>,
 }
 
 impl AddressBook {
-    /// Makes these all there are up to the id `last`: what the cluster itself says. Who has a later one has joined
-    /// since, and hearsay is all there is of it.
+    /// Sets the authoritative member list for ids up to `last`. Members with higher ids joined later and are only known
+    /// from peers' reports, so they are retained.
     pub fn replace(&self, members: impl IntoIterator<Item = Member>, last: NodeId) {
         let mut members: BTreeMap<_, _> = members.into_iter().map(|m| (m.node, m)).collect();
         *self.last.lock() = last;
@@ -44,7 +44,7 @@ impl AddressBook {
         });
     }
 
-    /// Adds those that are not known: hearsay of other nodes.
+    /// Adds unknown members that another node has reported.
     pub fn complete(&self, members: impl IntoIterator<Item = Member>) {
         let last = *self.last.lock();
         self.members.send_if_modified(|known| {
@@ -56,7 +56,8 @@ impl AddressBook {
         });
     }
 
-    /// Whether a node of this id and name is known, if only from hearsay. Where not, the configured peers are asked.
+    /// Returns true if a node with this id and name is known, even if only from a peer's report. An unknown id triggers
+    /// a query of the configured peers.
     pub(crate) fn vouches_for(&self, node: NodeId, name: &str) -> bool {
         let known = self.members.borrow().get(&node).map(|known| known.name.clone());
         if known.is_none() {
@@ -69,7 +70,7 @@ impl AddressBook {
         self.doubts.subscribe()
     }
 
-    /// Whether a member is reached at an address of this host.
+    /// Returns true if a member has an address on this host.
     pub(crate) fn has_host(&self, host: IpAddr) -> bool {
         let is_there = |member: &Member| {
             member.address.parse::<SocketAddr>().is_ok_and(|at| at.ip().to_canonical() == host)
@@ -77,19 +78,19 @@ impl AddressBook {
         self.members.borrow().values().any(is_there)
     }
 
-    /// Notes that a node itself has answered at an address.
+    /// Records that a node responded directly at an address.
     pub(crate) fn heard(&self, node: NodeId, address: String) {
         self.heard.lock().insert(node, address);
     }
 
-    /// Where to look for a node that was not found at `failed`: where the cluster says that it is
-    /// and where it has answered itself take turns.
+    /// Returns the address to try after `failed`, alternating between the cluster's record and the address at which the
+    /// node last responded.
     pub(crate) fn after(&self, member: &Member, failed: &str) -> String {
         let heard = self.heard.lock().get(&member.node).cloned();
         heard.filter(|_| failed == member.address).unwrap_or_else(|| member.address.clone())
     }
 
-    /// All nodes that are known.
+    /// Returns all known nodes.
     #[must_use]
     pub fn members(&self) -> Vec<Member> {
         self.members.borrow().values().cloned().collect()
@@ -113,11 +114,11 @@ mod tests {
         let book = AddressBook::default();
         book.complete([member(1, "n1"), member(4, "n4")]);
         book.replace([member(1, "n1")], NodeId(3));
-        assert!(book.vouches_for(NodeId(4), "N4"), "it is a later one");
+        assert!(book.vouches_for(NodeId(4), "N4"), "node 4 joined after the authoritative list");
         book.complete([member(2, "n2"), member(5, "n5")]);
-        assert!(!book.vouches_for(NodeId(2), "n2"), "the cluster has removed it");
+        assert!(!book.vouches_for(NodeId(2), "n2"), "the cluster removed node 2");
         assert!(book.vouches_for(NodeId(5), "n5") && !book.vouches_for(NodeId(5), "n2"));
-        assert_eq!(*book.doubts().borrow(), 1, "of the one that nobody has named");
+        assert_eq!(*book.doubts().borrow(), 1, "only the unknown node triggers a seed query");
         book.replace([member(1, "n1")], NodeId(5));
         assert_eq!(book.members(), [member(1, "n1")]);
         assert!(book.has_host([10, 0, 0, 1].into()) && !book.has_host([10, 0, 0, 5].into()));

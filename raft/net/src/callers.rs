@@ -1,19 +1,19 @@
-//! How many connections others hold open: who has a certificate, of a removed node even, must not use up what this
-//! one needs.
+//! Limits inbound connections per certificate, so that no certificate holder, not even a removed node, can exhaust this
+//! node's resources.
 
 use std::{collections::BTreeMap, sync::Arc};
 
 use parking_lot::Mutex;
 use raft::KeyDigest;
 
-/// The most connections with one certificate: a node has one or two, and nodes may share a certificate.
+/// Maximum connections per certificate. A node needs one or two, but nodes may share a certificate.
 const MOST: usize = 64;
 
-/// Connections by the key that was shown. Clones share it.
+/// Connection counts by certificate key. Clones share the same state.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Callers(Arc<Mutex<BTreeMap<KeyDigest, usize>>>);
 
-/// A connection that counts until it is dropped.
+/// Counts one connection until dropped.
 #[derive(Debug)]
 pub(crate) struct Counted {
     callers: Callers,
@@ -21,7 +21,7 @@ pub(crate) struct Counted {
 }
 
 impl Callers {
-    /// Counts one more; nothing where there are enough.
+    /// Counts a new connection. Returns `None` if the limit is reached.
     pub(crate) fn count(&self, key: KeyDigest) -> Option<Counted> {
         let mut callers = self.0.lock();
         let count = callers.entry(key).or_default();
@@ -56,7 +56,7 @@ mod tests {
         assert!(callers.count(one).is_none());
         assert!(callers.count(other).is_some());
         held.pop();
-        assert!(callers.count(one).is_some(), "one has ended");
+        assert!(callers.count(one).is_some(), "a closed connection frees its slot");
         drop(held);
         assert!(callers.0.lock().is_empty());
     }

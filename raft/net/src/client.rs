@@ -27,46 +27,47 @@ use crate::{
     wire::{KEEP_ALIVE, MOST_FRAME, OPENING, SILENCE, WINDOW, proto::peer_client::PeerClient},
 };
 
-/// Why a node cannot be reached at an address.
+/// An error connecting to a node.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum DialError {
-    /// Nobody is there.
+    /// The connection could not be established.
     #[error("{address}: {detail}")]
     Unreachable {
-        /// Where.
+        /// The address that was dialled.
         address: String,
-        /// What the system says.
+        /// The underlying error.
         detail: String,
     },
-    /// One side does not take the other's certificate.
+    /// One side rejected the other's certificate.
     #[error("{address}: {detail}")]
     Certificate {
-        /// Where.
+        /// The address that was dialled.
         address: String,
-        /// Which side, and why.
+        /// Which side rejected it, and why.
         detail: String,
     },
-    /// It does not want this node.
-    #[error("{address} refuses: {detail}")]
+    /// The connection was rejected after the TLS handshake.
+    #[error("the connection to {address} was rejected: {detail}")]
     Refused {
-        /// Where.
+        /// The address that was dialled.
         address: String,
-        /// Why.
+        /// The reason.
         detail: String,
     },
 }
 
-/// A way to a node, and who it is by its certificate.
+/// A client of a node, and that node's certificate.
 pub(crate) struct Opened {
     pub(crate) client: PeerClient<Channel>,
     pub(crate) caller: Caller,
 }
 
-/// Connects with whoever listens at an address.
+/// Connects to the node at an address, whatever its name.
 pub(crate) async fn open(credentials: &Credentials, address: &str) -> Result<Opened, DialError> {
     let shown = Arc::new(Mutex::new(None));
     let (seen, config, to) = (Arc::clone(&shown), credentials.client(), address.to_owned());
-    // A channel connects again by itself, and nobody would look at the certificate that is shown then.
+    // Prevent the channel from reconnecting automatically, because the new certificate would not be checked against the
+    // expected node.
     let connected = Arc::new(AtomicBool::new(false));
     let connector = tower::service_fn(move |_: Uri| {
         let (seen, config, to) = (Arc::clone(&seen), Arc::clone(&config), to.clone());
@@ -91,18 +92,19 @@ pub(crate) async fn open(credentials: &Credentials, address: &str) -> Result<Ope
     let channel = match connecting {
         Ok(connected) => connected.map_err(|error| failure(address, &error))?,
         Err(_) => {
-            let detail = format!("it does not answer within {OPENING:?}");
+            let detail = format!("no response within {OPENING:?}");
             return Err(DialError::Unreachable { address: address.to_owned(), detail });
         }
     };
     let client = PeerClient::new(channel)
         .max_decoding_message_size(MOST_FRAME)
         .max_encoding_message_size(MOST_FRAME);
-    let caller = shown.lock().take().expect("a channel that is connected has been secured");
+    let caller = shown.lock().take().expect("a connected channel has completed its TLS handshake");
     Ok(Opened { client, caller })
 }
 
-/// Each address of a name gets its share of the time: one that never answers must not hide the others.
+/// Connects to each resolved address in turn. Each gets a share of the timeout, so that an unresponsive one does not
+/// block the others.
 async fn reach(address: &str) -> io::Result<TcpStream> {
     let all: Vec<SocketAddr> = lookup_host(address).await?.collect();
     let share = OPENING / u32::try_from(all.len()).unwrap_or(u32::MAX).max(1);
@@ -121,14 +123,14 @@ async fn connect(address: &str, connector: TlsConnector) -> io::Result<Secured> 
     let stream = reach(address).await?;
     stream.set_nodelay(true)?;
     let remote = stream.peer_addr()?;
-    // Nodes are known by the names in their certificates and not by where they are: no name is
-    // asked for, and the one that is shown is compared by whoever greets.
+    // Nodes are identified by the names in their certificates, not by address. No SNI is sent, and the name is checked
+    // against the Hello.
     let name = ServerName::IpAddress(remote.ip().into());
     Ok(Secured::new(connector.connect(name, stream).await?.into(), remote))
 }
 
-/// What went wrong, from an error of the transport or a status of the other side. With TLS 1.3 a
-/// certificate that the other side does not take shows at the first read only.
+/// Converts a transport error or a gRPC status. With TLS 1.3, a rejected client certificate only shows up at the first
+/// read.
 pub(crate) fn failure(address: &str, error: &(dyn Error + 'static)) -> DialError {
     let address = address.to_owned();
     let refusal = Refusal::of(error);

@@ -1,4 +1,4 @@
-//! Keeps a connection with every node of a higher id; those of lower ids dial this one.
+//! Maintains a connection to every node with a higher id. Nodes with lower ids dial this one.
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
@@ -28,12 +28,12 @@ use crate::{
     },
 };
 
-/// Pauses between attempts: short at first, because a node that restarts is wanted soon.
+/// Backoff between attempts. It starts short, so that a restarted node is reconnected quickly.
 const BACKOFF: Backoff = Backoff::new(Duration::from_millis(50), Duration::from_secs(1));
-/// Between two rounds of asking configured peers that have not answered yet.
+/// Retry interval for configured peers that have not responded yet.
 const ASK_AGAIN: Duration = Duration::from_secs(2);
 
-/// Runs until the links stop.
+/// Maintains the outbound connections until the links stop.
 #[derive(Clone)]
 pub struct Dialer {
     links: Links,
@@ -43,7 +43,7 @@ pub struct Dialer {
 }
 
 impl Dialer {
-    /// Dials whom the book names, and learns of more from those at `seeds`.
+    /// Starts dialling the nodes in the address book, and discovers more from `seeds`.
     pub fn start(
         links: &Links,
         credentials: &Credentials,
@@ -86,10 +86,10 @@ impl Dialer {
         gone.drop_guard()
     }
 
-    /// Keeps one node connected for as long as it is wanted there.
+    /// Connects to one node, and reconnects whenever the connection ends or must be renewed.
     async fn keep(self, member: Member) {
         let (mut retries, mut told) = (0, BTreeMap::new());
-        // Of several, all but the last were replaced. They end with this.
+        // The tasks of this node's connections. All but the latest have been replaced, and all end with this task.
         let mut carried = JoinSet::new();
         let mut tried = member.clone();
         loop {
@@ -110,19 +110,19 @@ impl Dialer {
         }
     }
 
-    /// Says the same of an address only once.
+    /// Records a failed attempt. A repeated error for an address is logged only at debug level.
     fn tell(&self, member: &Member, error: DialError, told: &mut BTreeMap<String, DialError>) {
         if told.get(&member.address) == Some(&error) {
             debug!(node = %member.node, %error, "not connected");
         } else {
-            warn!(node = %member.node, name = member.name, %error, "this node cannot connect to another; trying again");
+            warn!(node = %member.node, name = member.name, %error, "cannot connect to a peer; retrying");
         }
         told.insert(member.address.clone(), error);
         let all: Vec<_> = told.values().map(ToString::to_string).collect();
         self.links.failed(member.node, all.join("; "));
     }
 
-    /// Connects, and has the connection carried.
+    /// Connects and spawns a task that serves the connection.
     async fn dial(
         &self,
         member: &Member,
@@ -149,7 +149,7 @@ impl Dialer {
         }
     }
 
-    /// Who has answered, if it is the node that was meant.
+    /// Verifies that the responding node is the expected one, and returns its identity.
     fn known(
         &self,
         member: &Member,
@@ -163,13 +163,13 @@ impl Dialer {
             why
         })?;
         if peer.node != member.node {
-            return Err(format!("node {} is there, not node {}", peer.node, member.node));
+            return Err(format!("found node {} at this address, expected node {}", peer.node, member.node));
         }
         Ok(peer)
     }
 }
 
-/// Opens the stream and waits for the other side's greeting.
+/// Opens the stream and waits for the peer's Hello.
 async fn greet(
     address: &str,
     mut client: PeerClient<Channel>,
@@ -183,14 +183,14 @@ async fn greet(
     match timeout(OPENING, greeting).await {
         Ok(greeted) => greeted.map_err(|status| failure(address, &status)),
         Err(_) => {
-            let detail = format!("it does not greet within {OPENING:?}");
+            let detail = format!("the peer sent no Hello within {OPENING:?}");
             Err(DialError::Unreachable { address: address.to_owned(), detail })
         }
     }
 }
 
-/// Asks the configured peers which nodes there are, until each has said it, and again when somebody comes who is not
-/// known: the book of a node that was away may be out of date, and that of one that has just joined is empty.
+/// Queries the configured peers for the member list until each has responded, and again whenever an unknown node
+/// connects. The address book may be stale after downtime, and is empty just after joining.
 async fn learn(links: Links, credentials: Credentials, book: AddressBook, seeds: Vec<String>) {
     let (told, mut heard) = mpsc::channel(1);
     for seed in seeds {
@@ -198,7 +198,7 @@ async fn learn(links: Links, credentials: Credentials, book: AddressBook, seeds:
         let told = told.clone();
         tokio::spawn(async move {
             let asking = ask(&links, &credentials, &book, &seed, &told);
-            // Nobody listens any more where the node stops.
+            // The receiver is dropped when the node shuts down.
             tokio::select! { () = asking => {}, () = told.closed() => {} }
         });
     }

@@ -1,8 +1,8 @@
-//! Who is at the door: connections whose other side has not shown yet who it is.
+//! Limits the connections that have not finished their TLS handshake.
 //!
-//! Invariant: who comes always gets a place. Where there is none left, the one that has said nothing for longest
-//! leaves, else the one that has been there for longest: a handshake takes milliseconds, and a member's is over
-//! before so many others have come.
+//! Invariant: a new connection always gets a slot. If none is free, the oldest connection that has sent nothing is
+//! evicted, or else the oldest of all. A handshake takes milliseconds, so a member's completes before that many others
+//! arrive.
 
 use std::{
     net::{IpAddr, Ipv6Addr},
@@ -15,19 +15,19 @@ use std::{
 use parking_lot::Mutex;
 use tokio_util::sync::CancellationToken;
 
-/// Places for strangers, and as many for those that come from where members are.
+/// Number of slots for unknown hosts. Members' hosts have as many again.
 const PLACES: usize = 64;
-/// Places for one address.
+/// Number of slots per address.
 const SHARE: usize = 16;
 
-/// See the module. Clones share it.
+/// The set of pending handshakes. Clones share it.
 #[derive(Clone, Default)]
 pub(crate) struct Doorway(Arc<Mutex<Guests>>);
 
 #[derive(Default)]
 struct Guests {
     last: u64,
-    /// In the order in which they came.
+    /// In arrival order.
     waiting: Vec<Guest>,
 }
 
@@ -39,7 +39,7 @@ struct Guest {
     dismissed: CancellationToken,
 }
 
-/// A connection's place; given up when it is dropped.
+/// A connection's slot. Released when dropped.
 pub(crate) struct Admission {
     doorway: Doorway,
     number: u64,
@@ -48,7 +48,7 @@ pub(crate) struct Admission {
 }
 
 impl Doorway {
-    /// A place for who comes from there; `is_known` where a member does, too.
+    /// Assigns a slot to a connection from `from`. `is_known` is true if a member uses that address.
     pub(crate) fn enter(&self, from: IpAddr, is_known: bool) -> Admission {
         let (from, mut guests) = (neighbourhood(from), self.0.lock());
         if guests.count(|guest| guest.from == from) >= SHARE {
@@ -82,12 +82,12 @@ impl Guests {
 }
 
 impl Admission {
-    /// It is no silent one.
+    /// Records that the connection has sent data.
     pub(crate) fn spoke(&self) {
         self.has_spoken.store(true, Ordering::Relaxed);
     }
 
-    /// Returns once somebody else has the place.
+    /// Completes when the connection is evicted.
     pub(crate) async fn lost(&self) {
         self.dismissed.cancelled().await;
     }
@@ -99,7 +99,7 @@ impl Drop for Admission {
     }
 }
 
-/// What counts as one address: of IPv6 a host has a whole /64 (RFC 4291, section 2.5.4).
+/// Returns the key for the per-address limit. An IPv6 host has a whole /64 (RFC 4291, section 2.5.4).
 fn neighbourhood(address: IpAddr) -> IpAddr {
     match address.to_canonical() {
         IpAddr::V6(address) => Ipv6Addr::from_bits(address.to_bits() >> 64 << 64).into(),
@@ -127,7 +127,7 @@ mod tests {
         let speaks = doorway.enter(address(1), false);
         speaks.spoke();
         let silent: Vec<_> = (0..200).map(|_| doorway.enter(address(1), false)).collect();
-        assert!(is_there(&speaks), "it does not go before the silent ones");
+        assert!(is_there(&speaks), "idle connections are evicted first");
         assert_eq!(silent.iter().filter(|place| is_there(place)).count(), SHARE - 1);
         assert!(silent.last().is_some_and(is_there));
         let other = doorway.enter(address(2), false);
@@ -142,7 +142,7 @@ mod tests {
         assert!(is_there(&member));
         assert_eq!(strangers.iter().filter(|place| is_there(place)).count(), PLACES);
         drop(strangers);
-        assert_eq!(doorway.0.lock().waiting.len(), 1, "who leaves takes up nothing");
+        assert_eq!(doorway.0.lock().waiting.len(), 1, "dropped connections free their slots");
     }
 
     #[test]

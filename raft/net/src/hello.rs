@@ -1,4 +1,4 @@
-//! Who speaks: the first frame of each side, and what must be true of it.
+//! The Hello, each side's first frame, and its validation.
 
 use model::{NodeId, event::ClusterIdentity};
 
@@ -8,89 +8,88 @@ use crate::{
     wire::proto,
 };
 
-/// The versions of the protocol between nodes that this node speaks. The first, of version 0.1.0, could not grow.
+/// The range of peer protocol versions that this node supports. Version 1, of Bellwether 0.1.0, was not extensible.
 pub(crate) const OLDEST: u32 = 2;
 /// See [`OLDEST`].
 pub(crate) const NEWEST: u32 = 2;
 
-/// Who this node is to others.
+/// This node's identity, as presented to peers.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Myself {
     /// Its cluster.
     pub cluster: ClusterIdentity,
     /// Its id.
     pub node: NodeId,
-    /// Its name, which its certificate carries.
+    /// Its name, which must be in its certificate.
     pub name: String,
-    /// The version of Bellwether, for people.
+    /// The Bellwether version, for display.
     pub version: String,
 }
 
-/// Why a node is not spoken to.
+/// The reason a peer is rejected.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Refused {
-    /// It belongs to another cluster.
+    /// The peer belongs to another cluster.
     #[error(
         "node {name} belongs to cluster {theirs}, this node to {ours}; \
          correct `peers`, or give it a data_dir of its own"
     )]
     ForeignCluster {
-        /// Who.
+        /// The peer's name.
         name: String,
-        /// Its cluster.
+        /// The peer's cluster.
         theirs: String,
-        /// Ours.
+        /// This node's cluster.
         ours: String,
     },
-    /// One of the two is too old.
+    /// The two nodes have no protocol version in common.
     #[error(
-        "node {name} runs {version} and speaks versions {oldest} to {newest} of the protocol \
-         between nodes, this node speaks {OLDEST} to {NEWEST}; stop all nodes of the cluster, then start them all \
-         with the newer version"
+        "node {name} runs {version} and supports peer protocol versions {oldest} to {newest}, but this node \
+         supports {OLDEST} to {NEWEST}; stop all nodes of the cluster, then start them all with the newer version"
     )]
     Version {
-        /// Who.
+        /// The peer's name.
         name: String,
-        /// What it runs.
+        /// The peer's Bellwether version.
         version: String,
-        /// The first version that it speaks.
+        /// The oldest protocol version that the peer supports.
         oldest: u32,
-        /// The last one.
+        /// The newest protocol version that the peer supports.
         newest: u32,
     },
-    /// Its certificate is another node's.
+    /// The peer's certificate is for another node.
     #[error(
-        "a certificate for {} was presented by node {name}; \
-         give it one with its own name: bellwether certs --out DIR {name}",
+        "a certificate for {} was presented by node {name}; issue one with its own name: bellwether certs --out \
+         DIR {name}",
         names(.carried)
     )]
     Name {
-        /// Who it says it is.
+        /// The name that the peer claims.
         name: String,
-        /// What its certificate carries.
+        /// The names in its certificate.
         carried: Vec<String>,
     },
-    /// Two nodes have one id.
-    #[error("node {0} is this node's own id; a data directory runs in one place only")]
+    /// The peer has the same id as this node.
+    #[error("the peer has this node's id {0}; do not run two nodes on copies of one data directory")]
     Myself(NodeId),
-    /// It looks for another, whose address is this node's now.
-    #[error("node {here} is there, not node {meant}")]
+    /// The peer expected another node at this node's address.
+    #[error("found node {here} at this address, expected node {meant}")]
     Mistaken {
-        /// This node.
+        /// This node's id.
         here: NodeId,
-        /// The other.
+        /// The expected id.
         meant: NodeId,
     },
-    /// The cluster knows better.
+    /// The peer is not admitted to the cluster.
     #[error("{0}")]
     NotAdmitted(String),
-    /// Its first frame says nothing of this.
-    #[error("it does not say who it is")]
+    /// The peer's first frame is not a Hello.
+    #[error("the peer did not identify itself")]
     Speechless,
 }
 
 impl Refused {
-    /// The label of a counter.
+    /// Returns the `reason` label for metrics.
     #[must_use]
     pub fn label(&self) -> &'static str {
         match self {
@@ -106,18 +105,18 @@ impl Refused {
 }
 
 fn names(names: &[String]) -> String {
-    if names.is_empty() { "nobody".to_owned() } else { names.join(", ") }
+    if names.is_empty() { "no name".to_owned() } else { names.join(", ") }
 }
 
-/// Another node, as it has introduced itself.
+/// A peer's identity, from its Hello.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Peer {
     pub(crate) node: NodeId,
     pub(crate) name: String,
     pub(crate) version: String,
-    /// It dials although there is a connection.
+    /// True if this connection replaces a working one.
     pub(crate) anew: bool,
-    /// Where it is, and what it has shown.
+    /// The peer's address and certificate.
     pub(crate) caller: Caller,
 }
 
@@ -137,7 +136,7 @@ impl Myself {
         }
     }
 
-    /// Whether the other side is a node of this cluster, by its own words and its certificate.
+    /// Validates a peer's Hello against its certificate and this node's cluster.
     pub(crate) fn greet(
         &self,
         hello: Option<proto::Hello>,
@@ -163,7 +162,7 @@ impl Myself {
         if node == self.node {
             return Err(Refused::Myself(node));
         }
-        // A link to it would end the one that there is.
+        // Accepting the connection would replace the working link to that peer.
         if hello.to != 0 && hello.to != self.node.0 {
             return Err(Refused::Mistaken { here: self.node, meant: NodeId(hello.to) });
         }
@@ -171,17 +170,17 @@ impl Myself {
     }
 }
 
-/// The same with texts that may be shown to people.
+/// Checks the lengths of the Hello's strings and sanitises them for display.
 fn readable(mut hello: proto::Hello) -> Result<proto::Hello, Refused> {
     let fields = [
-        ("its name", &mut hello.name),
-        ("its version", &mut hello.version),
-        ("its cluster's id", &mut hello.cluster_id),
-        ("its cluster's name", &mut hello.cluster_name),
+        ("the node name", &mut hello.name),
+        ("the version", &mut hello.version),
+        ("the cluster id", &mut hello.cluster_id),
+        ("the cluster name", &mut hello.cluster_name),
     ];
     for (field, text) in fields {
         if text.len() > NAME {
-            let why = format!("{field} is longer than a node's can be");
+            let why = format!("{field} is too long");
             return Err(Refused::NotAdmitted(why));
         }
         *text = tidy(text, NAME);
@@ -189,12 +188,12 @@ fn readable(mut hello: proto::Hello) -> Result<proto::Hello, Refused> {
     Ok(hello)
 }
 
-/// Whether there is a version that both speak.
+/// Returns true if the version range overlaps this node's.
 pub(crate) fn speaks(oldest: u32, newest: u32) -> bool {
     oldest <= NEWEST && newest >= OLDEST
 }
 
-/// Whether a certificate is a node's. Names of hosts have no case.
+/// Returns true if `name` is among a certificate's names, ignoring case as for host names.
 pub(crate) fn carries(names: &[String], name: &str) -> bool {
     names.iter().any(|carried| carried.eq_ignore_ascii_case(name))
 }
@@ -242,7 +241,7 @@ mod tests {
             myself(1).greet(Some(hello), &carried("n2"))
         };
         let refused = said("9".repeat(3 << 20)).unwrap_err().to_string();
-        assert_eq!(refused, "its version is longer than a node's can be");
+        assert_eq!(refused, "the version is too long");
         assert_eq!(said("1\n\u{1b}[31m".to_owned()).unwrap().version, "1\u{fffd}\u{fffd}[31m");
     }
 
@@ -261,7 +260,7 @@ mod tests {
         assert!(newer.to_string().contains("7 to 9") && newer.to_string().contains("2 to 2"));
         assert_eq!(refused(&|hello| hello.node = 1), Refused::Myself(NodeId(1)));
         let mistaken = refused(&|hello| hello.to = 3);
-        assert_eq!(mistaken.to_string(), "node 1 is there, not node 3");
+        assert_eq!(mistaken.to_string(), "found node 1 at this address, expected node 3");
         assert_eq!(myself(1).greet(None, &carried("n2")), Err(Refused::Speechless));
     }
 }

@@ -1,4 +1,4 @@
-//! What a node does for others, lent by whoever runs it.
+//! The callbacks through which the transport serves peers. The node registers them.
 
 use std::sync::Arc;
 
@@ -6,63 +6,63 @@ use futures_util::future::BoxFuture;
 use model::{NodeId, event::ClusterIdentity};
 use raft::{Acquaintance, NodeFacts, Shown};
 
-/// Answers a call of a node to a group.
+/// Handles a peer's call to a Raft group.
 pub(crate) type AnswerCall =
     Arc<dyn Fn(NodeId, u64, Vec<u8>) -> BoxFuture<'static, Result<Vec<u8>, String>> + Send + Sync>;
-/// Says what the cluster knows of a node of this id and name with such a certificate, or why it is none of its own.
+/// Returns what the cluster knows about a node with this id, name and certificate, or the reason it is rejected.
 pub(crate) type Admit =
     Arc<dyn Fn(NodeId, &str, &Shown) -> Result<Acquaintance, String> + Send + Sync>;
-/// Says why nobody with such a certificate is told anything, if so.
+/// Returns the reason a certificate is banned, if it is.
 pub(crate) type Bar = Arc<dyn Fn(&Shown) -> Option<String> + Send + Sync>;
-/// Is told of a node that can be reached again.
+/// Called when a node becomes reachable again.
 pub(crate) type Reached = Arc<dyn Fn(NodeId) + Send + Sync>;
-/// Decides about a node that wants to join, by its words and its certificate.
+/// Decides a join request, given the request and the sender's certificate.
 pub(crate) type Join = Arc<dyn Fn(Joining, Shown) -> BoxFuture<'static, Outcome> + Send + Sync>;
-/// Says what this node is.
+/// Returns this node's membership status.
 pub(crate) type Stand = Arc<dyn Fn() -> Standing + Send + Sync>;
 
-/// See the module.
+/// The node's callbacks for the transport.
 #[derive(Clone)]
 pub struct Host {
     /// This node's name.
     pub name: String,
-    /// How calls are answered.
+    /// Handles calls.
     pub answer: AnswerCall,
-    /// Who is spoken to.
+    /// Decides which peers may connect.
     pub admit: Admit,
-    /// Who was removed.
+    /// Identifies removed nodes.
     pub bar: Bar,
-    /// Who can be reached again.
+    /// Is notified when a peer becomes reachable.
     pub reached: Reached,
-    /// How requests to join are answered.
+    /// Handles join requests.
     pub join: Join,
-    /// What this node is.
+    /// Reports this node's membership status.
     pub standing: Stand,
 }
 
-/// A node that wants to join, or that has and says where it is.
+/// A request to join, or a member's announcement of its address.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Joining {
-    /// Made by the node once, so that a repeat is no second node.
+    /// Idempotency key, generated once by the node, so that a retry does not add a second node.
     pub key: String,
-    /// The cluster that it was configured for.
+    /// The name of the cluster in the node's configuration.
     pub cluster_name: String,
-    /// Whether it is a node of the cluster, by its own data directory.
+    /// True if the node's data directory shows that it is already a member.
     pub member: bool,
-    /// What it says of itself; its certificate carries the name.
+    /// The node's self-description. The name must be in its certificate.
     pub facts: NodeFacts,
 }
 
-/// What a node is told that has joined.
+/// The cluster information that a node gets after joining.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Joined {
     /// The cluster.
     pub cluster: ClusterIdentity,
-    /// How many shards it has.
+    /// Number of shards.
     pub shards: u32,
-    /// The id of the node that has joined, or of the one that was asked.
+    /// The id of the node that joined or, in a status response, of the responding node.
     pub node: NodeId,
-    /// Where the others are.
+    /// The members and their addresses.
     pub members: Vec<Member>,
 }
 
@@ -73,31 +73,31 @@ pub struct Member {
     pub node: NodeId,
     /// Its name.
     pub name: String,
-    /// Where it is reached.
+    /// Its peer address.
     pub address: String,
 }
 
-/// What became of a request to join.
+/// The outcome of a join request.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Outcome {
-    /// It is a node of the cluster now.
+    /// The node is now a member.
     Joined(Joined),
-    /// Nobody has founded the cluster yet, as far as this node knows.
+    /// The cluster has not been bootstrapped yet, as far as the responding node knows.
     Waiting,
-    /// Not now: ask again.
+    /// A temporary failure; retry later.
     Later(String),
-    /// Not as things are: people have to change something.
+    /// A permanent failure that an operator must fix.
     Refused(String),
 }
 
-/// What a node is.
+/// A node's membership status.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Standing {
-    /// A node of a cluster.
+    /// A member of a cluster.
     Member(Joined),
-    /// It waits to found a cluster, or to be let into one.
+    /// Waiting to bootstrap or join a cluster.
     Waiting {
-        /// It founds one at this moment.
+        /// True if the node is currently bootstrapping one.
         founding: bool,
     },
 }

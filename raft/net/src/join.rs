@@ -1,4 +1,4 @@
-//! Asks another node to be let into its cluster, or what it is.
+//! Client calls to join a cluster and to query a node's membership status.
 
 use std::time::Duration;
 
@@ -16,13 +16,14 @@ use crate::{
     wire::proto,
 };
 
-/// How long it may take to decide: the request goes on to another node and waits for a commit.
+/// Request timeout. A join may be forwarded to another node and must wait for a commit.
 const PATIENCE: Duration = Duration::from_secs(15);
 
-/// Asks the node at an address to let this one into its cluster.
+/// Sends a join request to the node at `address`.
 ///
 /// # Errors
-/// It cannot be reached, or does not understand.
+///
+/// Fails if the node is unreachable or its response is invalid.
 pub async fn ask_to_join(
     credentials: &Credentials,
     address: &str,
@@ -55,10 +56,11 @@ pub async fn ask_to_join(
     }
 }
 
-/// Asks the node at an address for its name and what it is.
+/// Returns the name and membership status of the node at `address`.
 ///
 /// # Errors
-/// It cannot be reached, or does not understand.
+///
+/// Fails if the node is unreachable or its response is invalid.
 pub async fn ask_standing(
     credentials: &Credentials,
     address: &str,
@@ -66,14 +68,14 @@ pub async fn ask_standing(
     who_is_at(credentials, address).await.map(|there| (there.name, there.standing))
 }
 
-/// What a node says that is asked what it is.
+/// A node's name, membership status and certificate identity.
 pub(crate) struct Told {
     pub(crate) name: String,
     pub(crate) standing: Standing,
     pub(crate) shown: Shown,
 }
 
-/// The same with what its certificate says, which carries the name.
+/// Like [`ask_standing`], but also returns the certificate identity, which is verified to include the name.
 pub(crate) async fn who_is_at(credentials: &Credentials, address: &str) -> Result<Told, DialError> {
     let Opened { mut client, caller } = client::open(credentials, address).await?;
     let reply = within(address, client.standing(proto::StandingRequest {})).await?;
@@ -101,7 +103,7 @@ async fn within<T>(
             answered.map(tonic::Response::into_inner).map_err(|status| failure(address, &status))
         }
         Err(_) => {
-            let detail = format!("it has not answered within {PATIENCE:?}");
+            let detail = format!("no response within {PATIENCE:?}");
             Err(DialError::Unreachable { address: address.to_owned(), detail })
         }
     }
@@ -128,6 +130,6 @@ fn understood(address: &str, joined: proto::Joined) -> Result<Joined, DialError>
 }
 
 fn strange(address: &str) -> DialError {
-    let detail = "its answer is not understood".to_owned();
+    let detail = "invalid response".to_owned();
     DialError::Refused { address: address.to_owned(), detail }
 }

@@ -1,12 +1,12 @@
-//! How nodes reach each other: tonic over mutual TLS, one connection for each pair of nodes.
+//! The transport between nodes: tonic over mutual TLS, with one connection per pair of nodes.
 //!
-//! The node with the lower id dials, and [`Links`] carries the calls of both over what it has
-//! opened. What is in a call is not known here: `raft` asks, and `raft` answers.
+//! The node with the lower id dials, and [`Links`] multiplexes the calls of both nodes over that connection. Call
+//! bodies are opaque here; `raft` creates and handles them.
 //!
 //! Invariants:
-//! - nobody is spoken to without a certificate of the cluster's CA that carries its node's name;
-//! - a snapshot never makes a heartbeat wait for more than one of its pieces;
-//! - every queue, message and wait has a bound.
+//! - every peer needs a certificate that the cluster's CA has signed and that contains its node name;
+//! - a snapshot never delays a heartbeat by more than one of its chunks;
+//! - every queue, message and wait is bounded.
 
 mod book;
 mod callers;

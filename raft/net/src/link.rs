@@ -1,6 +1,6 @@
-//! One connection to another node: calls and answers of both, over one stream each way.
+//! One connection to a peer. It carries the calls and responses of both nodes, on one stream in each direction.
 //!
-//! It does not matter which of the two has dialled.
+//! The link is symmetric: it does not matter which node dialled.
 
 mod inlet;
 mod outlet;
@@ -33,41 +33,41 @@ pub(crate) use inlet::Inlet;
 pub(crate) use outlet::Frames;
 use outlet::{Full, Outlet};
 
-/// Why a call has no answer.
+/// The reason a call got no response.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Failure {
-    /// It was not sent.
+    /// The call was not sent.
     NotSent(String),
-    /// It may have arrived: no answer came in time.
+    /// The call timed out, and may have been delivered.
     TimedOut,
-    /// It may have arrived: the connection broke.
+    /// The connection broke, and the call may have been delivered.
     Lost,
-    /// The other side says why not.
+    /// The peer rejected the call, with this reason.
     Refused(String),
 }
 
 type Outcome = Result<Bytes, String>;
 
-/// See the module.
+/// A connection to a peer.
 pub(crate) struct Link {
     outlet: Outlet,
     waiting: Arc<Waiting>,
-    /// What is large is sent after the one before it, so that small ones never wait for two.
+    /// Admits one large call at a time, so that a small message never waits behind two.
     large: Arc<Semaphore>,
     ended: CancellationToken,
-    /// It is to be opened anew.
+    /// Signals that the link should be reopened.
     anew: Notify,
     metrics: PeerMetrics,
 }
 
-/// Calls whose answers are to come.
+/// Calls that are awaiting a response.
 #[derive(Default)]
 struct Waiting {
     last: AtomicU64,
     calls: Mutex<HashMap<u64, oneshot::Sender<Outcome>>>,
 }
 
-/// A call's place among those that wait; given up when it is dropped.
+/// A call's entry in the table of pending calls. Removed when dropped.
 struct Awaited<'a> {
     id: u64,
     waiting: &'a Waiting,
@@ -80,7 +80,7 @@ impl Drop for Awaited<'_> {
 }
 
 impl Link {
-    /// A link, and the frames that are to be sent to the other side. It ends with `ended`.
+    /// Creates a link and the stream of frames to send to the peer. Cancelling `ended` closes it.
     pub(crate) fn new(
         hello: proto::Hello,
         metrics: &PeerMetrics,
@@ -93,7 +93,7 @@ impl Link {
         (Arc::new(Self { outlet, waiting, large, ended, anew, metrics }), frames)
     }
 
-    /// Sends a call and waits for its answer.
+    /// Sends a call and waits for its response.
     pub(crate) async fn call(&self, call: Call) -> Result<Vec<u8>, Failure> {
         let deadline = call.deadline;
         timeout(deadline, self.call_for_long(call)).await.unwrap_or(Err(Failure::TimedOut))
@@ -106,9 +106,9 @@ impl Link {
             false => None,
         };
         let (place, answer) = self.waiting.enter();
-        // Only now: where the link ends later, whoever waits is told.
+        // Check only after registering the call, so that a link that ends later still wakes this caller.
         if self.ended.is_cancelled() {
-            return Err(Failure::NotSent("the connection has ended".to_owned()));
+            return Err(Failure::NotSent("the connection is closed".to_owned()));
         }
         let deadline = u32::try_from(call.deadline.as_millis()).unwrap_or(u32::MAX);
         let (id, group) = (place.id, call.group);
@@ -116,34 +116,34 @@ impl Link {
         let message = proto::Call { id, group, deadline_ms: deadline, body, company };
         self.outlet
             .call(message, turn)
-            .map_err(|Full| Failure::NotSent("more waits to be sent than it takes".to_owned()))?;
+            .map_err(|Full| Failure::NotSent("the send queue is full".to_owned()))?;
         self.metrics.calls.inc();
         let outcome = answer.await.map_err(|_| Failure::Lost)?;
         outcome.map(Vec::from).map_err(Failure::Refused)
     }
 
     fn answered(&self, answer: proto::Answer) {
-        // Whoever has called may have given up.
+        // The caller may have timed out.
         let Some(caller) = self.waiting.calls.lock().remove(&answer.id) else { return };
         let outcome = match answer.outcome {
             Some(proto::answer::Outcome::Body(body)) => Ok(body),
             Some(proto::answer::Outcome::Refused(why)) => Err(tidy(&why, REASON)),
-            None => Err("it has answered nothing".to_owned()),
+            None => Err("the peer sent an empty response".to_owned()),
         };
         let _ = caller.send(outcome);
     }
 
-    /// Asks the other side, which has dialled, to open the link anew.
+    /// Requests that the peer, which dialled this link, reconnect.
     pub(crate) fn ask_for_another(&self) {
         self.outlet.ask_for_another();
     }
 
-    /// Has whoever has dialled here open the link anew.
+    /// Signals the local dialer to reconnect.
     pub(crate) fn open_anew(&self) {
         self.anew.notify_one();
     }
 
-    /// Returns once the link has ended, or is to be opened anew; true for the latter.
+    /// Waits until the link ends (false) or should be reopened (true).
     pub(crate) async fn served(&self) -> bool {
         tokio::select! {
             biased;
@@ -152,7 +152,7 @@ impl Link {
         }
     }
 
-    /// Ends the link: whoever waits for an answer is told that none will come.
+    /// Closes the link and fails all pending calls.
     pub(crate) fn end(&self) {
         self.ended.cancel();
         self.waiting.calls.lock().clear();

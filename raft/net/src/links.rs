@@ -1,4 +1,4 @@
-//! The connections of this node, by the node at their other end.
+//! This node's connections, by peer.
 
 use std::{collections::BTreeMap, net::IpAddr, sync::Arc, time::Duration};
 
@@ -20,7 +20,7 @@ use crate::{
     tls::{Credentials, Reason, Refusal},
 };
 
-/// How long a connection that was replaced is kept: longer than a write may take.
+/// Grace period of a replaced connection. Longer than a write may take.
 const LAST_WORDS: Duration = Duration::from_secs(15);
 
 /// A handle on all connections. Clones share them.
@@ -29,12 +29,12 @@ pub struct Links(Arc<Inner>);
 
 struct Inner {
     links: Mutex<BTreeMap<NodeId, Connected>>,
-    /// Those in whose place there is another: what they carry is still answered.
+    /// Replaced connections, which still finish their in-flight calls.
     replaced: Mutex<BTreeMap<NodeId, Connected>>,
-    /// From where nodes have come.
+    /// The IP address that each peer last connected from or was reached at.
     places: Mutex<BTreeMap<NodeId, IpAddr>>,
     book: RwLock<Option<AddressBook>>,
-    /// Why a node could not be reached last.
+    /// The last connection error of each peer.
     failures: Mutex<BTreeMap<NodeId, String>>,
     host: RwLock<Option<Host>>,
     myself: RwLock<Option<Myself>>,
@@ -49,22 +49,22 @@ struct Connected {
     since: Instant,
 }
 
-/// How the connection with a node is.
+/// The state of the connection to a peer.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum LinkState {
-    /// It is up.
+    /// The connection is up.
     Connected {
-        /// For how long.
+        /// Age of the connection.
         since: Duration,
-        /// What the other side runs.
+        /// The peer's Bellwether version.
         version: String,
     },
-    /// It is not; why the last attempt failed, where there was one.
+    /// The connection is down, with the last error, if any.
     Down(Option<String>),
 }
 
 impl Links {
-    /// No connections yet; all end with `stop`.
+    /// Creates an empty set of connections. Cancelling `stop` closes all of them.
     #[must_use]
     pub fn new(metrics: PeerMetrics, stop: CancellationToken) -> Self {
         Self(Arc::new(Inner {
@@ -80,22 +80,22 @@ impl Links {
         }))
     }
 
-    /// Who answers others from now on.
+    /// Registers the callbacks that serve peers.
     pub fn lend(&self, host: Host) {
         *self.0.host.write() = Some(host);
     }
 
-    /// Who this node is from now on: before, it is connected with nobody.
+    /// Sets this node's identity. No link is established before that.
     pub fn introduce(&self, myself: Myself) {
         *self.0.myself.write() = Some(myself);
     }
 
-    /// Who knows of nodes that have joined a moment ago.
+    /// Sets the address book, which is used to recognise nodes that joined recently.
     pub(crate) fn rely_on(&self, book: AddressBook) {
         *self.0.book.write() = Some(book);
     }
 
-    /// Whether a node is, or was, reached at this host.
+    /// Returns true if a peer is or was at this IP address.
     pub(crate) fn has_host(&self, host: IpAddr) -> bool {
         let host = host.to_canonical();
         let book = self.0.book.read();
@@ -103,7 +103,7 @@ impl Links {
             || self.0.places.lock().values().any(|place| *place == host)
     }
 
-    /// How the connection with a node is.
+    /// Returns the state of the connection to a node.
     #[must_use]
     pub fn state(&self, node: NodeId) -> LinkState {
         if let Some(connected) = self.0.links.lock().get(&node) {
@@ -129,7 +129,7 @@ impl Links {
         &self.0.stop
     }
 
-    /// Whether a node may be spoken to: one that takes part in the cluster.
+    /// Accepts a peer only if it is a member of the cluster.
     pub(crate) fn admit(&self, peer: Peer) -> Result<Peer, Refused> {
         let Some(host) = self.host() else { return Ok(peer) };
         let (node, name, shown) = (peer.node, &peer.name, &peer.caller.certificate.shown);
@@ -140,45 +140,45 @@ impl Links {
             return Ok(peer);
         }
         Err(Refused::NotAdmitted(format!(
-            "node {node} ({name}) has not joined this cluster, as far as is known here; with an empty data_dir it \
-             asks to join"
+            "node {node} ({name}) is not a known member of this cluster; start it with an empty data_dir to make \
+             it join"
         )))
     }
 
-    /// Whether a node that was asked what it is belongs to this cluster, as far as is known: it may have joined since.
+    /// Returns true if a queried node belongs to this cluster as far as is known. It may have joined recently.
     pub(crate) fn is_one_of_us(&self, there: &Joined, name: &str, shown: &Shown) -> bool {
         let is_ours = self.myself().is_some_and(|myself| myself.cluster.id == there.cluster.id);
         let is_known = |host: Host| (host.admit)(there.node, name, shown).is_ok();
         is_ours && self.host().is_none_or(is_known)
     }
 
-    /// Ends the connections with those that may not be spoken to any more, whoever has dialled.
+    /// Closes the connections, inbound or outbound, to peers that are no longer admitted.
     pub(crate) fn part_with_the_removed(&self) {
         for Connected { peer, link, .. } in self.all() {
             self.part_if_removed(peer, &link);
         }
     }
 
-    /// Whoever judges may have to wait, and calls do not wait for that.
+    /// Returns a copy of all connections, so that slow checks on them do not hold the lock that calls need.
     fn all(&self) -> Vec<Connected> {
         let replaced: Vec<_> = self.0.replaced.lock().values().cloned().collect();
         let links = self.0.links.lock();
         links.values().cloned().chain(replaced).collect()
     }
 
-    /// Ends the connections whose other side has shown a certificate that does not count any more.
+    /// Closes the connections whose peer certificate is no longer valid.
     pub fn judge(&self, credentials: &Credentials) {
         for Connected { peer, link, .. } in self.all() {
             if let Err(why) = credentials.judge(&peer.caller.certificate) {
                 let (node, name) = (peer.node, peer.name);
-                warn!(%node, name, "the connection is closed: {why}");
+                warn!(%node, name, "closing the peer connection: {why}");
                 link.end();
             }
         }
     }
 
-    /// Has all connections opened anew, by whichever side has dialled: this node has another certificate. What is
-    /// under way is still answered over the former ones.
+    /// Reopens all connections after this node's certificate has changed. The side that dialled reconnects, and
+    /// in-flight calls finish on the old connections.
     pub fn renew(&self) {
         let Some(myself) = self.myself() else { return };
         for Connected { peer, link, .. } in self.all() {
@@ -189,22 +189,22 @@ impl Links {
     fn part_if_removed(&self, peer: Peer, link: &Link) {
         let node = peer.node;
         if let Err(why) = self.admit(peer) {
-            info!(%node, %why, "the connection is closed");
+            info!(%node, %why, "closing the peer connection");
             link.end();
         }
     }
 
-    /// Tells people of a connection that was refused.
+    /// Logs and counts a rejected connection.
     pub(crate) fn note_refusal(&self, who: &str, label: &'static str, why: &str) {
         self.0.metrics.refused(label);
-        warn!(peer = who, reason = label, "a connection is refused: {why}");
+        warn!(peer = who, reason = label, "rejected a peer connection: {why}");
     }
 
-    /// The same of a handshake. Who only looks whether somebody listens is no news.
+    /// Logs and counts a failed handshake. A mere port probe is logged only at debug level.
     pub(crate) fn note_stranger(&self, who: &str, refusal: &Refusal) {
         if matches!(refusal.reason, Reason::Other(_)) {
             self.0.metrics.refused(refusal.label());
-            debug!(peer = who, "a handshake did not come to its end: {refusal}");
+            debug!(peer = who, "a TLS handshake did not complete: {refusal}");
         } else {
             self.note_refusal(who, refusal.label(), &refusal.to_string());
         }
@@ -214,8 +214,8 @@ impl Links {
         self.0.links.lock().get(&node).map(|connected| Arc::clone(&connected.link))
     }
 
-    /// Carries a link until it ends. One that was there before is replaced: whoever dials anew
-    /// knows that it is of no use.
+    /// Serves a link until it ends. It replaces any existing link to the peer, since a node only redials if the old one
+    /// is obsolete.
     pub(crate) async fn carry<S>(&self, peer: Peer, link: Arc<Link>, frames: S)
     where
         S: futures_util::Stream<Item = Result<crate::wire::proto::Frame, tonic::Status>> + Unpin,
@@ -225,17 +225,17 @@ impl Links {
         info!(%node, name, version = peer.version, "connected");
         self.enter(peer.clone(), &link);
         (host.reached)(node);
-        // It may have been removed since it was let in.
+        // The peer may have been removed since it was admitted.
         self.part_if_removed(peer, &link);
         let entered = Entered { links: self, node, link: &link };
         let why = Inlet::new(node, Arc::clone(&link), host.answer).read(frames).await;
         drop(entered);
         if self.get(node).is_some() {
-            debug!(%node, name, "a connection that was replaced has ended");
+            debug!(%node, name, "a replaced peer connection closed");
         } else if !self.0.stop.is_cancelled() {
             let why =
-                why.map_or_else(|| "it was closed".to_owned(), |why| tidy(why.message(), REASON));
-            info!(%node, name, why, "the connection has ended");
+                why.map_or_else(|| "the connection was closed".to_owned(), |why| tidy(why.message(), REASON));
+            info!(%node, name, why, "the peer connection closed");
             self.failed(node, why);
         }
     }
@@ -260,7 +260,7 @@ impl Links {
         }
     }
 
-    /// A connection that works ends once all that it carries can be answered. One for each node may.
+    /// Closes a replaced connection after a grace period for its in-flight calls. At most one is retained per peer.
     fn replace(&self, former: Connected) {
         let link = Arc::clone(&former.link);
         if let Some(older) = self.0.replaced.lock().insert(former.peer.node, former) {
@@ -292,12 +292,12 @@ impl Links {
 
     fn unreachable(&self, node: NodeId) -> PeerError {
         let known = self.0.failures.lock().get(&node).cloned();
-        let detail = known.unwrap_or_else(|| "there is no connection with it yet".to_owned());
+        let detail = known.unwrap_or_else(|| "not connected yet".to_owned());
         PeerError::Unreachable { node, detail }
     }
 }
 
-/// A link's place among the others; given up also where nobody waits for its end any more.
+/// A link's registration. Removed on drop, even if the task that serves it is cancelled.
 struct Entered<'a> {
     links: &'a Links,
     node: NodeId,

@@ -1,4 +1,4 @@
-//! Accepts connections of other nodes.
+//! Accepts connections from other nodes.
 
 use std::{io, net::SocketAddr, time::Duration};
 
@@ -21,17 +21,18 @@ use crate::{
     wire::{KEEP_ALIVE, MOST_FRAME, OPENING, SILENCE, WINDOW, proto::peer_server::PeerServer},
 };
 
-/// Connections that were secured and are not served yet.
+/// Capacity of the queue of connections that have finished their handshake and await the server.
 const SECURED: usize = 64;
-/// How long the other side may take for its first byte: who dials speaks first.
+/// Time limit for the peer's first byte. The side that dials sends first.
 const SILENT: Duration = Duration::from_secs(2);
-/// How long to wait where the system has no descriptors left.
+/// Backoff after a failed accept, typically for lack of file descriptors.
 const EXHAUSTED: Duration = Duration::from_millis(100);
 
-/// Why nobody can connect.
+/// An error binding the peer address.
 #[derive(Debug, thiserror::Error)]
 #[error(
-    "cannot listen for other nodes on {address}: {source}; stop what listens there, or set listen.peer"
+    "cannot listen for other nodes on {address}: {source}; stop the process that uses this address, or set \
+     listen.peer"
 )]
 pub struct ListenError {
     address: SocketAddr,
@@ -45,10 +46,11 @@ pub struct Listener {
 }
 
 impl Listener {
-    /// Takes the address.
+    /// Binds the address.
     ///
     /// # Errors
-    /// It cannot be had.
+    ///
+    /// Fails if the address cannot be bound.
     pub async fn bind(address: SocketAddr) -> Result<Self, ListenError> {
         let failed = |source| ListenError { address, source };
         let listener = TcpListener::bind(address).await.map_err(failed)?;
@@ -56,7 +58,7 @@ impl Listener {
         Ok(Self { listener, address })
     }
 
-    /// The address that was taken.
+    /// Returns the bound address.
     #[must_use]
     pub fn address(&self) -> SocketAddr {
         self.address
@@ -85,7 +87,7 @@ impl Listener {
                 .add_service(service)
                 .serve_with_incoming_shutdown(incoming, stop);
             if let Err(error) = served.await {
-                tracing::error!(%error, "nodes can no longer connect");
+                tracing::error!(%error, "the peer server failed; other nodes can no longer connect");
             }
         })
     }
@@ -102,7 +104,7 @@ async fn accept(
         let (stream, address) = match listener.accept().await {
             Ok(connection) => connection,
             Err(error) => {
-                tracing::debug!(%error, "a connection of a node was not accepted");
+                tracing::debug!(%error, "cannot accept a peer connection");
                 sleep(EXHAUSTED).await;
                 continue;
             }
@@ -113,14 +115,14 @@ async fn accept(
         tokio::spawn(async move {
             let shaken = tokio::select! {
                 shaken = shake_hands(stream, address, &credentials, &place) => shaken,
-                () = place.lost() => Err(Refusal::of(&io::Error::other("others came meanwhile"))),
+                () = place.lost() => Err(Refusal::of(&io::Error::other("evicted because too many handshakes are pending"))),
             };
             let counted = shaken.and_then(|secured| {
-                let enough = io::Error::other("its certificate holds enough connections");
+                let enough = io::Error::other("too many connections with the same certificate");
                 secured.counted_by(&callers).ok_or_else(|| Refusal::of(&enough))
             });
             match counted {
-                // Nobody takes it any more where the node stops.
+                // The receiver is dropped when the node shuts down.
                 Ok(secured) => drop(accepted.send(secured).await),
                 Err(refusal) => links.note_stranger(&address.to_string(), &refusal),
             }

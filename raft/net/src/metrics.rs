@@ -1,4 +1,4 @@
-//! What is counted of the peer network. Names of metrics stand here and nowhere else.
+//! Metrics of the peer transport. Their names are defined only here.
 
 use prometheus_client::{
     encoding::EncodeLabelSet,
@@ -6,8 +6,8 @@ use prometheus_client::{
     registry::Registry,
 };
 
-/// Every reason of a refusal, by TLS and by the greeting. Each has a series from the start, so that `increase()` sees
-/// its first event.
+/// All rejection reasons, from TLS and from the Hello. Each has a series from startup, so that `increase()` counts its
+/// first event.
 const REASONS: [&str; 14] = [
     "no_certificate",
     "foreign_authority",
@@ -25,13 +25,13 @@ const REASONS: [&str; 14] = [
     "garbage",
 ];
 
-/// Why a connection was refused.
+/// The reason a connection was rejected.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, EncodeLabelSet)]
 struct Reason {
     reason: &'static str,
 }
 
-/// Shared by all connections of a node.
+/// The transport's metrics, shared by all connections of a node.
 #[derive(Debug, Clone, Default)]
 pub struct PeerMetrics {
     refused: Family<Reason, Counter>,
@@ -43,20 +43,20 @@ pub struct PeerMetrics {
 }
 
 impl PeerMetrics {
-    /// Adds them to the registry that is shown.
+    /// Registers the metrics.
     pub fn register(&self, registry: &mut Registry) {
         for reason in REASONS {
             self.refused.get_or_create(&Reason { reason }).inc_by(0);
         }
         let registry = registry.sub_registry_with_prefix("peer");
-        let told = "Connections between nodes that were refused, by reason";
+        let told = "Rejected peer connections, by reason";
         registry.register("connections_refused", told, self.refused.clone());
         registry.register("calls", "Calls to other nodes", self.calls.clone());
         registry.register("frames", "Frames sent to other nodes", self.frames.clone());
-        registry.register("sent_bytes", "Bytes of calls and answers sent", self.bytes.clone());
-        let told = "Answers that were not sent, because too much waits for the other side";
+        registry.register("sent_bytes", "Bytes of calls and responses sent to other nodes", self.bytes.clone());
+        let told = "Responses dropped because the send queue to the peer was full";
         registry.register("answers_dropped", told, self.answers_dropped.clone());
-        registry.register("links", "Nodes that this one is connected with", self.links.clone());
+        registry.register("links", "Number of connected peers", self.links.clone());
     }
 
     pub(crate) fn refused(&self, reason: &'static str) {

@@ -1,4 +1,4 @@
-//! A connection whose other side has shown its certificate.
+//! A TLS connection whose peer has presented its certificate.
 
 use std::{
     io,
@@ -20,15 +20,15 @@ use crate::{
     tls::Certificate,
 };
 
-/// See the module.
+/// An authenticated connection.
 pub(crate) struct Secured {
     stream: TlsStream<TcpStream>,
     caller: Caller,
-    /// Of those that others have opened.
+    /// The permit of an inbound connection.
     _counted: Option<Counted>,
 }
 
-/// Who is at the other side.
+/// The peer's address and certificate.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Caller {
     pub(crate) address: SocketAddr,
@@ -42,7 +42,7 @@ impl Secured {
         Self { stream, caller: Caller { address, certificate }, _counted: None }
     }
 
-    /// The same, counted; nothing where others hold enough with this certificate.
+    /// Counts the connection against its certificate's limit. Returns `None` if the limit is reached.
     pub(crate) fn counted_by(self, callers: &Callers) -> Option<Self> {
         let counted = callers.count(self.caller.certificate.shown.key)?;
         Some(Self { _counted: Some(counted), ..self })

@@ -22,7 +22,7 @@ use crate::{
     },
 };
 
-/// See the module.
+/// The gRPC peer service.
 pub(crate) struct Service {
     links: Links,
     credentials: Credentials,
@@ -33,10 +33,10 @@ impl Service {
         Self { links, credentials }
     }
 
-    /// Who calls. Its connection may be older than what this node trusts now.
+    /// Returns the caller, after verifying its certificate again. The trusted CAs may have changed since the handshake.
     fn caller<T>(&self, request: &Request<T>) -> Result<Caller, Status> {
         let found = request.extensions().get::<Caller>().cloned();
-        let caller = found.ok_or_else(|| Status::internal("the connection is not known"))?;
+        let caller = found.ok_or_else(|| Status::internal("the request has no peer certificate"))?;
         match self.credentials.judge(&caller.certificate) {
             Ok(()) => Ok(caller),
             Err(refusal) => {
@@ -70,7 +70,7 @@ impl peer_server::Peer for Service {
         let first = timeout(OPENING, frames.message()).await;
         let first = first.map_err(|_| self.refuse(&caller, &Refused::Speechless))??;
         let myself = self.links.myself();
-        let myself = myself.ok_or_else(|| Status::unavailable("it is no member yet"))?;
+        let myself = myself.ok_or_else(|| Status::unavailable("the node is not a cluster member yet"))?;
         let peer: Peer = myself
             .greet(first.and_then(|frame| frame.hello), &caller)
             .and_then(|peer| self.links.admit(peer))
@@ -117,13 +117,13 @@ impl peer_server::Peer for Service {
 fn may_join(asked: &proto::JoinRequest, names: &[String]) -> Result<(), Refused> {
     let name = tidy(&asked.name, NAME);
     if let Some(field) = too_long(asked) {
-        return Err(Refused::NotAdmitted(format!("{field} is longer than a node's can be")));
+        return Err(Refused::NotAdmitted(format!("{field} is too long")));
     }
     if !carries(names, &name) {
         return Err(Refused::Name { name, carried: names.to_vec() });
     }
     if uuid::Uuid::parse_str(&asked.key).is_err() {
-        return Err(Refused::NotAdmitted("its key is none that a node makes".to_owned()));
+        return Err(Refused::NotAdmitted("the join key is not a UUID".to_owned()));
     }
     if !speaks(asked.oldest, asked.newest) {
         let (version, oldest, newest) = (tidy(&asked.version, NAME), asked.oldest, asked.newest);
@@ -132,7 +132,7 @@ fn may_join(asked: &proto::JoinRequest, names: &[String]) -> Result<(), Refused>
     Ok(())
 }
 
-/// The same with texts that may be shown to people.
+/// Converts a join request, sanitising its strings for display.
 fn understood(asked: proto::JoinRequest) -> Joining {
     let facts = NodeFacts {
         name: tidy(&asked.name, NAME),
@@ -148,13 +148,13 @@ fn understood(asked: proto::JoinRequest) -> Joining {
 
 fn too_long(asked: &proto::JoinRequest) -> Option<&'static str> {
     oversized(&[
-        ("its cluster's name", &asked.cluster_name, NAME),
-        ("its name", &asked.name, NAME),
-        ("its region", &asked.region, NAME),
-        ("its zone", &asked.zone, NAME),
-        ("its version", &asked.version, NAME),
-        ("its address", &asked.address, ADDRESS),
-        ("the address of its API", &asked.api, ADDRESS),
+        ("the cluster name", &asked.cluster_name, NAME),
+        ("the node name", &asked.name, NAME),
+        ("the region", &asked.region, NAME),
+        ("the zone", &asked.zone, NAME),
+        ("the version", &asked.version, NAME),
+        ("the peer address", &asked.address, ADDRESS),
+        ("the API address", &asked.api, ADDRESS),
     ])
 }
 

@@ -24,7 +24,7 @@ use crate::{
 
 const SECOND: Duration = Duration::from_secs(1);
 
-/// A node without groups: it answers a call by its own name and what it was asked.
+/// A node without Raft groups. It responds to a call with its name and the call's body.
 struct Node {
     links: Links,
     book: AddressBook,
@@ -126,7 +126,7 @@ impl Node {
 async fn until(holds: impl Fn() -> bool, what: &str) {
     let deadline = Instant::now() + 20 * SECOND;
     while !holds() {
-        assert!(Instant::now() < deadline, "{what} does not come about");
+        assert!(Instant::now() < deadline, "timed out waiting for {what}");
         sleep(Duration::from_millis(10)).await;
     }
 }
@@ -157,7 +157,7 @@ async fn a_node_that_comes_back_is_connected_again() {
     n1.dial(&[&n2], Vec::new());
     n1.until_connected(2).await;
     n2.stop.cancel();
-    until(|| matches!(n1.links.state(NodeId(2)), LinkState::Down(_)), "the end").await;
+    until(|| matches!(n1.links.state(NodeId(2)), LinkState::Down(_)), "the disconnect").await;
     drop(n2);
     let again = Node::start(&authority, 2, "n2", 7).await;
     n1.book.replace([again.member()], NodeId(9));
@@ -198,7 +198,7 @@ async fn a_node_that_is_removed_loses_also_the_connections_that_it_has_dialled()
     let removed = Arc::new(|_, name: &str, _: &Shown| Err(format!("{name} was removed")));
     n2.links.lend(Host { admit: removed, ..host("n2") });
     n2.book.replace([], NodeId(9));
-    // It dials again.
+    // The removed node redials.
     n2.until_refused("not_admitted").await;
     assert!(matches!(n2.links.state(NodeId(1)), LinkState::Down(_)));
     assert!(matches!(n2.ask(1, 0, b"?").await, Err(PeerError::Unreachable { .. })));
@@ -238,7 +238,7 @@ async fn garbage_ends_its_own_connection_and_nothing_else() {
     let mut plain = TcpStream::connect(&n2.address).await.unwrap();
     plain.write_all(b"GET / HTTP/1.1\r\n\r\n").await.unwrap();
     n2.until_refused("not_tls").await;
-    // With a good certificate, but no HTTP/2; then a frame that says it has 2 GiB.
+    // With a valid certificate: first bytes that are not HTTP/2, then a frame header with an oversized length.
     let preface = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n".to_vec();
     let settings = [0, 0, 0, 4, 0, 0, 0, 0, 0];
     let headers = [0xff, 0xff, 0xff, 1, 4, 0, 0, 0, 1];
@@ -248,7 +248,7 @@ async fn garbage_ends_its_own_connection_and_nothing_else() {
         let mut stream = connector.connect("n2".try_into().unwrap(), stream).await.unwrap();
         stream.write_all(&bytes).await.unwrap();
         let mut rest = Vec::new();
-        // It is closed, in order or not.
+        // The connection must be closed, cleanly or not.
         let _ = tokio::time::timeout(10 * SECOND, stream.read_to_end(&mut rest)).await.unwrap();
     }
     assert_eq!(n1.ask(2, 0, b"?").await.unwrap(), b"n2?");

@@ -1,28 +1,28 @@
-//! Texts of other nodes, made fit for logs, screens and answers: each has a bound, and none moves a cursor, begins a
-//! line or turns what follows it.
+//! Sanitises strings from other nodes for logs, terminals and responses. The result has a bounded length, and no
+//! control, line break or bidirectional formatting characters.
 
-/// The most bytes of a name, or of what is as short as one.
+/// Maximum length of a name or a similarly short field, in bytes.
 pub(crate) const NAME: usize = 100;
-/// The most bytes of an address.
+/// Maximum length of an address, in bytes.
 pub(crate) const ADDRESS: usize = 300;
-/// The most bytes of a reason.
+/// Maximum length of a reason, in bytes.
 pub(crate) const REASON: usize = 1_000;
 
-/// What is shown of a text.
+/// Truncates a string to `most` bytes and replaces unprintable characters.
 pub(crate) fn tidy(text: &str, most: usize) -> String {
     let end = text.floor_char_boundary(most);
     let shown = text[..end].chars().map(|c| if is_unseen(c) { '\u{fffd}' } else { c });
     shown.chain((end < text.len()).then_some('…')).collect()
 }
 
-/// Control characters, and those that only change how others are shown (Unicode 17, section 23.2).
+/// Returns true for control characters and for those that only affect the layout of others (Unicode 17, section 23.2).
 fn is_unseen(c: char) -> bool {
     let turns =
         matches!(c, '\u{200e}' | '\u{200f}' | '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}');
     c.is_control() || turns || matches!(c, '\u{2028}' | '\u{2029}')
 }
 
-/// The first of these texts that is longer than a node's can be.
+/// Returns the name of the first field that exceeds its maximum length.
 pub(crate) fn oversized(fields: &[(&'static str, &str, usize)]) -> Option<&'static str> {
     fields.iter().find(|(_, text, most)| text.len() > *most).map(|(field, ..)| *field)
 }

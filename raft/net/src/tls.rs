@@ -1,9 +1,9 @@
-//! Mutual TLS between nodes: what a node shows, and whom it believes.
+//! Mutual TLS between nodes: this node's certificate and the CAs that it trusts.
 //!
-//! Invariants: both sides of every session show a certificate that an authority of `ca_file` has
-//! signed. A node is known by the names in its certificate, never by its address, so the host name
-//! is not compared; whoever uses a session compares [`names_of`] with the node that is meant.
-//! Sessions are never resumed, so that credentials count from the next handshake on.
+//! Invariants: both sides of every session present a certificate signed by a CA in `ca_file`. A node is identified by
+//! the names in its certificate, never by its address, so the host name is not verified; the user of a session must
+//! compare [`names_of`] with the expected node. Sessions are never resumed, so reloaded credentials apply from the next
+//! handshake.
 
 mod authority;
 mod certificate;
@@ -27,12 +27,12 @@ pub use certificate::{expires, names_of};
 pub use error::TlsError;
 pub use refusal::{Reason, Refusal, Side};
 
-/// Where a node's credentials are; all files are in PEM.
+/// Paths of a node's credentials, all in PEM format.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TlsFiles {
-    /// The authorities that sign the nodes of this cluster: one, or two while one replaces another.
+    /// The CA certificates that sign this cluster's nodes: one, or two during a CA rotation.
     pub ca: PathBuf,
-    /// This node's certificate, followed by those between it and the authority, if there are any.
+    /// This node's certificate, followed by any intermediates.
     pub cert: PathBuf,
     /// The private key of that certificate.
     pub key: PathBuf,
@@ -48,33 +48,35 @@ struct Shared {
 }
 
 impl Credentials {
-    /// Reads the files and checks that other nodes would accept them now.
+    /// Reads the files and checks that other nodes would currently accept them.
     ///
     /// # Errors
-    /// Names the file that is to be mended, and how.
+    ///
+    /// The error names the faulty file and the remedy.
     pub fn load(files: TlsFiles) -> Result<Self, TlsError> {
         let identity = Identity::build(&files, Contents::read(&files)?)?;
         let current = RwLock::new(Arc::new(identity));
         Ok(Self(Arc::new(Shared { files, current })))
     }
 
-    /// Whether other nodes know the node of this name by these credentials.
+    /// Checks that the certificate is for the node called `name`.
     ///
     /// # Errors
-    /// Names whom they are for.
+    ///
+    /// The error lists the names in the certificate.
     pub fn check_name(&self, name: &str) -> Result<(), TlsError> {
         self.current().check_name(&self.0.files, name)
     }
 
-    /// Reads the files of the node of this name again; true where they have changed and count from
-    /// the next handshake on.
+    /// Rereads the files of the node called `name`. Returns true if they changed; they then apply from the next
+    /// handshake.
     ///
-    /// Certificate and key are two files: a reload between the renewal of one and of the other is
-    /// an error that the next reload does not meet.
+    /// The certificate and the key are separate files, so a reload between their two updates fails. The next reload
+    /// succeeds.
     ///
     /// # Errors
-    /// As [`Credentials::load`] and [`Credentials::check_name`]; the former credentials stay in
-    /// force.
+    ///
+    /// As [`Credentials::load`] and [`Credentials::check_name`]. The previous credentials stay in use.
     pub fn reload(&self, name: &str) -> Result<bool, TlsError> {
         let contents = Contents::read(&self.0.files)?;
         if contents == self.current().contents {
@@ -86,12 +88,12 @@ impl Credentials {
         Ok(true)
     }
 
-    /// Judges a certificate anew that another node has shown: authorities change, and certificates end.
+    /// Verifies a peer's certificate again, because CAs change and certificates expire.
     pub(crate) fn judge(&self, shown: &Certificate) -> Result<(), Refusal> {
         self.current().judge(&shown.chain).map_err(|error| Refusal::of(&error))
     }
 
-    /// The key of this node's certificate.
+    /// Returns the digest of this node's public key.
     #[must_use]
     pub fn key(&self) -> KeyDigest {
         self.current().key
@@ -103,20 +105,20 @@ impl Credentials {
         self.current().names.clone()
     }
 
-    /// When this node's certificate ends.
+    /// Returns the expiry time of this node's certificate.
     #[must_use]
     pub fn expires(&self) -> SystemTime {
         self.current().expires
     }
 
-    /// How to answer other nodes, by the credentials in force now.
+    /// Returns the server configuration for the current credentials.
     #[must_use]
     pub fn server(&self) -> Arc<ServerConfig> {
         Arc::clone(&self.current().server)
     }
 
-    /// How to dial other nodes, by the credentials in force now. Any server name will do: it is
-    /// neither sent nor compared.
+    /// Returns the client configuration for the current credentials. Any server name can be used, because it is neither
+    /// sent nor verified.
     #[must_use]
     pub fn client(&self) -> Arc<ClientConfig> {
         Arc::clone(&self.current().client)
@@ -128,7 +130,7 @@ impl Credentials {
 }
 
 impl fmt::Debug for Credentials {
-    // By hand: the key is nobody's business.
+    // Implemented manually to keep the private key out of the output.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Credentials").field("files", &self.0.files).finish_non_exhaustive()
     }

@@ -1,4 +1,4 @@
-//! What the other side sends: answers go to whoever waits for them, calls are answered.
+//! Processes inbound frames: delivers responses to their callers, and handles calls.
 
 use std::{sync::Arc, time::Duration};
 
@@ -10,14 +10,14 @@ use tonic::Status;
 use super::{Link, outlet::Full};
 use crate::{host::AnswerCall, wire::proto};
 
-/// Calls of one node that are answered at the same time.
+/// Maximum number of concurrent calls from one peer.
 const AT_ONCE: usize = 4_096;
-/// A call is worked on no longer than this, whatever it says.
+/// Upper limit on the deadline of a call.
 const LONGEST: Duration = raft::LONGEST_CALL;
 
-/// See the module.
+/// The receiving half of a link.
 pub(crate) struct Inlet {
-    /// Who the other side is, by its greeting.
+    /// The peer's id, from its Hello.
     from: NodeId,
     link: Arc<Link>,
     answer: AnswerCall,
@@ -29,7 +29,7 @@ impl Inlet {
         Self { from, link, answer, room: Arc::new(Semaphore::new(AT_ONCE)) }
     }
 
-    /// Reads until the other side or this one ends. Returns why the other side did.
+    /// Reads frames until either side closes the link. Returns the peer's error status, if any.
     pub(crate) async fn read(
         self,
         mut frames: impl Stream<Item = Result<proto::Frame, Status>> + Unpin,
@@ -65,14 +65,14 @@ impl Inlet {
 
     fn begin(&self, call: proto::Call) {
         let Ok(room) = Arc::clone(&self.room).try_acquire_owned() else {
-            let why = format!("it answers {AT_ONCE} calls already");
+            let why = format!("the peer is at its limit of {AT_ONCE} concurrent calls");
             return self.refuse(call.id, why);
         };
         let link = Arc::clone(&self.link);
         let work = (self.answer)(self.from, call.group, call.body.into());
         let deadline = Duration::from_millis(call.deadline_ms.into()).min(LONGEST);
         tokio::spawn(async move {
-            // Beyond the deadline nobody waits any more.
+            // The caller has given up after the deadline.
             if let Ok(outcome) = timeout(deadline, work).await {
                 link.reply(call.id, outcome, call.company);
             }
@@ -91,7 +91,7 @@ impl Link {
             Ok(body) => proto::answer::Outcome::Body(body.into()),
             Err(why) => proto::answer::Outcome::Refused(why),
         };
-        // An answer that cannot be sent is one that was lost: the caller's deadline ends it.
+        // If the response cannot be queued, drop it. The caller times out.
         let answer = proto::Answer { id, outcome: Some(outcome) };
         if let Err(Full) = self.outlet.answer(answer, company) {
             self.metrics.answers_dropped.inc();

@@ -1,4 +1,4 @@
-//! What waits to be sent, and how it is put into frames: what is small goes first and together.
+//! The outbound queues, and the batching of their messages into frames. Small messages have priority and share frames.
 
 use std::{
     pin::Pin,
@@ -23,20 +23,20 @@ use crate::{
     wire::{LARGE, MOST_FRAME, SHARED_FRAME, proto},
 };
 
-/// What may wait for others to go with it does not wait longer than this.
+/// Maximum time for which a batchable message waits for others.
 const COMPANY: Duration = Duration::from_millis(3);
-/// Messages that wait, small ones and large ones.
+/// Capacities of the queues for small and for large messages.
 const SMALL_QUEUE: usize = 8_192;
 const LARGE_QUEUE: usize = 256;
-/// What waits may take so many units of memory: room for the largest message beside small ones.
+/// Memory budget of the queues, in units of `UNIT` bytes. It fits the largest message plus small ones.
 const UNIT: usize = 1 << 10;
 const UNITS: usize = (MOST_FRAME + (32 << 20)) / UNIT;
 
-/// The other side takes too little.
+/// The queue is full, because the peer reads too slowly.
 pub(super) struct Full;
 
-/// Frames for the other side, the greeting first. A type of its own, because the compiler does
-/// not see through the box where a client sends them.
+/// The outbound frames, starting with the Hello. This is a newtype because the compiler cannot prove the client's
+/// bounds for the bare boxed stream.
 pub(crate) struct Frames(BoxStream<'static, proto::Frame>);
 
 impl Stream for Frames {
@@ -60,11 +60,11 @@ struct Queued {
     message: Message,
     size: usize,
     _room: OwnedSemaphorePermit,
-    /// Given back once it is on its way.
+    /// The permit for a large call, released once the message is put into a frame.
     _turn: Option<OwnedSemaphorePermit>,
 }
 
-/// Where messages are handed in.
+/// The sending half of a link.
 pub(super) struct Outlet {
     room: Arc<Semaphore>,
     small: mpsc::Sender<Queued>,
@@ -72,13 +72,13 @@ pub(super) struct Outlet {
     large: mpsc::Sender<Queued>,
 }
 
-/// Which queue a message waits in.
+/// The queue for a message.
 enum Lane {
-    /// It goes with the next frame.
+    /// Sent with the next frame.
     Small,
-    /// It waits for others that do not wait for it.
+    /// Waits briefly to be batched, but never delays other messages.
     Patient,
-    /// It goes when nothing smaller waits, alone where it has a turn.
+    /// Sent when no smaller message is waiting. With a permit, only one is queued at a time.
     Large(Option<OwnedSemaphorePermit>),
 }
 
@@ -116,7 +116,7 @@ pub(super) fn open(
 }
 
 impl Outlet {
-    /// With a turn it is a large one.
+    /// Queues a call. With a permit in `turn`, it goes to the queue for large messages.
     pub(super) fn call(
         &self,
         call: proto::Call,
@@ -145,7 +145,7 @@ impl Outlet {
         self.queue(Message::Answer(answer), size, lane)
     }
 
-    /// Where nothing more can be sent, the other side opens another link anyway.
+    /// Queues a reconnect request. A failure is ignored, because the peer reopens a stuck link anyway.
     pub(super) fn ask_for_another(&self) {
         let _ = self.queue(Message::Anew, 0, Lane::Small);
     }
@@ -178,7 +178,7 @@ impl Source {
             Some(large) = self.large.recv() => put(&mut frame, large),
             else => return None,
         };
-        // What others are about to say goes along.
+        // Yield, so that messages that other tasks are about to queue share this frame.
         yield_now().await;
         for queue in [&mut self.small, &mut self.patient] {
             while size < SHARED_FRAME
@@ -192,7 +192,7 @@ impl Source {
         Some(frame)
     }
 
-    /// Waits until something does not wait.
+    /// Waits for an urgent message or the end of the batching delay.
     async fn company(&mut self, frame: &mut proto::Frame) -> usize {
         tokio::select! {
             biased;

@@ -13,7 +13,7 @@ fn call(body: Vec<u8>, deadline: Duration) -> Call {
     Call { group: 3, body, deadline, haste: Haste::Now }
 }
 
-/// Says what it was asked, unless that is nothing: then it never answers.
+/// Returns a handler that echoes the body. It never responds to an empty body, and rejects one that starts with 0.
 fn echo() -> AnswerCall {
     Arc::new(|_, group, body| match body.as_slice() {
         [] => futures_util::future::pending().boxed(),
@@ -27,7 +27,7 @@ fn pair() -> (Arc<Link>, Arc<Link>) {
         || Link::new(proto::Hello::default(), &PeerMetrics::default(), CancellationToken::new());
     let ((one, from_one), (other, from_other)) = (new(), new());
     for (link, frames) in [(&one, from_other), (&other, from_one)] {
-        // The greeting is the affair of whoever opens a connection.
+        // Skip the Hello, which the code that opens a connection handles.
         let frames = frames.skip(1).map(Ok);
         tokio::spawn(Inlet::new(NodeId(2), Arc::clone(link), echo()).read(Box::pin(frames)));
     }
@@ -79,11 +79,11 @@ async fn a_side_that_takes_nothing_fills_no_memory() {
         let sent = link.call(call(body, Duration::from_millis(1))).now_or_never();
         refused += usize::from(matches!(sent, Some(Err(Failure::NotSent(_)))));
     }
-    assert_eq!(refused, 0, "12 MiB have room");
+    assert_eq!(refused, 0, "12 MiB fit in the queue");
     let many =
         stream::iter(0..2_000).map(|_| link.call(call(vec![1; LARGE], Duration::from_millis(1))));
     let outcomes: Vec<_> = many.buffer_unordered(2_000).collect().await;
-    assert!(outcomes.iter().any(|o| matches!(o, Err(Failure::NotSent(_)))), "125 MiB have none");
+    assert!(outcomes.iter().any(|o| matches!(o, Err(Failure::NotSent(_)))), "125 MiB do not fit in the queue");
 }
 
 #[tokio::test(start_paused = true)]
@@ -131,7 +131,7 @@ async fn what_may_wait_goes_together_and_not_for_long() {
     let began = tokio::time::Instant::now();
     let mut both = said(&frames.next().await.unwrap());
     both.sort_unstable();
-    assert_eq!((both, began.elapsed()), (vec![3, 4], Duration::ZERO), "nothing waits for it");
+    assert_eq!((both, began.elapsed()), (vec![3, 4], Duration::ZERO), "an urgent message is not delayed");
 }
 
 #[tokio::test(start_paused = true)]
@@ -139,5 +139,5 @@ async fn one_side_asks_the_other_for_another_link() {
     let (one, other) = pair();
     one.ask_for_another();
     assert!(other.served().await);
-    assert!(one.served().now_or_never().is_none(), "it goes on meanwhile");
+    assert!(one.served().now_or_never().is_none(), "the link stays open meanwhile");
 }

@@ -1,4 +1,4 @@
-//! Who has a certificate and is no member, and who has not even that.
+//! Connections from non-members, with and without a certificate.
 
 use super::*;
 
@@ -7,7 +7,7 @@ async fn a_certificate_without_membership_opens_nothing() {
     let authority = Pki::new();
     let n1 = Node::start(&authority, 1, "n1", 7).await;
     n1.dial(&[], Vec::new());
-    // Of a lower id than the one that it is to reach, because those dial.
+    // The non-member needs a lower id than its target, because the lower id dials.
     let n99 = Node::start(&authority, 99, "n99", 7).await;
     let stranger = Node::start(&authority, 50, "n50", 7).await;
     n99.dial(&[], Vec::new());
@@ -27,7 +27,7 @@ async fn who_has_joined_a_moment_ago_is_asked_for_at_the_configured_peers() {
         [(50, "n50"), (99, "n99")].map(|(id, name)| Node::start(&authority, id, name, 7));
     let (joined, here) = (joined.await, here.await);
     here.dial(&[], vec![seed.address.clone()]);
-    until(|| !here.book.members().is_empty(), "the seed's answer").await;
+    until(|| !here.book.members().is_empty(), "the seed's response").await;
     let members = vec![joined.member()];
     let standing = move || {
         let members = members.clone();
@@ -37,7 +37,7 @@ async fn who_has_joined_a_moment_ago_is_asked_for_at_the_configured_peers() {
     joined.dial(&[], Vec::new());
     joined.book.complete([here.member()]);
     here.until_connected(50).await;
-    // Each end learns of the link by itself.
+    // Each side registers the link independently.
     joined.until_connected(99).await;
     assert_eq!(joined.ask(99, 0, b"?").await.unwrap(), b"n99?");
 }
@@ -63,7 +63,7 @@ async fn hundreds_of_silent_connections_keep_no_member_out() {
     let began = Instant::now();
     n1.dial(&[&n2], Vec::new());
     n1.until_connected(2).await;
-    // None of them had to be waited for.
+    // The member did not have to wait for any of them to time out.
     assert!(began.elapsed() < 5 * SECOND, "{:?}", began.elapsed());
     assert_eq!(n1.ask(2, 0, b"?").await.unwrap(), b"n2?");
 }

@@ -1,4 +1,4 @@
-//! Judges the certificate that a dialled node shows.
+//! Verifies the certificate of a dialled node.
 
 use std::sync::Arc;
 
@@ -15,7 +15,7 @@ use rustls::{
     server::ParsedCertificate,
 };
 
-/// Accepts what the cluster's authorities have signed for servers, whatever name it bears.
+/// Accepts any server certificate signed by the cluster's CAs, regardless of its name.
 #[derive(Debug)]
 pub(super) struct Authority {
     roots: Arc<RootCertStore>,
@@ -27,7 +27,7 @@ impl Authority {
         Self { roots, algorithms: provider.signature_verification_algorithms }
     }
 
-    /// Judges a chain: signatures, dates and usage.
+    /// Verifies a chain's signatures, validity periods and key usage.
     pub(super) fn judge(
         &self,
         leaf: &CertificateDer<'_>,
@@ -45,7 +45,7 @@ impl ServerCertVerifier for Authority {
         &self,
         leaf: &CertificateDer<'_>,
         others: &[CertificateDer<'_>],
-        // Nodes move between hosts; whoever dials compares the names in the certificate.
+        // Ignored, because nodes move between hosts. The dialer checks the names in the certificate instead.
         _host: &ServerName<'_>,
         _ocsp: &[u8],
         now: UnixTime,

@@ -1,4 +1,4 @@
-//! What a certificate says of itself.
+//! Extracts names, key and expiry from certificates.
 
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
@@ -10,15 +10,15 @@ use x509_parser::{
     time::ASN1Time,
 };
 
-/// The DNS names in a peer's certificate, the first of its chain; none where it cannot be read.
+/// Returns the DNS names in the leaf certificate of a chain, or none if it cannot be parsed.
 ///
-/// Written for `connection.peer_certificates()`, after the handshake has judged the chain.
+/// Intended for `connection.peer_certificates()`, after the handshake has verified the chain.
 #[must_use]
 pub fn names_of(chain: &[CertificateDer<'_>]) -> Vec<String> {
     chain.first().and_then(alternative_names).unwrap_or_default()
 }
 
-/// A certificate that the other side has shown, and those that lead to an authority.
+/// A peer's certificate chain, and the identity in its leaf.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct Certificate {
     pub(crate) chain: Vec<CertificateDer<'static>>,
@@ -26,7 +26,7 @@ pub(crate) struct Certificate {
 }
 
 impl Certificate {
-    /// Of what the handshake has judged.
+    /// Creates it from a chain that the handshake has verified.
     pub(crate) fn of(chain: &[CertificateDer<'_>]) -> Self {
         let key = chain.first().and_then(key).unwrap_or_default();
         let chain: Vec<_> = chain.iter().map(|one| one.clone().into_owned()).collect();
@@ -39,7 +39,7 @@ fn key(leaf: &CertificateDer<'_>) -> Option<KeyDigest> {
     Some(KeyDigest(Sha256::digest(parsed.public_key().raw).into()))
 }
 
-/// When a certificate ends (`notAfter` of RFC 5280, section 4.1.2.5); none where it cannot be read.
+/// Returns a certificate's expiry time (`notAfter`, RFC 5280, section 4.1.2.5), or `None` if it cannot be parsed.
 #[must_use]
 pub fn expires(certificate: &CertificateDer<'_>) -> Option<SystemTime> {
     let (_, parsed) = X509Certificate::from_der(certificate).ok()?;
@@ -47,12 +47,12 @@ pub fn expires(certificate: &CertificateDer<'_>) -> Option<SystemTime> {
     Some(UNIX_EPOCH + Duration::from_secs(u64::try_from(seconds).unwrap_or(0)))
 }
 
-/// The UTC date of a moment.
+/// Formats a time as a UTC date.
 pub(super) fn day(time: UnixTime) -> String {
     let seconds = i64::try_from(time.as_secs()).unwrap_or(i64::MAX);
     match ASN1Time::from_timestamp(seconds) {
         Ok(time) => time.to_datetime().date().to_string(),
-        Err(_) => "a day that no calendar has".to_owned(),
+        Err(_) => "an invalid date".to_owned(),
     }
 }
 

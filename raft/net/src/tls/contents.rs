@@ -1,4 +1,4 @@
-//! The three files as they are on disk.
+//! The raw contents of the CA, certificate and key files.
 
 use std::{fs, os::unix::fs::PermissionsExt, path::Path};
 
@@ -13,10 +13,10 @@ use tracing::warn;
 
 use super::{TlsError, TlsFiles};
 
-/// What anybody but the owner may do with a file.
+/// Permission bits for the group and for others.
 const OTHERS: u32 = 0o077;
 
-/// The bytes of the files, kept so that a reload knows whether anything changed.
+/// The bytes of the files, retained so that a reload can detect changes.
 #[derive(PartialEq, Eq)]
 pub(super) struct Contents {
     ca: Vec<u8>,
@@ -29,7 +29,7 @@ impl Contents {
         Ok(Self { ca: read(&files.ca)?, cert: read(&files.cert)?, key: read(&files.key)? })
     }
 
-    /// The authorities to trust.
+    /// Parses the trusted CAs.
     pub(super) fn roots(&self, path: &Path) -> Result<RootCertStore, TlsError> {
         let mut roots = RootCertStore::empty();
         for certificate in certificates(&self.ca, path)? {
@@ -38,7 +38,7 @@ impl Contents {
         Ok(roots)
     }
 
-    /// The certificate to show, and those that lead to an authority.
+    /// Parses this node's certificate chain.
     pub(super) fn chain(&self, path: &Path) -> Result<Vec<CertificateDer<'static>>, TlsError> {
         certificates(&self.cert, path)
     }
@@ -65,11 +65,12 @@ fn certificates(pem: &[u8], path: &Path) -> Result<Vec<CertificateDer<'static>>,
     }
 }
 
-/// Only a warning: containers mount secrets with modes that nobody chose.
+/// Warns if other users can access the key. This is not an error, because containers often mount secrets with
+/// permissive default modes.
 fn warn_of_readers(path: &Path) {
     let mode = fs::metadata(path).map_or(0, |found| found.permissions().mode() & 0o777);
     if mode & OTHERS != 0 {
         let (path, mode) = (path.display(), format!("{mode:o}"));
-        warn!(%path, mode, "the private key is open to other users of this machine; chmod 600 it");
+        warn!(%path, mode, "other users of this machine can access the private key; run chmod 600 on it");
     }
 }

@@ -1,37 +1,36 @@
-//! Why credentials cannot be used, and what to do about it.
+//! Errors in a node's credentials, with their remedies.
 
 use std::{
     io::{self, ErrorKind},
     path::PathBuf,
 };
 
-/// Why this node's credentials cannot be used. Names the file and the remedy.
+/// An error in this node's credentials. Its message names the file and the remedy.
 #[derive(Debug, thiserror::Error)]
 pub enum TlsError {
-    /// A file is missing, or closed to this process.
+    /// A file is missing or unreadable.
     #[error("cannot read {path}: {reason}; {}", remedy(reason))]
     Unreadable {
         /// The file.
         path: PathBuf,
-        /// What the system says.
+        /// The I/O error.
         reason: io::Error,
     },
     /// A file has no certificate.
-    #[error("{path} holds no certificate in PEM; it begins with -----BEGIN CERTIFICATE-----")]
+    #[error("{path} contains no certificate in PEM format; expected -----BEGIN CERTIFICATE-----")]
     NoCertificate {
         /// The file.
         path: PathBuf,
     },
     /// A file has no key, or only an encrypted one.
-    #[error("{path} holds no private key in PEM; keys that are encrypted cannot be used")]
+    #[error("{path} contains no private key in PEM format; encrypted keys are not supported")]
     NoKey {
         /// The file.
         path: PathBuf,
     },
-    /// What a file has cannot be understood.
+    /// A file cannot be parsed.
     #[error(
-        "{path} is damaged, or of a kind that is not supported; copy it again, or make another \
-         with `bellwether certs`"
+        "{path} is damaged or in an unsupported format; copy it again, or create a new one with `bellwether certs`"
     )]
     Malformed {
         /// The file.
@@ -39,8 +38,8 @@ pub enum TlsError {
     },
     /// Certificate and key are not a pair.
     #[error(
-        "the key in {key} does not belong to the certificate in {cert}; take both from the same \
-         run of `bellwether certs`"
+        "the key in {key} does not belong to the certificate in {cert}; use both files from the same run of \
+         `bellwether certs`"
     )]
     KeyMismatch {
         /// The key's file.
@@ -48,87 +47,84 @@ pub enum TlsError {
         /// The certificate's file.
         cert: PathBuf,
     },
-    /// Other nodes would not know who signed the certificate.
+    /// The certificate is not signed by a trusted CA.
     #[error(
-        "the certificate in {cert} is not signed by an authority in {ca}; make it with this \
-         cluster's ca.pem and ca.key"
+        "the certificate in {cert} is not signed by a CA in {ca}; issue it with this cluster's ca.pem and ca.key"
     )]
     ForeignAuthority {
         /// The certificate's file.
         cert: PathBuf,
-        /// The authorities' file.
+        /// The CA file.
         ca: PathBuf,
     },
-    /// The certificate has ended.
+    /// The certificate has expired.
     #[error(
-        "the certificate in {cert} expired on {on}; make another where ca.key is, with \
-         `bellwether certs --out DIR --renew NAME`"
+        "the certificate in {cert} expired on {on}; renew it on the machine that has ca.key, with `bellwether \
+         certs --out DIR --renew NAME`"
     )]
     Expired {
         /// The certificate's file.
         cert: PathBuf,
-        /// The day, in UTC.
+        /// The expiry date, in UTC.
         on: String,
     },
-    /// The certificate has not begun.
+    /// The certificate is not valid yet.
     #[error(
-        "the certificate in {cert} is not valid before {from}; if that day is past, set this \
-         machine's clock"
+        "the certificate in {cert} is not valid before {from}; if that date has passed, correct this machine's \
+         clock"
     )]
     NotYetValid {
         /// The certificate's file.
         cert: PathBuf,
-        /// The day, in UTC.
+        /// The first valid date, in UTC.
         from: String,
     },
-    /// A node both dials and answers; the certificate allows only one of them.
+    /// The certificate does not allow both server and client use, which a node needs.
     #[error(
-        "the certificate in {cert} lacks one of the extended key usages serverAuth and \
-         clientAuth; make another with both"
+        "the certificate in {cert} needs the extended key usages serverAuth and clientAuth; issue a new one with \
+         both"
     )]
     WrongUsage {
         /// The certificate's file.
         cert: PathBuf,
     },
-    /// Other nodes would not know whose certificate it is.
+    /// The certificate has no DNS name to identify the node.
     #[error(
-        "the certificate in {cert} has no DNS name; make another whose DNS name is this node's \
-         name"
+        "the certificate in {cert} has no DNS name; issue a new one with this node's name as its DNS name"
     )]
     Nameless {
         /// The certificate's file.
         cert: PathBuf,
     },
-    /// Other nodes would take this one for another.
+    /// The certificate is for another node.
     #[error(
-        "the certificate of tls.cert_file is for {carried}, node.name is {name}; make one for this \
-         node in place of {cert}: bellwether certs --out DIR {name}"
+        "the certificate of tls.cert_file is for {carried}, node.name is {name}; issue one for this node to \
+         replace {cert}: bellwether certs --out DIR {name}"
     )]
     OtherNode {
         /// The certificate's file.
         cert: PathBuf,
-        /// Whom it names.
+        /// The names in the certificate.
         carried: String,
-        /// This node.
+        /// This node's name.
         name: String,
     },
-    /// Something else that other nodes would not accept.
+    /// Other nodes would reject the certificate for another reason.
     #[error(
-        "other nodes would not accept the certificate in {cert}: {reason}; make another with \
-         `bellwether certs`"
+        "other nodes would reject the certificate in {cert}: {reason}; issue a new one with `bellwether certs`"
     )]
     Unacceptable {
         /// The certificate's file.
         cert: PathBuf,
-        /// What rustls says.
+        /// The error from rustls.
         reason: rustls::Error,
     },
 }
 
 fn remedy(error: &io::Error) -> &'static str {
     match error.kind() {
-        ErrorKind::NotFound => "make it with `bellwether certs`, or correct its path under `tls`",
-        ErrorKind::PermissionDenied => "let the user that the node runs as read it",
-        _ => "is its path under `tls` right?",
+        ErrorKind::NotFound => "create it with `bellwether certs`, or correct its path under `tls`",
+        ErrorKind::PermissionDenied => "make it readable by the user that the node runs as",
+        _ => "check its path under `tls`",
     }
 }

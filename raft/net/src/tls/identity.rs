@@ -1,4 +1,4 @@
-//! Checked credentials, and the configurations made of them.
+//! Validated credentials, and the rustls configurations built from them.
 
 use std::{sync::Arc, time::SystemTime};
 
@@ -21,10 +21,10 @@ use super::{
 };
 use crate::hello::carries;
 
-/// What nodes speak over TLS (RFC 7301): HTTP/2.
+/// The ALPN protocol (RFC 7301): HTTP/2.
 const PROTOCOL: &[u8] = b"h2";
 
-/// What is in force from one load to the next.
+/// The active credentials, until the next reload.
 pub(super) struct Identity {
     pub(super) contents: Contents,
     pub(super) names: Vec<String>,
@@ -35,7 +35,7 @@ pub(super) struct Identity {
     pub(super) client: Arc<ClientConfig>,
 }
 
-/// Who judges the certificates of others.
+/// The verifiers for peer certificates.
 struct Judges {
     of_clients: Arc<dyn ClientCertVerifier>,
     of_servers: Arc<Authority>,
@@ -43,7 +43,7 @@ struct Judges {
 
 impl Identity {
     pub(super) fn build(files: &TlsFiles, contents: Contents) -> Result<Self, TlsError> {
-        // Always named, so that no default of the process is needed.
+        // Pass the provider explicitly, so that no process-wide default is needed.
         let provider = Arc::new(aws_lc_rs::default_provider());
         let judges = Judges::new(contents.roots(&files.ca)?, &provider);
         let shown = shown(files, &contents, &provider)?;
@@ -61,12 +61,12 @@ impl Identity {
         Ok(Self { contents, names, key, expires, judges, server, client })
     }
 
-    /// Judges a chain that another node has shown.
+    /// Verifies a peer's certificate chain.
     pub(super) fn judge(&self, chain: &[CertificateDer<'_>]) -> Result<(), Error> {
         self.judges.judge(chain)
     }
 
-    /// Whether the certificate is that of the node of this name.
+    /// Checks that the certificate is for the node called `name`.
     pub(super) fn check_name(&self, files: &TlsFiles, name: &str) -> Result<(), TlsError> {
         if carries(&self.names, name) {
             return Ok(());
@@ -85,7 +85,7 @@ impl Judges {
         Self { of_clients, of_servers: Arc::new(Authority::new(roots, provider)) }
     }
 
-    /// Judges a chain as both kinds of peer would.
+    /// Verifies a chain for both server and client use.
     fn judge(&self, chain: &[CertificateDer<'_>]) -> Result<(), Error> {
         let (leaf, others) = chain.split_first().ok_or(Error::NoCertificatesPresented)?;
         let now = UnixTime::now();
@@ -94,7 +94,7 @@ impl Judges {
     }
 }
 
-/// The certificate and its key, which belong together.
+/// Loads the certificate and its key, and checks that they match.
 fn shown(
     files: &TlsFiles,
     contents: &Contents,
@@ -111,7 +111,7 @@ fn shown(
     })
 }
 
-/// What is wrong with one's own certificate.
+/// Converts a verification error of this node's own certificate.
 fn unacceptable(error: Error, files: &TlsFiles) -> TlsError {
     let cert = files.cert.clone();
     match error {
@@ -121,7 +121,7 @@ fn unacceptable(error: Error, files: &TlsFiles) -> TlsError {
         Error::InvalidCertificate(CertificateError::NotValidYetContext { not_before, .. }) => {
             TlsError::NotYetValid { cert, from: day(not_before) }
         }
-        // The latter where another authority bears the same name.
+        // `BadSignature` occurs if another CA has the same name.
         Error::InvalidCertificate(
             CertificateError::UnknownIssuer | CertificateError::BadSignature,
         ) => TlsError::ForeignAuthority { cert, ca: files.ca.clone() },
@@ -139,7 +139,7 @@ fn server(
 ) -> ServerConfig {
     let mut config = ServerConfig::builder_with_provider(Arc::clone(provider))
         .with_protocol_versions(&[&TLS13])
-        .expect("the provider has suites of TLS 1.3")
+        .expect("the provider supports TLS 1.3")
         .with_client_cert_verifier(verifier)
         .with_cert_resolver(shown);
     config.alpn_protocols = vec![PROTOCOL.to_vec()];
@@ -155,7 +155,7 @@ fn client(
 ) -> ClientConfig {
     let mut config = ClientConfig::builder_with_provider(Arc::clone(provider))
         .with_protocol_versions(&[&TLS13])
-        .expect("the provider has suites of TLS 1.3")
+        .expect("the provider supports TLS 1.3")
         .dangerous()
         .with_custom_certificate_verifier(verifier)
         .with_client_cert_resolver(shown);

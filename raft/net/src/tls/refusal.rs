@@ -1,49 +1,49 @@
-//! Why a handshake was refused, by this side or by the other.
+//! Classifies failed TLS handshakes by reason and by the side that rejected them.
 
 use std::{error::Error as StdError, fmt, io};
 
 use rustls::{AlertDescription, CertificateError, Error};
 
-/// A refused handshake: for the log in words, for a counter by its label.
+/// A rejected handshake, with a message for the log and a label for metrics.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Refusal {
-    /// Who refused.
+    /// The side that rejected it.
     pub by: Side,
-    /// Why.
+    /// The reason.
     pub reason: Reason,
 }
 
 /// One of the two sides of a connection.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Side {
-    /// This node, of the other.
+    /// This node rejected the peer.
     Here,
-    /// The other node, of this one; an alert said so (RFC 8446, section 6.2).
+    /// The peer rejected this node with a TLS alert (RFC 8446, section 6.2).
     There,
 }
 
-/// What a refusing side did not accept.
+/// The reason a handshake was rejected.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Reason {
-    /// No certificate was shown.
+    /// No certificate was presented.
     NoCertificate,
-    /// The certificate is of an authority that is not trusted.
+    /// The certificate is signed by an untrusted CA.
     ForeignAuthority,
-    /// The certificate has ended. An alert does not tell this from [`Reason::NotYetValid`].
+    /// The certificate has expired. A TLS alert does not distinguish this from [`Reason::NotYetValid`].
     Expired,
-    /// The certificate has not begun; clocks may differ.
+    /// The certificate is not valid yet, possibly because of clock skew.
     NotYetValid,
-    /// The certificate is not meant for this side of a connection.
+    /// The certificate's extended key usage does not allow this side of a connection.
     WrongUsage,
-    /// The other side does not speak TLS.
+    /// The peer does not use TLS.
     NotTls,
-    /// Anything else, in words: a closed connection, too.
+    /// Any other error, including a closed connection.
     Other(String),
 }
 
 impl Refusal {
-    /// Reads an error of a handshake, or of the first read after it: by TLS 1.3 a client's
-    /// handshake is over before the server has judged its certificate.
+    /// Classifies an error from a handshake or from the first read after it. In TLS 1.3, the client finishes its
+    /// handshake before the server has verified its certificate.
     #[must_use]
     pub fn of(error: &(dyn StdError + 'static)) -> Self {
         match cause(error) {
@@ -53,8 +53,8 @@ impl Refusal {
         }
     }
 
-    /// A word for a counter: one of `no_certificate`, `foreign_authority`, `expired`,
-    /// `not_yet_valid`, `wrong_usage`, `not_tls` and `other`.
+    /// Returns the label for metrics: `no_certificate`, `foreign_authority`, `expired`, `not_yet_valid`, `wrong_usage`,
+    /// `not_tls` or `other`.
     #[must_use]
     pub fn label(&self) -> &'static str {
         match self.reason {
@@ -78,63 +78,62 @@ impl fmt::Display for Refusal {
     }
 }
 
-/// Words for what this node did not accept.
+/// Returns the message for a rejection by this node.
 fn here(reason: &Reason) -> &str {
     match reason {
         Reason::NoCertificate => {
-            "the other side showed no certificate; give it a `tls` section, if it is a node"
+            "the peer presented no certificate; if it is a node, give it a `tls` section"
         }
         Reason::ForeignAuthority => {
-            "the other side's certificate is not signed by an authority of this node's ca_file; \
-             are both of the same cluster?"
+            "the peer's certificate is not signed by a CA in this node's ca_file; check that both nodes belong \
+             to the same cluster"
         }
         Reason::Expired => {
-            "the other side's certificate has expired; make another where ca.key is, with \
-             `bellwether certs --out DIR --renew NAME`"
+            "the peer's certificate has expired; renew it on the machine that has ca.key, with `bellwether certs \
+             --out DIR --renew NAME`"
         }
         Reason::NotYetValid => {
-            "the other side's certificate is not valid yet; compare the clocks of both machines"
+            "the peer's certificate is not valid yet; compare the clocks of both machines"
         }
         Reason::WrongUsage => {
-            "the other side's certificate lacks an extended key usage; a node's has both \
-             serverAuth and clientAuth"
+            "the peer's certificate is missing an extended key usage; a node needs both serverAuth and clientAuth"
         }
         Reason::NotTls => {
-            "the other side does not speak TLS; give all nodes of a cluster a `tls` section, or none"
+            "the peer does not use TLS; give all nodes of a cluster a `tls` section, or none"
         }
         Reason::Other(text) => text,
     }
 }
 
-/// Words for what the other node did not accept.
+/// Returns the message for a rejection by the peer.
 fn there(reason: &Reason) -> &str {
     match reason {
-        Reason::NoCertificate => "the other side wants a certificate, and this node showed none",
+        Reason::NoCertificate => "the peer requires a certificate, but this node presented none",
         Reason::ForeignAuthority => {
-            "the other side's ca_file has no authority that signed this node's certificate; are \
-             both of the same cluster?"
+            "this node's certificate is not signed by a CA in the peer's ca_file; check that both nodes belong \
+             to the same cluster"
         }
         Reason::Expired | Reason::NotYetValid => {
-            "the other side finds this node's certificate expired or not valid yet; renew it with \
-             `bellwether certs --out DIR --renew NAME`, or compare the clocks of both machines"
+            "the peer rejected this node's certificate as expired or not valid yet; renew it with `bellwether \
+             certs --out DIR --renew NAME`, or compare the clocks of both machines"
         }
         Reason::WrongUsage => {
-            "the other side finds that this node's certificate lacks an extended key usage; a \
-             node's has both serverAuth and clientAuth"
+            "the peer rejected this node's certificate for a missing extended key usage; a node needs both \
+             serverAuth and clientAuth"
         }
-        Reason::NotTls => "the other side did not understand this node's TLS",
+        Reason::NotTls => "the peer did not understand this node's TLS handshake",
         Reason::Other(text) => text,
     }
 }
 
-/// What an error of this side's own judgement means.
+/// Classifies a local rustls error.
 fn judged(error: &Error) -> Reason {
     match error {
         Error::NoCertificatesPresented => Reason::NoCertificate,
         Error::InvalidCertificate(certificate) => flaw(certificate),
         Error::InvalidMessage(_) => Reason::NotTls,
         Error::NoApplicationProtocol => {
-            Reason::Other("the other side does not offer HTTP/2".to_owned())
+            Reason::Other("the peer does not offer HTTP/2".to_owned())
         }
         other => Reason::Other(other.to_string()),
     }
@@ -142,7 +141,7 @@ fn judged(error: &Error) -> Reason {
 
 fn flaw(error: &CertificateError) -> Reason {
     match error {
-        // A bad signature: another authority bears the name of this one, as all clusters' do.
+        // A bad signature means another CA with the same name, and all clusters' CAs share one name.
         CertificateError::UnknownIssuer | CertificateError::BadSignature => {
             Reason::ForeignAuthority
         }
@@ -153,33 +152,33 @@ fn flaw(error: &CertificateError) -> Reason {
         CertificateError::InvalidPurpose | CertificateError::InvalidPurposeContext { .. } => {
             Reason::WrongUsage
         }
-        other => Reason::Other(format!("the other side's certificate is not acceptable: {other}")),
+        other => Reason::Other(format!("the peer's certificate is invalid: {other}")),
     }
 }
 
-/// What an alert means, where the other side is a node, too.
+/// Classifies a TLS alert, assuming that the peer is also a Bellwether node.
 fn told(alert: AlertDescription) -> Reason {
     match alert {
         AlertDescription::CertificateRequired => Reason::NoCertificate,
-        // The latter for a bad signature: see `flaw`.
+        // `DecryptError` is sent for a bad signature; see `flaw`.
         AlertDescription::UnknownCA | AlertDescription::DecryptError => Reason::ForeignAuthority,
         AlertDescription::CertificateExpired => Reason::Expired,
         AlertDescription::UnsupportedCertificate => Reason::WrongUsage,
         AlertDescription::NoApplicationProtocol => {
-            Reason::Other("the other side does not speak HTTP/2 over TLS".to_owned())
+            Reason::Other("the peer does not support HTTP/2 over TLS".to_owned())
         }
-        other => Reason::Other(format!("the other side refused the handshake: {other:?}")),
+        other => Reason::Other(format!("the peer rejected the handshake: {other:?}")),
     }
 }
 
-/// The first error of TLS in a chain of causes.
+/// Returns the first rustls error in a chain of causes.
 fn cause<'a>(error: &'a (dyn StdError + 'static)) -> Option<&'a Error> {
     let mut next = Some(error);
     while let Some(error) = next {
         if let Some(found) = error.downcast_ref() {
             return Some(found);
         }
-        // The source of an `io::Error` is that of the error inside, not the error inside.
+        // `io::Error::source` skips the wrapped error and returns that error's source.
         let inside = error.downcast_ref::<io::Error>().and_then(io::Error::get_ref);
         next = match inside {
             Some(inside) => Some(inside),

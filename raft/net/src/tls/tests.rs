@@ -1,4 +1,4 @@
-//! Handshakes between nodes good and bad, over pipes in memory.
+//! Successful and failing handshakes between nodes, over in-memory pipes.
 
 mod loading;
 pub(crate) mod pki;
@@ -13,13 +13,13 @@ use tokio_rustls::{TlsAcceptor, TlsConnector};
 use super::*;
 use pki::{Files, Pki};
 
-/// Room for a whole handshake.
+/// Pipe capacity, enough for a complete handshake.
 const PIPE: usize = 64 << 10;
 
-/// What a side knows of the other: its names and the protocol.
+/// One side's result: the peer's names and the negotiated protocol.
 type Met = io::Result<(Vec<String>, Option<Vec<u8>>)>;
 
-/// A server answers a client, which waits for a byte: only then it knows that it is accepted.
+/// Runs a handshake. The client then reads a byte, because only that confirms that the server accepted it.
 async fn meet(server: Arc<ServerConfig>, client: Arc<ClientConfig>) -> (Met, Met) {
     let (near, far) = duplex(PIPE);
     tokio::join!(answer(server, near), dial(client, far))

@@ -1,4 +1,4 @@
-//! What is checked when credentials are loaded, and what a reload changes.
+//! Validation of credentials on load, and the effects of a reload.
 
 use std::{
     fs,
@@ -9,7 +9,7 @@ use rcgen::ExtendedKeyUsagePurpose::{ClientAuth, ServerAuth};
 
 use super::{pki::Wish, *};
 
-/// Each error names the file and says what to do.
+/// Asserts that the load error names the file and contains `words`.
 fn assert_says(files: &Files, file: &str, words: &str) {
     let error = files.error();
     assert!(error.contains(&files.path(file).display().to_string()), "{error}");
@@ -20,7 +20,7 @@ fn assert_says(files: &Files, file: &str, words: &str) {
 fn names_and_end_are_those_of_the_certificate() {
     let wish = Wish { names: &["n1", "10.0.0.1", "n1.example"], until: 30, ..Wish::good() };
     let credentials = Pki::new().issue(&wish).credentials();
-    // An address is no name of a node.
+    // IP addresses are not node names.
     assert_eq!(credentials.names(), ["n1", "n1.example"]);
     let left = credentials.expires().duration_since(SystemTime::now()).unwrap();
     let days = Duration::from_secs(30 * 86_400);
@@ -68,7 +68,7 @@ fn what_other_nodes_would_refuse_is_refused_at_once() {
     for other in [Pki::named("somebody else's"), Pki::new()] {
         let files = pki.node("n1");
         files.write("ca.pem", &other.ca_pem());
-        assert_says(&files, "node.pem", "not signed by an authority in");
+        assert_says(&files, "node.pem", "not signed by a CA in");
     }
     let ended = pki.issue(&Wish { from: -2, until: -1, ..Wish::good() });
     assert_says(&ended, "node.pem", "expired on 20");
@@ -115,7 +115,7 @@ async fn a_broken_file_leaves_the_former_credentials_in_force() {
     let (_, seen) = meet(credentials.server(), other.client()).await;
     assert_eq!(seen.unwrap().0, ["n1"]);
     pki.renew(&files, &Wish::good());
-    assert!(credentials.reload("n1").unwrap(), "the next one is good again");
+    assert!(credentials.reload("n1").unwrap(), "the next reload succeeds");
 }
 
 #[test]

@@ -1,4 +1,4 @@
-//! Authorities, and the files of nodes that they sign.
+//! Test CAs, and the node credentials that they issue.
 
 use std::{
     fs,
@@ -17,16 +17,16 @@ use crate::tls::{Credentials, TlsFiles};
 
 const DAY: Duration = Duration::from_secs(86_400);
 
-/// An authority for one test.
+/// A CA for one test.
 pub(crate) struct Pki(CertifiedIssuer<'static, KeyPair>);
 
 /// A node's files.
 pub(crate) struct Files(TempDir);
 
-/// What a certificate is to say.
+/// The contents of a certificate to issue.
 pub(crate) struct Wish<'a> {
     pub(crate) names: &'a [&'a str],
-    /// Days from now.
+    /// Start and end of the validity period, in days from now.
     pub(crate) from: i32,
     pub(crate) until: i32,
     pub(crate) usages: Vec<ExtendedKeyUsagePurpose>,
@@ -39,7 +39,7 @@ impl Wish<'_> {
 }
 
 impl Pki {
-    /// All bear the same name, as those of different clusters do.
+    /// Creates a CA with the default name, which the CAs of all clusters share.
     pub(crate) fn new() -> Self {
         Self::named("Bellwether cluster CA")
     }
@@ -56,7 +56,7 @@ impl Pki {
         self.0.pem()
     }
 
-    /// A node as it should be.
+    /// Issues valid credentials for a node.
     pub(crate) fn node(&self, name: &str) -> Files {
         self.issue(&Wish { names: &[name], ..Wish::good() })
     }
@@ -68,7 +68,7 @@ impl Pki {
         files
     }
 
-    /// A node whose certificate ends soon.
+    /// Issues credentials whose certificate expires after `life`.
     pub(crate) fn node_for(&self, name: &str, life: Duration) -> Files {
         let files = Files(tempfile::tempdir().unwrap());
         files.write("ca.pem", &self.ca_pem());
@@ -80,7 +80,7 @@ impl Pki {
         files
     }
 
-    /// Another certificate and key in place of the former.
+    /// Replaces the certificate and the key.
     pub(crate) fn renew(&self, files: &Files, wish: &Wish<'_>) {
         self.renew_until(files, wish, in_days(wish.until));
     }
@@ -118,7 +118,7 @@ impl Files {
         Credentials::load(self.paths()).unwrap()
     }
 
-    /// Why the files are of no use.
+    /// Returns the error from loading the files.
     pub(crate) fn error(&self) -> String {
         Credentials::load(self.paths()).unwrap_err().to_string()
     }

@@ -1,4 +1,4 @@
-//! Whom a node refuses, and what both sides learn of it.
+//! Rejected handshakes, and the reason that each side reports.
 
 use rcgen::ExtendedKeyUsagePurpose::{ClientAuth, ServerAuth};
 use rustls::{
@@ -9,7 +9,7 @@ use rustls::{
 
 use super::{pki::Wish, *};
 
-/// A client that shows these files without a look at them, as none of ours would.
+/// Returns a client configuration that presents these files without validating them, which a real node never does.
 fn careless(trusting: &Credentials, files: Option<&Files>) -> Arc<ClientConfig> {
     let mut config = (*trusting.client()).clone();
     config.resumption = Resumption::disabled();
@@ -29,7 +29,7 @@ fn shown(files: &Files) -> rustls::sign::SingleCertAndKey {
     rustls::sign::CertifiedKey::from_der(vec![cert], key, &provider).unwrap().into()
 }
 
-/// Shows no certificate.
+/// A resolver that presents no certificate.
 #[derive(Debug)]
 struct Nobody;
 
@@ -47,19 +47,19 @@ impl rustls::client::ResolvesClientCert for Nobody {
     }
 }
 
-/// What both sides say of a client that a server refuses.
+/// Returns the rejections that the server and the client report.
 async fn refusals(pki: &Pki, stranger: Option<&Files>) -> (Refusal, Refusal) {
     let node = pki.node("n1").credentials();
     let (at_server, at_client) = meet(node.server(), careless(&node, stranger)).await;
     (Refusal::of(&at_server.unwrap_err()), Refusal::of(&at_client.unwrap_err()))
 }
 
-/// Server and client agree on the reason, and each knows who refused.
+/// Asserts the reason that each side reports, and which side rejected.
 async fn assert_refused(stranger: Option<&Files>, pki: &Pki, reason: Reason, told: Reason) {
     let (here, there) = refusals(pki, stranger).await;
     assert_eq!(here, Refusal { by: Side::Here, reason });
     assert_eq!(there, Refusal { by: Side::There, reason: told });
-    assert!(here.to_string().contains("other side"), "{here}");
+    assert!(here.to_string().contains("the peer"), "{here}");
     assert!(there.to_string().contains("this node"), "{there}");
 }
 
@@ -71,7 +71,7 @@ async fn a_client_without_a_certificate_is_refused() {
 #[tokio::test]
 async fn a_client_of_another_authority_is_refused() {
     let pki = Pki::new();
-    // With another name, and with the same one, as that of another cluster has.
+    // A CA with a different name, and one with the same name, like another cluster's.
     for other in [Pki::named("somebody else's"), Pki::new()] {
         let files = other.node("n2");
         let reason = Reason::ForeignAuthority;
