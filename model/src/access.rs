@@ -1,40 +1,40 @@
-//! Who may do what: four roles, each of which may be limited to a part of the resources.
+//! Authorization: four roles, each of which may be scoped to a subset of the resources.
 
 use std::{fmt, str::FromStr};
 
 use serde::{Deserialize, Serialize};
 
-/// What somebody is trusted with. Stored by its place in this list.
+/// The role of a caller. Stored by variant index, so the order must not change.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Role {
-    /// Sees how resources are.
+    /// Reads resources and their health.
     Viewer,
-    /// Says how resources are that are reported, and sees nothing.
+    /// Pushes results for push checks, and cannot read anything.
     Reporter,
-    /// Sees, reports, declares resources and maintains them.
+    /// Reads, pushes results, declares resources and schedules maintenance.
     Operator,
-    /// Does everything: nodes, sinks, the configuration, tokens and the audit log.
+    /// Has every right, including nodes, sinks, the configuration, tokens and the audit log.
     Admin,
 }
 
-/// What a call asks of its caller.
+/// The right that an API call requires.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Right {
-    /// To see resources.
+    /// Read resources.
     See,
-    /// To say how resources are.
+    /// Push results.
     Report,
-    /// To declare resources, and to announce maintenance.
+    /// Declare resources and schedule maintenance.
     Change,
-    /// To run the cluster, and to say who may do what.
+    /// Administer the cluster and its access control.
     Manage,
 }
 
 impl Role {
-    /// All of them.
+    /// All roles.
     pub const ALL: [Self; 4] = [Self::Viewer, Self::Reporter, Self::Operator, Self::Admin];
 
-    /// Whether the role has a right.
+    /// Returns true if the role has the right.
     #[must_use]
     pub const fn has(self, right: Right) -> bool {
         match (self, right) {
@@ -46,7 +46,7 @@ impl Role {
         }
     }
 
-    /// Its name.
+    /// Returns the role's name.
     #[must_use]
     pub const fn as_str(self) -> &'static str {
         match self {

@@ -1,6 +1,6 @@
-//! What to check of a resource, and how: a kind, and its document.
+//! The check of a resource: a kind and its JSON document.
 //!
-//! Invariant: no kind is known here. A version that lacks one keeps its checks as they are.
+//! Invariant: this module knows no specific kind. A version without a kind preserves checks of that kind unchanged.
 
 use std::{fmt, sync::OnceLock};
 
@@ -9,25 +9,25 @@ use serde_json::{Value, json};
 
 use crate::{Millis, decode::Problem, hidden::hide, released::checks::Stored};
 
-/// Nodes that know these rules read checks of any kind, and keep those that they do not know.
+/// First rules version whose nodes can read checks of any kind, and preserve unknown ones.
 const DOCUMENTS: u32 = 3;
-/// Nodes that know these rules know what sources feed.
+/// First rules version whose nodes support resources fed by sources.
 const FED: u32 = 4;
-/// The kind of what sources feed. Nobody else can declare it.
+/// The check kind of resources that a source feeds. Only sources can declare it.
 pub(crate) const SOURCE: &str = "source";
 
-/// One check, as declared. People see [`CheckSpec::to_json`], clients [`crate::kind::Kinds::shown`].
+/// One check, as declared. [`CheckSpec::to_json`] returns it in full; API clients get [`crate::kind::Kinds::shown`].
 #[derive(Clone, PartialEq, Serialize, Deserialize)]
 #[serde(from = "Stored", into = "Stored")]
 pub struct CheckSpec {
     kind: Box<str>,
-    /// As JSON, which is small and has one form for one meaning.
+    /// The document as JSON text, which is compact and canonical.
     document: Box<str>,
     runs: Runs,
     concerns: Concerns,
 }
 
-/// What never works of a check, once somebody has asked: every list shows it. It follows from the rest.
+/// The check's warnings, cached on first use because every list shows them. They are derived from the other fields.
 #[derive(Clone, Default)]
 struct Concerns(OnceLock<Box<[Problem]>>);
 
@@ -37,29 +37,29 @@ impl PartialEq for Concerns {
     }
 }
 
-/// Who runs a check.
+/// The place where a check runs.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Runs {
-    /// The leader of the resource's shard.
+    /// On the leader of the resource's shard.
     Anywhere,
-    /// The node of this name alone.
+    /// Only on the named node.
     On(String),
-    /// Nobody: results are reported, and due within this time.
+    /// Not probed: results are pushed, and are due within this time.
     Reported(Millis),
-    /// Nobody: the source that declared it sees how it is, by the feed of this name.
+    /// Not probed: the source that declared the resource reports its health through the named feed.
     Fed(Box<str>),
 }
 
 impl CheckSpec {
-    /// A check of this kind.
+    /// Creates a check of this kind.
     #[must_use]
     pub fn new(kind: &str, document: &Value, runs: Runs) -> Self {
         let (kind, document) = (kind.into(), document.to_string().into());
         Self::from_parts((kind, document, runs))
     }
 
-    /// Of a resource that a source sees by one of its feeds. `object` tells one that has taken the name of a former
-    /// one from it, where the source knows.
+    /// Creates the check of a resource that a source feeds. `object`, if the source has one, distinguishes an object
+    /// from an earlier one with the same name.
     #[must_use]
     pub fn fed(feed: &str, object: Option<&str>) -> Self {
         let document = match object {
@@ -69,13 +69,13 @@ impl CheckSpec {
         Self::new(SOURCE, &document, Runs::Fed(feed.into()))
     }
 
-    /// The key that names its kind in documents and metrics.
+    /// Returns the kind's name, as used in documents and metrics.
     #[must_use]
     pub fn kind(&self) -> &str {
         &self.kind
     }
 
-    /// What it says by the keys of its kind.
+    /// Returns the document, with the keys of its kind.
     #[must_use]
     pub fn document(&self) -> Value {
         serde_json::from_str(&self.document).unwrap_or_default()
@@ -86,42 +86,42 @@ impl CheckSpec {
         self.concerns = Concerns::default();
     }
 
-    /// What `find` finds wrong with it, which is looked for once.
+    /// Returns the warnings, computing them with `find` on the first call.
     pub(crate) fn concerns(&self, find: impl FnOnce() -> Vec<Problem>) -> &[Problem] {
         self.concerns.0.get_or_init(|| find().into())
     }
 
-    /// Whether a node probes, as opposed to being told.
+    /// Returns true if a node probes the resource, instead of receiving its results.
     #[must_use]
     pub const fn is_probed(&self) -> bool {
         matches!(self.runs, Runs::Anywhere | Runs::On(_))
     }
 
-    /// Whether any node may make it.
+    /// Returns true if any node may run the check.
     #[must_use]
     pub const fn is_for_anybody(&self) -> bool {
         matches!(self.runs, Runs::Anywhere)
     }
 
-    /// The longest that reports may be apart, if there are any.
+    /// Returns the maximum time between reports, for a push check.
     #[must_use]
     pub const fn ttl(&self) -> Option<Millis> {
         if let Runs::Reported(ttl) = self.runs { Some(ttl) } else { None }
     }
 
-    /// The only node that can run it, if there is one.
+    /// Returns the node that the check is pinned to, if any.
     #[must_use]
     pub fn node(&self) -> Option<&str> {
         if let Runs::On(node) = &self.runs { Some(node) } else { None }
     }
 
-    /// The feed by which its source sees it, if it has one.
+    /// Returns the feed that reports on the resource, if any.
     #[must_use]
     pub fn feed(&self) -> Option<&str> {
         if let Runs::Fed(feed) = &self.runs { Some(feed) } else { None }
     }
 
-    /// The check as people declare it, defaults left out.
+    /// Returns the check as users declare it, without defaults.
     #[must_use]
     pub fn to_json(&self) -> Value {
         self.around(self.document())
@@ -131,7 +131,7 @@ impl CheckSpec {
         Value::Object([(self.kind().to_owned(), document)].into_iter().collect())
     }
 
-    /// The first of the rules ([`crate::health::RULES`]) whose nodes can read it.
+    /// Returns the first rules version ([`crate::health::RULES`]) whose nodes can read this check.
     #[must_use]
     pub fn readable_since(&self) -> u32 {
         match Stored::from(self.clone()) {
@@ -150,7 +150,7 @@ impl CheckSpec {
     }
 }
 
-/// Without its secrets.
+/// Redacts secrets.
 impl fmt::Debug for CheckSpec {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let mut shown = self.to_json();

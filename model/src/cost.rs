@@ -1,6 +1,6 @@
-//! Questions about money, and what a source answers.
+//! Cost queries and their results.
 //!
-//! Invariant: amounts of different currencies are never added.
+//! Invariant: amounts in different currencies are never added.
 
 use std::{cmp::Ordering, collections::BTreeMap, str::FromStr};
 
@@ -9,42 +9,42 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer, de::Error};
 
 use crate::{ResourceId, WallTime};
 
-/// The most rows of an answer.
+/// Maximum number of rows in a result.
 pub const MAX_ROWS: usize = 5_000;
-/// How many days back the books go: this month, and at least the two before.
+/// Days of cost history that are retained: this month and at least the two before.
 pub const DAYS: i32 = 93;
 const DAY: i64 = 86_400_000;
 
-/// A day of the calendar, as days since 1970. Written as `2026-12-01`.
+/// A calendar day, as days since 1970. Formatted as `2026-12-01`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Day(i32);
 
 impl Day {
-    /// The day of a moment, in UTC.
+    /// Returns the UTC day of a time.
     #[must_use]
     pub fn of(time: WallTime) -> Self {
         Self(i32::try_from(time.0.clamp(0, WallTime::MAX.0) / DAY).unwrap_or_default())
     }
 
-    /// So many days later; earlier if the number is negative.
+    /// Adds a number of days, which may be negative.
     #[must_use]
     pub fn plus(self, days: i32) -> Self {
         Self(self.0.saturating_add(days))
     }
 
-    /// How many days after another one this is.
+    /// Returns the number of days since `earlier`.
     #[must_use]
     pub fn since(self, earlier: Self) -> i32 {
         self.0 - earlier.0
     }
 
-    /// The first day of its month.
+    /// Returns the first day of the month.
     #[must_use]
     pub fn first_of_month(self) -> Self {
         self.plus(-i32::try_from(self.date().day0()).unwrap_or_default())
     }
 
-    /// The last day of its month.
+    /// Returns the last day of the month.
     #[must_use]
     pub fn last_of_month(self) -> Self {
         self.first_of_month().plus(31).first_of_month().plus(-1)
@@ -84,41 +84,41 @@ impl<'de> Deserialize<'de> for Day {
     }
 }
 
-/// What is asked of a source.
+/// A cost query to a source.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Question {
-    /// What was spent.
+    /// Spending in a period.
     Spent(Spent),
-    /// What costs money and does little for it.
+    /// Resources that cost money but are barely used.
     Waste,
 }
 
-/// What was spent from one day to another, both included.
+/// A query for spending between two days, inclusive.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Spent {
-    /// What each row is about.
+    /// The dimension to group by.
     pub by: By,
     /// The first day.
     pub from: Day,
     /// The last day.
     pub to: Day,
-    /// Only what this owner has spent; if it is empty, what has no owner.
+    /// Restricts the query to this owner. An empty string selects costs without an owner.
     pub owner: Option<String>,
-    /// Only what this resource has cost: by our id, or by that of its cloud.
+    /// Restricts the query to this resource, by its Bellwether id or its cloud id.
     pub resource: Option<String>,
 }
 
-/// What amounts are added up by.
+/// The dimension by which amounts are grouped.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum By {
-    /// The value of the owner's tag.
+    /// The value of the owner tag.
     Owner,
     /// The resource.
     Resource,
     /// The day.
     Day,
-    /// The cloud's service.
+    /// The cloud service.
     Service,
     /// The account, project or subscription.
     Account,
@@ -133,57 +133,57 @@ impl FromStr for By {
     }
 }
 
-/// What a source answers.
+/// The result of a cost query.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub struct Answer {
-    /// Whether it is to read a billing export at all.
+    /// True if the source is configured to read a billing export.
     pub has_export: bool,
-    /// The last day that its export has.
+    /// The last day in the export.
     pub last_day: Option<Day>,
-    /// Why the answer is missing, or may be out of date.
+    /// The reason that the result is missing or may be stale.
     pub trouble: Option<String>,
-    /// Whether it cannot answer, which must not look as if nothing was spent.
+    /// True if there is no result, which must not look like zero spending.
     pub is_missing: bool,
     /// The largest amounts, at most [`MAX_ROWS`].
     pub rows: Vec<Row>,
-    /// All of it, by currency.
+    /// The totals, by currency.
     pub totals: Vec<Row>,
-    /// The most expensive, at most [`MAX_ROWS`].
+    /// The most expensive wasted resources, at most [`MAX_ROWS`].
     pub waste: Vec<Waste>,
-    /// Whether there is more than that.
+    /// True if rows were left out.
     pub truncated: bool,
 }
 
-/// An amount.
+/// The cost of one group in one currency.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Row {
-    /// The owner, resource, day, service or account; absent for what has none.
+    /// The owner, resource, day, service or account; `None` for costs that have none.
     pub key: Option<String>,
-    /// As ISO 4217 names it.
+    /// The ISO 4217 currency code.
     pub currency: String,
-    /// With prepayments and discounts spread over what they paid for.
+    /// The amortized cost: prepayments and discounts are spread over the usage that they cover.
     pub effective: f64,
-    /// As it is invoiced.
+    /// The invoiced cost.
     pub billed: f64,
 }
 
-/// A resource that costs money and does little for it.
+/// A resource that costs money but is barely used.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Waste {
-    /// Which.
+    /// The resource's id.
     pub resource_id: ResourceId,
     /// Its name.
     pub name: String,
     /// `unattached`, `idle` or `oversized`.
     pub finding: String,
-    /// What that follows from, for people.
+    /// The evidence for the finding, for users.
     pub reason: String,
-    /// What it costs a day, by currency; empty if no export says so.
+    /// The daily cost by currency; empty if no export has it.
     pub cost_per_day: BTreeMap<String, f64>,
 }
 
 impl Waste {
-    /// By currency, then the most expensive first. What has no known cost comes last.
+    /// Orders by currency, then by descending cost. Resources without a known cost come last.
     #[must_use]
     pub fn dearest_first(&self, other: &Self) -> Ordering {
         match (self.cost_per_day.first_key_value(), other.cost_per_day.first_key_value()) {
@@ -194,7 +194,8 @@ impl Waste {
     }
 }
 
-/// Adds up what has the same key and currency. Days come in their order; all else by currency, the largest first.
+/// Sums rows with the same key and currency. Days are sorted chronologically; other groups by currency, then by
+/// descending amount.
 #[must_use]
 pub fn added(rows: impl IntoIterator<Item = Row>, by: By) -> Vec<Row> {
     let mut sums = BTreeMap::<_, (f64, f64)>::new();
@@ -215,8 +216,8 @@ pub fn added(rows: impl IntoIterator<Item = Row>, by: By) -> Vec<Row> {
     rows
 }
 
-/// Keeps so many rows, and says whether there were more. Each currency keeps its first ones, since amounts of two
-/// cannot be compared.
+/// Truncates to `most` rows and returns true if any were dropped. Each currency keeps its first rows, since amounts in
+/// different currencies cannot be compared.
 pub fn keep_first(rows: &mut Vec<Row>, most: usize) -> bool {
     let mut counts = BTreeMap::<&str, usize>::new();
     let rank = |(place, row)| {
@@ -234,13 +235,13 @@ pub fn keep_first(rows: &mut Vec<Row>, most: usize) -> bool {
     ranks.len() > most
 }
 
-/// To a millionth: sums of binary fractions end in digits that no bill has.
+/// Rounds to six decimals, to remove floating-point noise from sums.
 #[must_use]
 pub fn rounded(amount: f64) -> f64 {
     (amount * 1e6).round() / 1e6 + 0.0
 }
 
-/// An amount for people, such as `1,204.50`.
+/// Formats an amount for display, such as `1,204.50`.
 #[must_use]
 pub fn money(amount: f64) -> String {
     let plain = format!("{:.2}", amount.abs());

@@ -1,4 +1,4 @@
-//! How much of the schedule was kept: computed from the epochs, checked against the ledger.
+//! Coverage: the share of scheduled checks that ran. It is computed from the epochs and verified against the ledger.
 
 use std::{collections::BTreeMap, ops::AddAssign};
 
@@ -8,8 +8,8 @@ use crate::{
     slots::{Ended, Run},
 };
 
-/// The sum over a window. `expected = ok + failed + Σ missed` is a check, not a definition:
-/// the left side is the schedule's arithmetic, the right side what was recorded.
+/// Slot counts over a window. `expected = ok + failed + Σ missed` is a consistency check, not a definition: the left
+/// side is computed from the schedule, the right side from the records.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Coverage {
     /// Slots that were due, computed from the schedules.
@@ -22,7 +22,7 @@ pub struct Coverage {
     pub missed: BTreeMap<Miss, u64>,
 }
 
-/// An epoch and, where it is over, how many slots it had.
+/// An epoch and, if it has ended, its number of slots.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct EpochSpan {
     /// The schedule.
@@ -32,7 +32,7 @@ pub struct EpochSpan {
 }
 
 impl Coverage {
-    /// The coverage of one resource in `from <= due < to`.
+    /// Computes the coverage of one resource for `from <= due < to`.
     #[must_use]
     pub fn of(epochs: &[EpochSpan], runs: &[Run], from: ShardTime, to: ShardTime) -> Self {
         let mut coverage = Self::default();
@@ -47,19 +47,19 @@ impl Coverage {
         coverage
     }
 
-    /// Slots without a result, all reasons together.
+    /// Returns the number of slots without a result, for any reason.
     #[must_use]
     pub fn missed_total(&self) -> u64 {
         self.missed.values().fold(0, |all, slots| all.saturating_add(*slots))
     }
 
-    /// Whether what was recorded equals what the schedules ask for.
+    /// Returns true if the recorded slots equal the scheduled ones.
     #[must_use]
     pub fn adds_up(&self) -> bool {
         self.expected == self.results().saturating_add(self.missed_total())
     }
 
-    /// The share of slots that got a result, 1 where none was due.
+    /// Returns the share of slots that got a result, or 1 if none was due.
     #[must_use]
     #[expect(clippy::cast_precision_loss, reason = "counts of slots are far below 2^53")]
     pub fn uptime_ratio(&self) -> f64 {

@@ -1,4 +1,4 @@
-//! Where a reader is: one position per shard, opaque to clients (SEMANTICS 13).
+//! The cursor of a list or watch: one position per shard, opaque to clients (SEMANTICS 13).
 
 use std::{collections::BTreeMap, fmt, str::FromStr};
 
@@ -8,36 +8,36 @@ use serde::{Deserialize, Serialize};
 use crate::ShardId;
 
 const VERSION: u8 = 1;
-/// The longest cursor that is read, in characters.
+/// Maximum length of a cursor, in characters.
 const MAX_TEXT: usize = 32 * 1024;
 
-/// A place among a shard's changes: the log index, and the change within that entry.
+/// A position in a shard's changes: the log index, and the change within that entry.
 #[derive(
     Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
 )]
 pub struct Position {
     /// The log index.
     pub index: u64,
-    /// The change's place within the entry.
+    /// The index of the change within the entry.
     pub place: u32,
 }
 
-/// Everything up to these positions has been seen.
+/// The positions up to which a reader has received all changes.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Cursor {
-    /// The life of the cluster that the positions belong to (SEMANTICS 12).
+    /// The cluster incarnation that the positions belong to (SEMANTICS 12).
     pub cluster_incarnation: u64,
-    /// The position in each shard; a shard that is absent was not read yet.
+    /// The position in each shard. A missing shard has not been read yet.
     pub shards: BTreeMap<ShardId, Position>,
 }
 
-/// A text that is not a cursor of this system.
+/// The error for a string that is not a valid cursor.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("not a cursor; pass one that a list or a watch returned, unchanged")]
 pub struct InvalidCursor;
 
 impl Cursor {
-    /// Goes back to where another one is, in the shards in which that is further back.
+    /// Rewinds each shard to its position in `other`, if that is earlier.
     #[must_use]
     pub fn back_to(mut self, other: &Self) -> Self {
         for (shard, position) in &mut self.shards {

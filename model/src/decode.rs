@@ -1,7 +1,7 @@
-//! Strict reading of a document's tree: every problem at once, each with its place.
+//! Strict decoding of documents. Reports all problems at once, each with its location.
 //!
-//! YAML files and JSON bodies both become a `serde_json::Value` first; the caller maps the
-//! JSON pointer of a problem back to a line, or hands it to the client as it is.
+//! YAML files and JSON bodies are both parsed to a `serde_json::Value` first. The caller maps a problem's JSON pointer
+//! back to a line, or returns it to the client unchanged.
 
 use std::{cell::RefCell, sync::LazyLock};
 
@@ -9,23 +9,23 @@ use serde_json::{Map, Value};
 
 use crate::{Millis, ResourceId};
 
-/// How much of a key is shown, in characters.
+/// Maximum characters of a key in a message.
 const SHOWN_KEY: usize = 60;
-/// To so many unknown keys of one object the nearest known ones are looked for.
+/// Maximum number of unknown keys per object that get a "did you mean" hint.
 const HINTS: usize = 100;
-/// The most characters of one key in a pointer: no key that is known has more.
+/// Maximum characters of one key in a pointer. No valid key is longer.
 const POINTER_KEY: usize = 300;
 
-/// One thing that is wrong with a document.
+/// One error or warning in a document.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Problem {
-    /// Where: an RFC 6901 JSON pointer.
+    /// The location, as an RFC 6901 JSON pointer.
     pub pointer: String,
-    /// What is wrong and what is allowed.
+    /// The problem and the allowed values.
     pub detail: String,
 }
 
-/// The problems found so far, in the order of the document's reading.
+/// Collects problems in the order in which they are found.
 #[derive(Debug, Default)]
 pub struct Problems {
     errors: RefCell<Vec<Problem>>,
@@ -33,7 +33,7 @@ pub struct Problems {
 }
 
 impl Problems {
-    /// Notes one.
+    /// Records an error.
     pub fn report(&self, pointer: impl Into<String>, detail: impl Into<String>) {
         self.errors.borrow_mut().push(Problem { pointer: pointer.into(), detail: detail.into() });
     }
@@ -49,26 +49,26 @@ impl Problems {
         self.warnings.take()
     }
 
-    /// Whether nothing is wrong so far.
+    /// Returns true if there are no errors so far.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.errors.borrow().is_empty()
     }
 
-    /// How many were found so far.
+    /// Returns the number of errors so far.
     #[must_use]
     pub fn len(&self) -> usize {
         self.errors.borrow().len()
     }
 
-    /// All of them.
+    /// Returns all errors.
     #[must_use]
     pub fn into_vec(self) -> Vec<Problem> {
         self.errors.into_inner()
     }
 }
 
-/// Reads the keys of one object. Call [`Fields::finish`] last: it reports unknown keys.
+/// Decodes the keys of one object. Call [`Fields::finish`] last: it reports unknown keys.
 pub struct Fields<'a> {
     map: &'a Map<String, Value>,
     pub(crate) pointer: String,
@@ -77,7 +77,7 @@ pub struct Fields<'a> {
 }
 
 impl<'a> Fields<'a> {
-    /// Starts to read `value`, which must be an object.
+    /// Starts decoding `value`, which must be an object.
     pub fn new(value: &'a Value, pointer: &str, problems: &'a Problems) -> Option<Self> {
         let Value::Object(map) = value else {
             problems.report(pointer, format!("expected keys and values, found {}", kind(value)));
@@ -86,13 +86,13 @@ impl<'a> Fields<'a> {
         Some(Self { map, pointer: pointer.to_owned(), known: Vec::new(), problems })
     }
 
-    /// The pointer of a key of this object.
+    /// Returns the pointer of a key of this object.
     #[must_use]
     pub fn at(&self, key: &str) -> String {
         child(&self.pointer, key)
     }
 
-    /// The raw value of a key; null counts as absent.
+    /// Returns the raw value of a key; null counts as absent.
     pub fn raw(&mut self, key: &'static str) -> Option<&'a Value> {
         if !self.known.contains(&key) {
             self.known.push(key);
@@ -100,13 +100,13 @@ impl<'a> Fields<'a> {
         self.map.get(key).filter(|value| !value.is_null())
     }
 
-    /// Whether a key is written and left empty.
+    /// Returns true if the key is present with a null value.
     #[must_use]
     pub fn is_left_empty(&self, key: &str) -> bool {
         self.map.get(key).is_some_and(Value::is_null)
     }
 
-    /// A key that may be absent.
+    /// Decodes an optional key.
     pub fn optional<T>(
         &mut self,
         key: &'static str,
@@ -116,7 +116,7 @@ impl<'a> Fields<'a> {
         parse(value).map_err(|detail| self.problem(key, detail)).ok()
     }
 
-    /// A key that must be there.
+    /// Decodes a required key.
     pub fn required<T>(
         &mut self,
         key: &'static str,
@@ -130,30 +130,30 @@ impl<'a> Fields<'a> {
         self.optional(key, parse)
     }
 
-    /// A key that holds an object.
+    /// Opens a key whose value is an object.
     pub fn object(&mut self, key: &'static str) -> Option<Fields<'a>> {
         let value = self.raw(key)?;
         Fields::new(value, &self.at(key), self.problems)
     }
 
-    /// The items of a key that holds a list, each with its pointer; at most `max` of them.
+    /// Returns the items of a list of at most `max`, each with its pointer.
     pub fn list(&mut self, key: &'static str, max: usize) -> Vec<(String, &'a Value)> {
         let Some(value) = self.raw(key) else { return Vec::new() };
         items(value, &self.at(key), max, self.problems).unwrap_or_default()
     }
 
-    /// The entries of a key that holds an object with free keys; at most `max` of them.
+    /// Returns the entries of a map of at most `max`, each with its pointer.
     pub fn entries(&mut self, key: &'static str, max: usize) -> Vec<(String, &'a str, &'a Value)> {
         let Some(value) = self.raw(key) else { return Vec::new() };
         entries(value, &self.at(key), max, self.problems).unwrap_or_default()
     }
 
-    /// What `read` makes of a key that holds an object. Keys that it has not asked for are reported.
+    /// Decodes a nested object with `read`, and reports the keys that it did not use.
     pub fn within<T>(&mut self, key: &'static str, read: impl FnOnce(&mut Self) -> T) -> Option<T> {
         self.object(key).map(|fields| fields.whole(read))
     }
 
-    /// The same for each object of a list of at most `max`.
+    /// Like [`Self::within`], for each object in a list of at most `max`.
     pub fn each<T>(
         &mut self,
         key: &'static str,
@@ -166,14 +166,14 @@ impl<'a> Fields<'a> {
             .collect()
     }
 
-    /// What `read` makes of this object, which is then finished.
+    /// Decodes this object with `read`, then finishes it.
     pub fn whole<T>(mut self, read: impl FnOnce(&mut Self) -> T) -> T {
         let found = read(&mut self);
         self.finish();
         found
     }
 
-    /// Reports a problem of one key.
+    /// Reports an error at a key.
     pub fn problem(&self, key: &str, detail: impl Into<String>) {
         self.problems.report(self.at(key), detail);
     }
@@ -183,7 +183,7 @@ impl<'a> Fields<'a> {
         self.problems.warn(self.at(key), detail);
     }
 
-    /// Names keys that a later version brings, so that they are refused as such.
+    /// Rejects keys that are reserved for a later version.
     pub fn later(&mut self, keys: &[&'static str]) {
         for key in keys {
             self.known.push(key);
@@ -193,7 +193,7 @@ impl<'a> Fields<'a> {
         }
     }
 
-    /// The single key of an object that names a variant, such as `{"http": {..}}`.
+    /// Returns the single key of an object that selects a variant, such as `{"http": {..}}`.
     pub fn variant(&self) -> Option<(&'a str, &'a Value)> {
         let mut keys = self.map.iter();
         let (Some((name, value)), None) = (keys.next(), keys.next()) else {
@@ -204,13 +204,13 @@ impl<'a> Fields<'a> {
         Some((name, value))
     }
 
-    /// Accepts all keys that were not read so far, for an object whose content is not ours to check.
+    /// Accepts all remaining keys, for an object that is not validated here.
     pub fn ignore_rest(&mut self) {
         static EMPTY: LazyLock<Map<String, Value>> = LazyLock::new(Map::new);
         self.map = &EMPTY;
     }
 
-    /// Reports every key that nobody asked for, with the nearest one that exists.
+    /// Reports every unknown key, with the nearest known one.
     pub fn finish(self) {
         let unknown = self.map.keys().filter(|key| !self.known.contains(&key.as_str()));
         for (n, key) in unknown.enumerate() {
@@ -221,7 +221,7 @@ impl<'a> Fields<'a> {
     }
 }
 
-/// The items of a list, each with its pointer. `None` if that is not a list of at most `max`.
+/// Returns the items of a list with their pointers, or `None` if `value` is not a list of at most `max`.
 pub(crate) fn items<'a>(
     value: &'a Value,
     pointer: &str,
@@ -240,7 +240,7 @@ pub(crate) fn items<'a>(
     None
 }
 
-/// The entries of an object with free keys, each with its pointer. `None` if that is not one of at most `max`.
+/// Returns the entries of a map with their pointers, or `None` if `value` is not a map of at most `max`.
 pub(crate) fn entries<'a>(
     value: &'a Value,
     pointer: &str,
@@ -261,7 +261,7 @@ pub(crate) fn entries<'a>(
     None
 }
 
-/// ", did you mean `x`?" for the nearest candidate, or the list of what is allowed.
+/// Returns ", did you mean `x`?" for the nearest candidate, or the list of allowed values.
 #[must_use]
 pub fn nearest(found: &str, known: &[&str]) -> String {
     let found: String = found.chars().take(SHOWN_KEY).collect();
@@ -276,38 +276,37 @@ pub fn nearest(found: &str, known: &[&str]) -> String {
     }
 }
 
-/// The JSON pointer of `key` below `pointer` (RFC 6901). Of a key that is longer than any that
-/// could be meant, the beginning has to do.
+/// Returns the JSON pointer of `key` below `pointer` (RFC 6901). A key that is longer than any valid one is truncated.
 #[must_use]
 pub fn child(pointer: &str, key: &str) -> String {
     let end = key.char_indices().nth(POINTER_KEY).map_or(key.len(), |(end, _)| end);
     format!("{pointer}/{}", key[..end].replace('~', "~0").replace('/', "~1"))
 }
 
-/// A key that somebody else chose, cut and without control characters, for people.
+/// Truncates an untrusted key and replaces its control characters, for use in messages.
 #[must_use]
 pub fn shown_key(key: &str) -> String {
     let shown = key.chars().take(SHOWN_KEY);
     shown.map(|c| if c.is_control() { '\u{fffd}' } else { c }).collect()
 }
 
-/// What a value is, for people.
+/// Describes the type of a value, for messages.
 #[must_use]
 pub fn kind(value: &Value) -> &'static str {
     match value {
         Value::Null => "nothing",
         Value::Bool(_) => "true or false",
         Value::Number(_) => "a number",
-        Value::String(_) => "a text",
+        Value::String(_) => "a string",
         Value::Array(_) => "a list",
         Value::Object(_) => "keys and values",
     }
 }
 
-/// A text of 1 to `max` bytes without control characters.
+/// Decodes a string of 1 to `max` bytes without control characters.
 pub fn text(max: usize) -> impl Fn(&Value) -> Result<String, String> {
     move |value| {
-        let text = value.as_str().ok_or_else(|| expected("a text", value))?;
+        let text = value.as_str().ok_or_else(|| expected("a string", value))?;
         if text.is_empty() || text.len() > max {
             return Err(format!("expected 1 to {max} bytes of text, found {}", text.len()));
         }
@@ -318,10 +317,10 @@ pub fn text(max: usize) -> impl Fn(&Value) -> Result<String, String> {
     }
 }
 
-/// A text of at most `max` bytes in which line breaks and tabs are allowed.
+/// Decodes a string of at most `max` bytes that may contain line breaks and tabs.
 pub fn body(max: usize) -> impl Fn(&Value) -> Result<String, String> {
     move |value| {
-        let text = value.as_str().ok_or_else(|| expected("a text", value))?;
+        let text = value.as_str().ok_or_else(|| expected("a string", value))?;
         if text.len() > max {
             return Err(format!("expected at most {max} bytes of text, found {}", text.len()));
         }
@@ -329,10 +328,11 @@ pub fn body(max: usize) -> impl Fn(&Value) -> Result<String, String> {
     }
 }
 
-/// Text, or a number or truth value that people wrote without quotes.
+/// Decodes a string, or an unquoted number or boolean as its text.
 ///
 /// # Errors
-/// It is a list or an object.
+///
+/// The value is not a scalar.
 pub fn word(value: &Value) -> Result<String, String> {
     match value {
         Value::String(text) => Ok(text.clone()),
@@ -341,10 +341,11 @@ pub fn word(value: &Value) -> Result<String, String> {
     }
 }
 
-/// A list of [`word`]s.
+/// Decodes a list of [`word`]s.
 ///
 /// # Errors
-/// It is something else.
+///
+/// The value is not a list of scalars.
 pub fn texts(value: &Value) -> Result<Vec<String>, String> {
     match value {
         Value::Null => Ok(Vec::new()),
@@ -353,7 +354,7 @@ pub fn texts(value: &Value) -> Result<Vec<String>, String> {
     }
 }
 
-/// A duration such as `30s`, from `min` to `max`.
+/// Decodes a duration such as `30s`, from `min` to `max`.
 pub fn duration(min: Millis, max: Millis) -> impl Fn(&Value) -> Result<Millis, String> {
     move |value| {
         let text = value.as_str().ok_or_else(|| match value {
@@ -368,7 +369,7 @@ pub fn duration(min: Millis, max: Millis) -> impl Fn(&Value) -> Result<Millis, S
     }
 }
 
-/// A size from `min` to `max` bytes: a number, or a text such as `2GiB`.
+/// Decodes a size from `min` to `max` bytes: a number, or a string such as `2GiB`.
 pub fn size(min: u64, max: u64) -> impl Fn(&Value) -> Result<u64, String> {
     move |value| {
         let bytes = whole(value).or_else(|| crate::size::parse(value.as_str()?));
@@ -382,7 +383,7 @@ pub fn size(min: u64, max: u64) -> impl Fn(&Value) -> Result<u64, String> {
     }
 }
 
-/// A whole number from `min` to `max`.
+/// Decodes an integer from `min` to `max`.
 pub fn integer(min: u64, max: u64) -> impl Fn(&Value) -> Result<u64, String> {
     move |value| {
         let number = whole(value).ok_or_else(|| expected("a whole number", value))?;
@@ -393,37 +394,41 @@ pub fn integer(min: u64, max: u64) -> impl Fn(&Value) -> Result<u64, String> {
     }
 }
 
-/// JSON knows one kind of number: `537.0` is as whole as `537` (JSON Schema 2020-12, 4.2.3).
+/// Returns the value as an unsigned integer. JSON has one number type, so `537.0` equals `537` (JSON Schema 2020-12,
+/// 4.2.3).
 pub fn whole(value: &Value) -> Option<u64> {
-    /// From here on a float may stand for its neighbours, too.
+    /// 2^53: from here on, floats cannot represent every integer.
     const EXACT: f64 = 9_007_199_254_740_992.0;
     value.as_u64().or_else(|| {
         let number = value.as_f64().filter(|n| n.fract() == 0.0 && (0.0..EXACT).contains(n))?;
-        #[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "it is whole")]
+        #[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "it is a non-negative integer")]
         Some(number as u64)
     })
 }
 
-/// A finite number.
+/// Decodes a finite number.
 ///
 /// # Errors
-/// Says what was found instead.
+///
+/// Describes the value found instead.
 pub fn number(value: &Value) -> Result<f64, String> {
     value.as_f64().filter(|n| n.is_finite()).ok_or_else(|| expected("a finite number", value))
 }
 
-/// `true` or `false`.
+/// Decodes `true` or `false`.
 ///
 /// # Errors
-/// Says what was found instead.
+///
+/// Describes the value found instead.
 pub fn boolean(value: &Value) -> Result<bool, String> {
     value.as_bool().ok_or_else(|| expected("true or false", value))
 }
 
-/// A resource id.
+/// Decodes a resource id.
 ///
 /// # Errors
-/// Says which rule is broken.
+///
+/// Names the rule that the id violates.
 pub fn resource_id(value: &Value) -> Result<ResourceId, String> {
     let text = value.as_str().ok_or_else(|| expected("a resource id", value))?;
     ResourceId::new(text).map_err(|e| e.to_string())

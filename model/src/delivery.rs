@@ -1,15 +1,13 @@
-//! Which events a sink has, and from where on it is sent: the part of publishing that decides.
+//! The pure logic of publishing: determines which events a sink holds and where sending resumes.
 //!
-//! A publisher of a shard works in sessions. A session is one connection to the sink, which is
-//! never replaced. It is opened; then the session is taken ([`Change::Take`]), which ends every
-//! former one's say in the cursor; then what the sink holds is read ([`Reading`]); then, where the
-//! sink has less than the cursor says, the cursor is told so; then events are sent in order on that
-//! connection alone ([`Flight`]), until anything fails.
+//! A shard's publisher works in sessions. A session is one connection to the sink, which never reconnects. The
+//! publisher opens the connection, takes the session ([`Change::Take`]), which fences all earlier sessions, and reads
+//! what the sink holds ([`Reading`]). If the sink holds less than the cursor records, the cursor is moved back. Events
+//! are then sent in order on that connection only ([`Flight`]), until anything fails.
 //!
-//! Invariant (SEMANTICS 10): whoever reads the sink and drops repeated ids sees every event of
-//! the shard once and in order, whatever became of publishers, connections, receipts and proposals.
-//! It rests on what a sink promises of one connection: of what was sent on it, in this order, the
-//! sink holds a beginning, and nothing of it after it has lost anything.
+//! Invariant (SEMANTICS 10): a consumer that deduplicates by id receives every event of the shard once and in order,
+//! whatever happens to publishers, connections, receipts and proposals. This relies on the sink's guarantee for one
+//! connection: it holds a prefix of the events sent on it, and accepts no more of them after any loss.
 
 mod cursor;
 mod flight;

@@ -1,4 +1,4 @@
-//! How far a sink has acknowledged a shard, as it is replicated.
+//! The replicated position up to which a sink has acknowledged a shard's events.
 
 use serde::{Deserialize, Serialize};
 
@@ -7,49 +7,49 @@ use crate::Offset;
 /// The cursor of one sink in one shard.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SinkCursor<P> {
-    /// Raised when a person resets the sink: messages of another epoch do not count.
+    /// Incremented when an operator resets the sink. Messages of other epochs are ignored.
     pub epoch: u64,
-    /// Raised whenever a publisher begins: changes of another session do not count.
+    /// Incremented whenever a publisher starts. Changes from other sessions are rejected.
     pub session: u64,
-    /// Everything up to here is acknowledged, or was passed over by a reset.
+    /// Every event up to this offset is acknowledged or was skipped by a reset.
     pub offset: Offset,
-    /// A message that the sink held then. Everything that is sent in this epoch beyond the offset
-    /// comes after it. `None` where the sink has acknowledged nothing yet.
+    /// The position of a message that the sink held at that time. Everything sent beyond `offset` in this epoch comes
+    /// after it. `None` if the sink has acknowledged nothing yet.
     pub position: Option<P>,
 }
 
-/// What may become of a cursor.
+/// A change to a cursor.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Change<P> {
-    /// A publisher begins, and has read the cursor as this session left it.
+    /// Starts a new session for a publisher.
     Take {
-        /// The session that it follows.
+        /// The session that the publisher last read from the cursor.
         after: u64,
     },
-    /// A session says how far the sink reaches: further on, or back, where it has lost something.
-    /// The next may be proposed when the outcome of this one is known.
+    /// Records the sink's position: forward, or backward after a loss. The next one may be proposed only once the
+    /// outcome of this one is known.
     Tell {
         /// The session.
         session: u64,
-        /// Everything up to here is held.
+        /// The sink holds every event up to this offset.
         offset: Offset,
         /// See [`SinkCursor::position`].
         position: Option<P>,
     },
-    /// A person says from where on everything is sent again, or what is passed over. The position
-    /// stays as the witness of what the sink held.
+    /// Moves the cursor at an operator's request, to resend or skip events. The position is preserved as evidence of
+    /// what the sink held.
     Reset {
-        /// Everything up to here counts as acknowledged.
+        /// Every event up to this offset counts as acknowledged.
         offset: Offset,
     },
 }
 
-/// A change that came too late: another session has begun since.
+/// The error for a change from a session that a newer one has fenced.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
 #[error("session {0} of the sink's cursor is over")]
 pub struct Outdated(pub u64);
 
-/// That of a sink from which everything is missing.
+/// The cursor of a sink that holds no events.
 impl<P> Default for SinkCursor<P> {
     fn default() -> Self {
         Self { epoch: 0, session: 0, offset: Offset(0), position: None }
@@ -57,10 +57,11 @@ impl<P> Default for SinkCursor<P> {
 }
 
 impl<P> SinkCursor<P> {
-    /// Makes a change, in the order of the shard's log.
+    /// Applies a change, in the order of the shard's log.
     ///
     /// # Errors
-    /// It is of a session that is over, and nothing has changed.
+    ///
+    /// The change is from a fenced session; the cursor is unchanged.
     pub fn change(&mut self, change: Change<P>) -> Result<(), Outdated> {
         match change {
             Change::Take { after: session } | Change::Tell { session, .. }
@@ -73,7 +74,7 @@ impl<P> SinkCursor<P> {
                 (self.offset, self.position) = (offset, position);
             }
             Change::Reset { offset } => {
-                // What counts is that it is another one: after the highest comes the first.
+                // The epoch only has to differ, so it may wrap.
                 self.epoch = self.epoch.wrapping_add(1);
                 (self.session, self.offset) = (self.session.saturating_add(1), offset);
             }

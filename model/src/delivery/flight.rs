@@ -1,56 +1,55 @@
-//! What was sent on a connection and has no receipt yet.
+//! Tracks messages that were sent on a connection and have no receipt yet.
 
 use std::collections::VecDeque;
 
 use crate::Offset;
 
-/// Receipts may come in any order; acknowledged is what has them without a hole.
+/// The in-flight messages. Receipts may arrive in any order; only a contiguous prefix counts as acknowledged.
 #[derive(Debug, Clone)]
 pub struct Flight<P> {
     acknowledged: Offset,
     position: Option<P>,
-    /// The last offsets of what was sent, in order, with the receipts that wait for earlier ones.
+    /// The last offset of each sent message, in order, with its receipt if that is waiting for earlier ones.
     sent: VecDeque<(Offset, Option<P>)>,
 }
 
 impl<P> Flight<P> {
-    /// Begins after what the sink holds.
+    /// Starts after the offset that the sink holds.
     #[must_use]
     pub fn after(held: Offset, position: Option<P>) -> Self {
         Self { acknowledged: held, position, sent: VecDeque::new() }
     }
 
-    /// Everything up to this offset is durable at the sink.
+    /// Returns the offset up to which all events are durable at the sink.
     #[must_use]
     pub fn acknowledged(&self) -> Offset {
         self.acknowledged
     }
 
-    /// Where its last message is; `None` where the sink was never sent anything.
+    /// Returns the position of the last acknowledged message, or `None` if nothing was ever sent.
     #[must_use]
     pub fn position(&self) -> Option<&P> {
         self.position.as_ref()
     }
 
-    /// Everything up to this offset was sent.
+    /// Returns the offset up to which all events were sent.
     #[must_use]
     pub fn sent(&self) -> Offset {
         self.sent.back().map_or(self.acknowledged, |(last, _)| *last)
     }
 
-    /// How many messages have no receipt.
+    /// Returns the number of unacknowledged messages.
     #[must_use]
     pub fn waiting(&self) -> usize {
         self.sent.len()
     }
 
-    /// A message that reaches up to `last` was sent.
+    /// Records a sent message that ends at offset `last`.
     pub fn send(&mut self, last: Offset) {
         self.sent.push_back((last, None));
     }
 
-    /// The message that reaches up to `last` is durable there. Returns whether more is
-    /// acknowledged than before.
+    /// Records the receipt for the message that ends at `last`. Returns true if the acknowledged offset advanced.
     pub fn receive(&mut self, last: Offset, position: P) -> bool {
         let Ok(place) = self.sent.binary_search_by_key(&last, |(last, _)| *last) else {
             return false;

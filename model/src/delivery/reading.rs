@@ -1,31 +1,31 @@
-//! What a session reads of a sink before it sends anything, and what it concludes.
+//! Scans a sink at the start of a session, to determine where sending resumes.
 
 use super::{Change, Flight, SinkCursor, Span, Tail};
 use crate::Offset;
 
-/// What a sink says of the place that a cursor names.
+/// The sink's state around the position in a cursor.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Place<P> {
-    /// Whether it is the sink that the cursor was of. Positions of another one mean nothing.
+    /// True if this is the same sink incarnation as in the cursor. Positions of another one are meaningless.
     pub same: bool,
     /// The first message at or after the cursor's position.
     pub found: Option<P>,
-    /// The first message of all.
+    /// The oldest message.
     pub oldest: Option<P>,
-    /// The last position that the sink remembers to have given; `None` where it does not say.
+    /// The last position that the sink has assigned; `None` if it does not report one.
     pub end: Option<P>,
 }
 
-/// From where a sink is read, in order, up to where it ends after the session was taken.
+/// The start of the scan, which runs in order up to the sink's end after the session was taken.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ReadFrom<P> {
     /// From the message after this one.
     After(P),
-    /// From its first.
+    /// From the oldest message.
     Oldest,
 }
 
-/// See the module. It is for one session, which has been taken.
+/// The scan of one session, which must already have been taken.
 #[derive(Debug, Clone)]
 pub struct Reading<P> {
     cursor: SinkCursor<P>,
@@ -34,10 +34,10 @@ pub struct Reading<P> {
 }
 
 impl<P: Ord + Clone> Reading<P> {
-    /// Begins to read, with the cursor as the session was given it.
+    /// Starts the scan from the cursor that the session received.
     ///
-    /// A position is never given to a second message. One whose message is gone was either taken
-    /// away from the front, as what was consumed is, or the sink has lost its end.
+    /// Positions are never reused. If the message at the cursor's position is gone, it was either trimmed from the
+    /// front after being consumed, or the sink has lost its end.
     #[must_use]
     pub fn begin(cursor: SinkCursor<P>, place: &Place<P>) -> (Self, ReadFrom<P>) {
         let (epoch, offset) = (cursor.epoch, cursor.offset);
@@ -55,17 +55,17 @@ impl<P: Ord + Clone> Reading<P> {
         (Self { cursor, lost, tail }, from)
     }
 
-    /// The next message.
+    /// Processes the next message.
     pub fn take(&mut self, epoch: u64, span: Span, position: P) {
         self.tail.take(epoch, span, position);
     }
 
-    /// Where sending goes on, and, where the sink has less than the cursor says, what the cursor is
-    /// told before anything is sent.
+    /// Returns the point where sending resumes and, if the sink holds less than the cursor records, the change to apply
+    /// before sending.
     #[must_use]
     pub fn end(self) -> (Flight<P>, Option<Change<P>>) {
         let Self { cursor, lost, tail } = self;
-        // Where nothing vouches for anything all is sent that is kept, and a gap for the rest.
+        // If no prefix is confirmed, resend all retained events, with a gap for the rest.
         let (offset, position) = tail.held().unwrap_or((Offset(0), None));
         let (session, told) = (cursor.session, position.clone());
         let tell = lost.then_some(Change::Tell { session, offset, position: told });

@@ -1,29 +1,29 @@
-//! From where on a person has a sink sent events again, or what is passed over.
+//! The target of a sink reset, by which an operator resends or skips events.
 
 use std::{fmt, str::FromStr};
 
 use super::Change;
 use crate::{Offset, ShardId};
 
-/// See the module.
+/// The position to reset a sink to.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ResetTo {
-    /// In every shard, everything that retention has left is sent.
+    /// Resend all retained events of every shard.
     Oldest,
-    /// In every shard, nothing that is decided by now is sent.
+    /// Skip all existing events of every shard.
     Latest,
-    /// One shard goes on with the event of this offset.
+    /// Resume one shard at the event with this offset.
     Next(ShardId, Offset),
 }
 
-/// A text that says no such place.
+/// The error for a string that is not a reset target.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("expected `oldest`, `latest` or SHARD:OFFSET, the event that is sent next, such as 3:1200")]
 pub struct NoPlace;
 
 impl ResetTo {
-    /// What becomes of the cursor in a shard; nothing in those that it is not about. What the shard
-    /// does not keep, or has not decided yet, is no bound: whoever applies the change knows both.
+    /// Returns the cursor change for a shard, or `None` if the reset does not apply to it. The offset is not clamped to
+    /// the shard's retained range; the caller that applies the change knows that range.
     #[must_use]
     pub fn change<P>(self, shard: ShardId) -> Option<Change<P>> {
         let offset = match self {

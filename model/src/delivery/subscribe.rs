@@ -1,21 +1,21 @@
-//! Where those who consume a sink's events begin or go on.
+//! The position at which a subscription to a sink starts or resumes.
 
 use std::{fmt, str::FromStr};
 
 use crate::WallTime;
 
-/// See the module.
+/// The start position of a subscription.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum SubscribeFrom {
-    /// With the oldest event that the sink keeps.
+    /// The oldest event that the sink retains.
     Oldest,
-    /// With the next one that comes.
+    /// The next event to be published.
     Latest,
-    /// With the first that was published then or later.
+    /// The first event published at or after this time.
     Time(WallTime),
 }
 
-/// A text that says no such place.
+/// The error for a string that is not a start position.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("expected `oldest`, `latest` or a time such as 2027-01-31T22:00:00Z (RFC 3339)")]
 pub struct NoStart;

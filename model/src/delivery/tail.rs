@@ -1,62 +1,60 @@
-//! What a sink holds of a shard, read from the place that the cursor names.
+//! Computes the contiguous prefix of a shard's events that a sink holds, starting from the cursor's position.
 
 use std::collections::BTreeMap;
 
 use crate::Offset;
 
-/// The most spans beyond a hole that are remembered. What is forgotten is sent again.
+/// Maximum number of spans tracked beyond a hole. Untracked ones are sent again.
 const MOST_BEYOND: usize = 65_536;
 
-/// The offsets that a message stands for: of an event one, of a gap all that are missing.
+/// The offsets that a message covers: one for an event, all missing ones for a gap.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Span {
-    /// The first.
+    /// The first offset.
     pub first: Offset,
-    /// The last, which is not below it.
+    /// The last offset, at least `first`.
     pub last: Offset,
 }
 
 impl Span {
-    /// That of an event.
+    /// Creates the span of a single event.
     #[must_use]
     pub fn of(offset: Offset) -> Self {
         Self { first: offset, last: offset }
     }
 }
 
-/// Reads a sink's messages in the order in which it holds them, and tells how far they reach
-/// without a hole.
+/// Processes a sink's messages in stored order, and tracks the offset up to which they are contiguous.
 #[derive(Debug, Clone)]
 pub struct Tail<P> {
     epoch: u64,
-    /// Everything up to here is held; unknown until the first message where nobody vouches for it.
+    /// The sink holds every event up to this offset. Without a trusted cursor, it is unknown until the first message.
     held: Option<Offset>,
-    /// No message beyond this one can be the first.
+    /// The highest offset at which the prefix may start.
     first_by: Offset,
-    /// The message that brought it there.
+    /// The position of the message that last advanced `held`.
     position: Option<P>,
-    /// What stands beyond a hole: first and last offsets.
+    /// The first and last offsets of spans beyond a hole.
     beyond: BTreeMap<Offset, Offset>,
 }
 
 impl<P> Tail<P> {
-    /// Counts from a cursor on, which vouches for everything up to its offset.
+    /// Starts from a cursor, trusting that the sink holds everything up to its offset.
     #[must_use]
     pub fn after(epoch: u64, offset: Offset, position: Option<P>) -> Self {
         let first_by = offset.next();
         Self { epoch, held: Some(offset), first_by, position, beyond: BTreeMap::new() }
     }
 
-    /// Counts from whatever comes first, where that is not beyond what was acknowledged: what stood
-    /// before it was taken away once it had been consumed, because a sink that loses something loses
-    /// its end.
+    /// Starts from the first message, unless that is beyond the acknowledged offset. Earlier messages must have been
+    /// trimmed after consumption, because a sink loses data only from its end.
     #[must_use]
     pub fn whole(epoch: u64, acknowledged: Offset) -> Self {
         let first_by = acknowledged.next();
         Self { epoch, held: None, first_by, position: None, beyond: BTreeMap::new() }
     }
 
-    /// The next message. One of another epoch of the sink's does not count (SEMANTICS 10).
+    /// Processes the next message. Messages of another epoch are ignored (SEMANTICS 10).
     pub fn take(&mut self, epoch: u64, span: Span, position: P) {
         if epoch != self.epoch {
             return;
@@ -73,8 +71,7 @@ impl<P> Tail<P> {
         }
     }
 
-    /// Everything up to this offset is held, and where its last message is; `None` where there
-    /// was nothing to count.
+    /// Returns the end of the contiguous prefix and the position of its last message, or `None` if there is no prefix.
     #[must_use]
     pub fn held(self) -> Option<(Offset, Option<P>)> {
         Some((self.held?, self.position))
@@ -88,7 +85,7 @@ impl<P> Tail<P> {
         }
     }
 
-    /// How far it reaches from here, with what was put by.
+    /// Extends `held` with the buffered spans that are now contiguous.
     fn beyond_from(&mut self, mut held: Offset) -> Offset {
         while let Some(next) = self.beyond.first_entry().filter(|next| *next.key() <= held.next()) {
             held = held.max(next.remove());

@@ -1,7 +1,7 @@
-//! A model of publishing without I/O: an outbox, publishers of several terms, connections that
-//! deliver late or not at all, a sink that loses its end, and a consumer; driven by chance.
+//! A randomized simulation of publishing without I/O: an outbox, publishers of several terms, connections that deliver
+//! late or never, a sink that loses its end, and a consumer.
 //!
-//! 100,000 schedules hold; each seeded bug is caught by one of them.
+//! The invariants hold in 100,000 schedules, and each seeded bug is caught by at least one.
 
 mod consumer;
 mod examples;
@@ -16,28 +16,28 @@ use crate::Offset;
 
 use schedule::{Course, Trouble, run};
 
-/// A mistake that publishers could make.
+/// A seeded publisher bug.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Bug {
     /// An event is sent before it is committed.
     PublishBeforeCommit,
-    /// The cursor moves when an event was sent.
+    /// The cursor advances on send instead of on receipt.
     CursorBeforeReceipt,
-    /// Goes on after the last offset that the sink has, whatever is missing before it.
+    /// Resumes after the sink's last offset, ignoring holes before it.
     ResumeAfterTheLast,
-    /// Goes on at the cursor, without reading the sink.
+    /// Resumes at the cursor without reading the sink.
     NoTailRead,
-    /// A connection that broke is replaced in the middle of a session.
+    /// A broken connection is replaced in the middle of a session.
     Reconnect,
-    /// Reads the sink first and connects then.
+    /// Reads the sink before connecting.
     ReadBeforeOpen,
-    /// Counts what was sent before the sink was reset.
+    /// Counts messages that were sent before a reset.
     CountEveryEpoch,
-    /// The cursor stays where it is although the sink has less.
+    /// The cursor is not moved back although the sink holds less.
     KeepTheCursor,
-    /// Begins with the cursor that it knows, and does not take the session.
+    /// Starts from its cached cursor without taking the session.
     StaleCursor,
-    /// The cursor takes what former sessions have proposed.
+    /// The cursor accepts proposals of earlier sessions.
     NoFence,
 }
 
@@ -57,13 +57,13 @@ fn caught(bug: Bug, trouble: Trouble) -> Option<(u64, String)> {
     offences.next()
 }
 
-#[expect(clippy::print_stderr, reason = "who catches it, and how, is worth knowing")]
+#[expect(clippy::print_stderr, reason = "the seed and the violation are useful output")]
 fn is_caught(bug: Bug, trouble: Trouble) {
     let (seed, offence) = caught(bug, trouble).unwrap_or_else(|| panic!("{bug:?} goes unnoticed"));
     eprintln!("{bug:?}: caught by the schedule of seed {seed}: {offence}");
 }
 
-/// All schedules, and how often they met what is rare.
+/// Runs all schedules, and returns how often losses and fenced sessions occurred.
 fn all_hold(trouble: Trouble) -> [u64; 2] {
     let (mut lost, mut outdated) = (0, 0);
     for seed in first_seed()..first_seed() + SCHEDULES {
@@ -82,8 +82,7 @@ fn semantics_10_a_consumer_sees_every_event_once_and_in_order() {
     assert!(lost > often && outdated > often, "{lost} losses noticed, {outdated} sessions fenced");
 }
 
-/// A sink that takes a message after it refused the one before breaks the order, but nothing
-/// is lost and nothing is told twice.
+/// A sink that accepts a message after rejecting the previous one breaks the order, but nothing is lost or duplicated.
 #[test]
 fn semantics_10_nothing_is_lost_at_a_sink_that_refuses_one_in_the_middle() {
     let [_, outdated] = all_hold(Trouble::RefusesOne);

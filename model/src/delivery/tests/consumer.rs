@@ -1,4 +1,4 @@
-//! Reads the sink in order and drops what it has seen: what the promise is made to.
+//! A consumer that reads the sink in order and drops duplicates, as the delivery guarantee assumes.
 
 use std::collections::BTreeMap;
 
@@ -10,11 +10,11 @@ use super::{
 #[derive(Debug, Default)]
 pub(super) struct Consumer {
     position: Option<Position>,
-    /// What each event said, by offset.
+    /// The payload of each event, by offset.
     seen: BTreeMap<Offset, u64>,
-    /// Offsets that gaps stood for.
+    /// The offset ranges of gaps.
     gaps: Vec<(Offset, Offset)>,
-    /// A gap for what was still kept.
+    /// The end of a gap that covered events that were still retained.
     pub(super) false_gap: Option<Offset>,
     latest: Offset,
     /// Events that came after a later one.
@@ -22,7 +22,7 @@ pub(super) struct Consumer {
 }
 
 impl Consumer {
-    /// Takes the next message, where there is one.
+    /// Consumes the next message, if there is one.
     pub(super) fn step(&mut self, sink: &Sink, taken: Offset) -> bool {
         let Some(Record { position, message }) = sink.after(self.position) else { return false };
         self.position = Some(position);
@@ -51,7 +51,7 @@ impl Consumer {
         self.position
     }
 
-    /// The last event that it was told of.
+    /// Returns the offset of the latest event received.
     pub(super) fn last(&self) -> Offset {
         self.seen.keys().next_back().copied().unwrap_or_default()
     }

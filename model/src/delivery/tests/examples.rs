@@ -1,4 +1,4 @@
-//! The parts that decide, case by case.
+//! Example-based tests of the publishing logic.
 
 use super::*;
 
@@ -62,7 +62,7 @@ fn the_cursors_place_says_whether_anything_was_lost() {
     assert_eq!(began(Some(70), Some(10), Some(90)), (ReadFrom::Oldest, true), "lost");
     assert_eq!(began(None, Some(10), Some(40)), (ReadFrom::Oldest, true), "lost");
     assert_eq!(began(None, None, Some(50)), (ReadFrom::Oldest, false), "all was consumed");
-    assert_eq!(began(None, None, None), (ReadFrom::Oldest, true), "nobody knows");
+    assert_eq!(began(None, None, None), (ReadFrom::Oldest, true), "the sink reports no end");
 }
 
 #[test]
@@ -85,7 +85,7 @@ fn a_change_of_a_session_that_is_over_changes_nothing() {
     assert_eq!(cursor.change(late), Err(Outdated(3)));
     assert_eq!((cursor.session, cursor.offset, cursor.position), (4, Offset(4), Some(50)));
     let back = Change::Tell { session: 4, offset: Offset(2), position: None };
-    assert_eq!(cursor.change(back), Ok(()), "a sink that has less says so");
+    assert_eq!(cursor.change(back), Ok(()), "the cursor can move back");
     assert_eq!(cursor.change(Change::Reset { offset: Offset(1) }), Ok(()));
     assert_eq!((cursor.epoch, cursor.session, cursor.offset), (2, 5, Offset(1)));
 }

@@ -1,4 +1,4 @@
-//! What must be true at the end of a schedule.
+//! The invariants that must hold at the end of a schedule.
 
 use super::{
     Offset,
@@ -24,7 +24,7 @@ fn everything_was_seen(run: &Run) -> Result<(), String> {
         }
         let (said, saw) = (run.shard.said(offset), run.consumer.saw(offset));
         if saw.is_some() && saw != said {
-            return Err(format!("event {offset} was seen otherwise than it was decided"));
+            return Err(format!("event {offset} was received with a different payload"));
         }
     }
     Ok(())
@@ -36,7 +36,7 @@ fn nothing_else_was_seen(run: &Run) -> Result<(), String> {
         return Err(format!("event {last} was seen and never decided"));
     }
     match run.consumer.false_gap {
-        Some(offset) => Err(format!("a gap stood for {offset}, which is kept")),
+        Some(offset) => Err(format!("a gap covered {offset}, which is still retained")),
         None => Ok(()),
     }
 }

@@ -1,4 +1,4 @@
-//! A publisher: sessions on the parts that decide, and the mistakes that it could make.
+//! A simulated publisher built on the publishing logic, with optional seeded bugs.
 
 use super::{
     Bug, Change, Flight, Offset, Place, ReadFrom, Reading, Span,
@@ -6,7 +6,7 @@ use super::{
     world::{Cursor, Proposals, Shard},
 };
 
-/// Messages without a receipt.
+/// Maximum number of in-flight messages.
 const WINDOW: usize = 4;
 
 #[derive(Debug)]
@@ -21,7 +21,7 @@ pub(super) enum Stage {
         proposal: u64,
     },
     Looking(Looking),
-    /// The cursor is being told what the sink holds.
+    /// The cursor is being corrected to what the sink holds.
     Telling {
         sending: Sending,
         proposal: u64,
@@ -36,7 +36,7 @@ pub(super) struct Looking {
     reading: Reading<Position>,
     /// The message that was read last.
     at: Option<Position>,
-    /// The last offset of the epoch that was seen at all.
+    /// The highest offset of this epoch read so far.
     last: Offset,
 }
 
@@ -45,13 +45,13 @@ pub(super) struct Sending {
     pub(super) connection: u64,
     pub(super) cursor: Cursor,
     pub(super) flight: Flight<Position>,
-    /// What the cursor was told last, and whether that has landed.
+    /// The id of the last cursor proposal.
     told: Option<u64>,
-    /// What was sent, for the mistake of sending it again on another connection.
+    /// The sent messages, for the bug that resends them on another connection.
     sent: Vec<Message>,
 }
 
-/// How often something rare was met, so that no run is empty of it.
+/// Counts of rare situations, to verify that the schedules exercise them.
 #[derive(Debug, Clone, Copy, Default)]
 pub(super) struct Met {
     pub(super) lost: u64,
@@ -67,7 +67,7 @@ impl Met {
 #[derive(Debug)]
 pub(super) struct Publisher {
     pub(super) stage: Stage,
-    /// What a deposed leader knows, which is what was committed by then.
+    /// The stale state of a deposed leader: the shard as committed when it was deposed.
     pub(super) deposed: Option<Shard>,
     /// Proposed, and not committed yet.
     pub(super) proposed: Option<u64>,
@@ -75,14 +75,14 @@ pub(super) struct Publisher {
     bug: Option<Bug>,
 }
 
-/// What a step works on.
+/// The environment of one step.
 pub(super) struct Around<'a> {
     pub(super) shard: &'a Shard,
     pub(super) sink: &'a mut Sink,
     pub(super) proposals: &'a mut Proposals,
-    /// Whether it looks for a receipt rather than send.
+    /// True to process a receipt instead of sending.
     pub(super) receive: bool,
-    /// Whether it waits no longer for what it has proposed.
+    /// True to stop waiting for a pending proposal.
     pub(super) impatient: bool,
 }
 
@@ -91,7 +91,7 @@ impl Sending {
         Self { connection, cursor, flight, told: None, sent: Vec::new() }
     }
 
-    /// As a client library does that hides a lost connection.
+    /// Reconnects and resends, like a client library that hides a lost connection.
     fn replace(&mut self, sink: &mut Sink) {
         self.connection = sink.open();
         let acknowledged = self.flight.acknowledged();
@@ -111,7 +111,7 @@ impl Publisher {
         self.bug == Some(bug)
     }
 
-    /// One step of its session.
+    /// Runs one step of the session.
     pub(super) fn step(&mut self, around: &mut Around<'_>) {
         let known = self.deposed.clone();
         let shard = known.as_ref().unwrap_or(around.shard);
@@ -225,7 +225,7 @@ impl Publisher {
         if matches!(told, Some(Err(_))) {
             return self.outdated();
         }
-        // The state that it sees says that another session has begun.
+        // The visible state shows that a newer session has started.
         if shard.cursor.session > sending.cursor.session {
             return self.outdated();
         }
@@ -244,7 +244,7 @@ impl Publisher {
         Stage::Sending(sending)
     }
 
-    /// What comes after an offset: an event, or a gap where retention has taken some.
+    /// Returns the message after an offset: an event, or a gap if retention has deleted events.
     fn next(&self, after: Offset, epoch: u64, shard: &Shard) -> Option<Message> {
         let first = after.next();
         if first <= shard.taken {
@@ -257,12 +257,12 @@ impl Publisher {
         Some(Message { epoch, span: Span::of(first), says: Some(says) })
     }
 
-    /// Proposes how far it is acknowledged, where that has moved.
+    /// Proposes the acknowledged offset if it has advanced.
     pub(super) fn tell(&mut self, proposals: &mut Proposals) {
         let early = self.has(Bug::CursorBeforeReceipt);
         let Stage::Sending(sending) = &mut self.stage else { return };
         let Sending { cursor, flight, told, .. } = sending;
-        // One at a time: they may land in any order.
+        // Only one proposal at a time, because they may commit in any order.
         if told.is_some_and(|told| proposals.is_pending(told)) {
             return;
         }

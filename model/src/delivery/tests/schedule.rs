@@ -1,4 +1,4 @@
-//! One schedule: what happens when, from a seed.
+//! Generates and runs one schedule from a seed.
 
 use std::collections::BTreeSet;
 
@@ -13,16 +13,16 @@ use super::{
     world::{Proposals, Shard},
 };
 
-/// What the sink does.
+/// The faults that the sink exhibits.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Trouble {
     /// Connections break, and the sink loses its end or everything.
     Usual,
-    /// Connections break, and the sink refuses a message and takes those that came after it.
+    /// Connections break, and the sink rejects a message but accepts later ones.
     RefusesOne,
 }
 
-/// A schedule.
+/// The parameters of a schedule.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Course {
     pub(super) seed: u64,
@@ -31,7 +31,7 @@ pub(super) struct Course {
 }
 
 const STEPS: u32 = 150;
-/// More than enough to finish once nothing is in the way.
+/// More than enough steps to finish once the faults stop.
 const CALM: u32 = 10_000;
 
 pub(super) struct Run {
@@ -40,20 +40,20 @@ pub(super) struct Run {
     pub(super) shard: Shard,
     proposals: Proposals,
     pub(super) sink: Sink,
-    /// The last one leads.
+    /// The last one is the leader.
     publishers: Vec<Publisher>,
     pub(super) consumer: Consumer,
-    /// What a reset has passed over, and the sink lacked: it may be missing.
+    /// Events that a reset skipped and the sink did not hold, which may be missing.
     pub(super) passed_over: BTreeSet<Offset>,
-    /// What any reset has ever passed over: where it is told at all, it may come late.
+    /// Events that any reset ever skipped. If delivered at all, they may be out of order.
     pub(super) may_be_late: BTreeSet<Offset>,
-    /// Where the last reset has begun.
+    /// The offset of the last reset.
     pub(super) reset_to: Offset,
     pub(super) offence: Option<String>,
     pub(super) met: Met,
 }
 
-/// Runs a schedule, and says what it broke, or what it met.
+/// Runs a schedule. Returns the violated invariant, or the counts of rare cases.
 pub(super) fn run(course: &Course) -> Result<Met, String> {
     let mut run = Run {
         random: StdRng::seed_from_u64(course.seed),
@@ -115,10 +115,10 @@ impl Run {
     }
 
     fn leader(&mut self) -> &mut Publisher {
-        self.publishers.last_mut().expect("somebody leads")
+        self.publishers.last_mut().expect("there is a leader")
     }
 
-    /// One step of a publisher; of the leader where nothing else is said.
+    /// Runs one step of a publisher, by default the leader.
     fn work(&mut self, place: Option<usize>, receive: bool, impatient: bool) {
         let place = place.unwrap_or(self.publishers.len() - 1);
         let (shard, sink, proposals) = (&self.shard, &mut self.sink, &mut self.proposals);
@@ -148,7 +148,7 @@ impl Run {
         self.work(Some(place), receive, impatient);
     }
 
-    /// A session ends although its connection lives, and what it has sent is under way.
+    /// Ends a session while its connection is alive and its messages are in flight.
     fn give_up(&mut self) {
         let place = self.any_publisher();
         self.publishers[place].stage = Stage::Idle;
@@ -191,7 +191,7 @@ impl Run {
         }
     }
 
-    /// The former leader goes on with what it knows. What it had proposed is committed, or not.
+    /// Fails over. The old leader continues with stale state, and its pending proposal may or may not commit.
     fn take_over(&mut self) {
         if self.chance(2) == 0
             && let Some(proposed) = self.leader().proposed.take()
@@ -202,7 +202,8 @@ impl Run {
         self.publishers.push(Publisher::new(self.course.bug));
     }
 
-    /// All receipts, the cursor, and then another leads, which repeats nothing.
+    /// Transfers leadership gracefully: waits for all receipts and updates the cursor, so that the new leader resends
+    /// nothing.
     fn move_in_order(&mut self) {
         let Some(acknowledged) = self.drain() else { return };
         self.land_all();
@@ -216,7 +217,7 @@ impl Run {
                 let goes_on = flight.acknowledged();
                 if goes_on < acknowledged && self.course.trouble == Trouble::Usual {
                     let text =
-                        format!("a planned move went on after {goes_on} instead of {acknowledged}");
+                        format!("a graceful transfer resumed after {goes_on} instead of {acknowledged}");
                     self.offence.get_or_insert(text);
                 }
                 return;
@@ -224,10 +225,10 @@ impl Run {
             self.work(None, false, false);
             self.land_all();
         }
-        self.offence.get_or_insert_with(|| "a planned move does not end".to_owned());
+        self.offence.get_or_insert_with(|| "a graceful transfer does not finish".to_owned());
     }
 
-    /// Waits for the leader's receipts; `None` where it gets none, or its session is over.
+    /// Waits for the leader's receipts. Returns `None` if its connection is broken or its session is fenced.
     fn drain(&mut self) -> Option<Offset> {
         loop {
             let session = self.shard.cursor.session;
@@ -248,14 +249,14 @@ impl Run {
         }
     }
 
-    /// What the consumer has passed may be taken away.
+    /// Trims the messages that the consumer has read.
     fn trim(&mut self) {
         if let Some(position) = self.consumer.position() {
             self.sink.trim(position);
         }
     }
 
-    /// Retention is a matter of days: nothing that was sent before is still under way.
+    /// Applies retention. That takes days, so no earlier message is still in flight.
     fn retain(&mut self) {
         self.publishers.drain(..self.publishers.len() - 1);
         self.sink.break_all();
@@ -264,7 +265,7 @@ impl Run {
         self.shard.taken = Offset(self.shard.taken.0 + more);
     }
 
-    /// What the sink had not acknowledged up to there, or had no position for, is left out.
+    /// Resets the cursor. Events up to there that the sink had not acknowledged, or had no position for, are skipped.
     fn reset(&mut self) {
         let (taken, head) = (self.shard.taken.0, self.shard.head().0);
         let offset = Offset(taken + self.chance(head - taken + 1));
@@ -282,7 +283,7 @@ impl Run {
         self.may_be_late.extend(&self.passed_over);
     }
 
-    /// Nothing is in the way any more.
+    /// Runs without faults until everything is delivered.
     fn finish(&mut self) -> Result<(), String> {
         for n in 0..CALM {
             for place in 0..self.publishers.len() {
@@ -300,7 +301,7 @@ impl Run {
         Err(format!("it stays at {:?} of {}", self.shard.cursor, self.shard.head()))
     }
 
-    /// The leader has an acknowledgement of everything, in a session that is not over.
+    /// Returns true if the leader's session is current and everything is acknowledged.
     fn is_done(&mut self) -> bool {
         let (session, head) = (self.shard.cursor.session, self.shard.head());
         let Stage::Sending(Sending { connection, cursor, flight, .. }) = &self.leader().stage

@@ -1,11 +1,10 @@
-//! The sink: a log that may lose its end, and connections that deliver in order, late, or not.
+//! A simulated sink: a log that may lose its end, and connections that deliver in order, late, or never.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use super::{Offset, Span};
 
-/// Where a message is: the sink's life, its stretch between two losses, the place in it. Never
-/// given to a second message.
+/// A message's position: the sink's incarnation, the segment between two losses, and the index in it. Never reused.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Position {
     pub(super) life: u64,
@@ -13,12 +12,12 @@ pub(super) struct Position {
     entry: u64,
 }
 
-/// What is sent.
+/// A published message.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Message {
     pub(super) epoch: u64,
     pub(super) span: Span,
-    /// What an event says; a gap says nothing.
+    /// The payload of an event; `None` for a gap.
     pub(super) says: Option<u64>,
 }
 
@@ -28,7 +27,7 @@ pub(super) struct Record {
     pub(super) message: Message,
 }
 
-/// What became of the message at the head of a connection.
+/// The sink's response to the first message on a connection.
 #[derive(Debug, Clone, Copy)]
 pub(super) enum Receipt {
     Taken(Message, Position),
@@ -48,11 +47,11 @@ pub(super) struct Sink {
     ledger: u64,
     entry: u64,
     log: VecDeque<Record>,
-    /// The last message that was taken away after it had been consumed.
+    /// The last message that was trimmed after consumption.
     trimmed: Option<Position>,
     pub(super) connections: BTreeMap<u64, Connection>,
     opened: u64,
-    /// All that ever arrived, by the epoch that it was sent in.
+    /// Every offset that ever arrived, by the epoch in which it was sent.
     told: BTreeMap<u64, BTreeSet<Offset>>,
 }
 
@@ -63,7 +62,7 @@ impl Sink {
         self.opened
     }
 
-    /// Returns whether the connection took it; what becomes of it is another matter.
+    /// Queues a message. Returns true if the connection accepted it, which does not imply delivery.
     pub(super) fn send(&mut self, connection: u64, message: Message) -> bool {
         let connection = self.connections.get_mut(&connection).expect("it was opened");
         if !connection.broken {
@@ -72,7 +71,7 @@ impl Sink {
         !connection.broken
     }
 
-    /// The first message on a connection arrives, where there is one, and is refused or kept.
+    /// Delivers the first message on a connection, if any; the sink rejects or stores it.
     pub(super) fn deliver(&mut self, connection: u64, refused: bool) {
         let Some(connection) = self.connections.get_mut(&connection) else { return };
         let Some(message) = connection.queue.pop_front() else { return };
@@ -88,7 +87,7 @@ impl Sink {
         connection.receipts.push_back(Receipt::Taken(message, position));
     }
 
-    /// What has not arrived is lost, and what has arrived has no receipt.
+    /// Breaks a connection, dropping its undelivered messages and pending receipts.
     pub(super) fn break_off(&mut self, connection: u64) {
         let connection = self.connections.get_mut(&connection).expect("it was opened");
         connection.broken = true;
@@ -100,14 +99,14 @@ impl Sink {
         self.connections[&connection].broken
     }
 
-    /// Starts again without its last messages.
+    /// Restarts the sink without its last `count` messages.
     pub(super) fn lose(&mut self, count: usize) {
         self.log.truncate(self.log.len().saturating_sub(count));
         (self.ledger, self.entry) = (self.ledger + 1, 0);
         self.break_all();
     }
 
-    /// Starts again as a new one.
+    /// Restarts the sink as a new, empty incarnation.
     pub(super) fn empty(&mut self) {
         self.log.clear();
         self.trimmed = None;
@@ -121,14 +120,14 @@ impl Sink {
         }
     }
 
-    /// Forgets messages up to a position.
+    /// Deletes messages up to a position.
     pub(super) fn trim(&mut self, upto: Position) {
         while self.log.front().is_some_and(|record| record.position <= upto) {
             self.trimmed = self.log.pop_front().map(|record| record.position);
         }
     }
 
-    /// Whether an event, or a gap for it, ever arrived in an epoch.
+    /// Returns true if an event, or a gap that covers it, ever arrived in an epoch.
     pub(super) fn was_told(&self, epoch: u64, offset: Offset) -> bool {
         self.told.get(&epoch).is_some_and(|told| told.contains(&offset))
     }
@@ -141,30 +140,30 @@ impl Sink {
         self.log.front().map(|record| record.position)
     }
 
-    /// The last message that it still has, or had until it was consumed.
+    /// Returns the position of the last message, whether retained or trimmed.
     pub(super) fn end(&self) -> Option<Position> {
         self.log.back().map(|record| record.position).or(self.trimmed)
     }
 
-    /// Connections on which something is under way.
+    /// Returns the connections with messages in flight.
     pub(super) fn busy(&self) -> Vec<u64> {
         let busy = self.connections.iter().filter(|(_, connection)| !connection.queue.is_empty());
         busy.map(|(number, _)| *number).collect()
     }
 
-    /// Connections that have not broken.
+    /// Returns the connections that are not broken.
     pub(super) fn live(&self) -> Vec<u64> {
         let live = self.connections.iter().filter(|(_, connection)| !connection.broken);
         live.map(|(number, _)| *number).collect()
     }
 
-    /// The first message at or after a position, or of all.
+    /// Returns the first message at or after a position, or the oldest.
     pub(super) fn from(&self, position: Option<Position>) -> Option<Record> {
         let place = self.log.partition_point(|record| Some(record.position) < position);
         self.log.get(place).copied()
     }
 
-    /// The first message after a position, or of all.
+    /// Returns the first message after a position, or the oldest.
     pub(super) fn after(&self, position: Option<Position>) -> Option<Record> {
         let place = self.log.partition_point(|record| Some(record.position) <= position);
         self.log.get(place).copied()

@@ -1,4 +1,4 @@
-//! What is replicated: the outbox and the sink's cursor, which proposals change.
+//! The simulated replicated state: the outbox and the sink's cursor, which proposals change.
 
 use std::collections::BTreeMap;
 
@@ -6,12 +6,12 @@ use super::{Bug, Change, Offset, Outdated, SinkCursor, sink::Position};
 
 pub(super) type Cursor = SinkCursor<Position>;
 
-/// The state of a shard, as far as publishing goes.
+/// The part of a shard's state that publishing uses.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Shard {
-    /// What each event says, from offset 1 on.
+    /// The payload of each event, starting at offset 1.
     outbox: Vec<u64>,
-    /// Up to here retention has taken events.
+    /// Retention has deleted the events up to this offset.
     pub(super) taken: Offset,
     pub(super) cursor: Cursor,
 }
@@ -25,18 +25,17 @@ impl Shard {
         self.outbox.push(says);
     }
 
-    /// What an event said when it was decided.
+    /// Returns the payload of a committed event.
     pub(super) fn said(&self, offset: Offset) -> Option<u64> {
         let place = usize::try_from(offset.0.checked_sub(1)?).ok()?;
         self.outbox.get(place).copied()
     }
 }
 
-/// What has become of a proposal, as the cursor was right after it.
+/// The outcome of a proposal: the cursor right after it was applied.
 pub(super) type Landing = Result<Cursor, Outdated>;
 
-/// Changes of the cursor under way: they land late, in any order, and whoever proposed them may have
-/// stopped waiting.
+/// Pending cursor changes. They commit late and in any order, possibly after the proposer has stopped waiting.
 #[derive(Debug, Default)]
 pub(super) struct Proposals {
     number: u64,
@@ -63,7 +62,7 @@ impl Proposals {
         self.pending.keys().copied().collect()
     }
 
-    /// One of them takes effect, or turns out to be outdated.
+    /// Applies a proposal, or rejects it as stale.
     pub(super) fn land(&mut self, number: u64, shard: &mut Shard, bug: Option<Bug>) {
         let Some(change) = self.pending.remove(&number) else { return };
         let cursor = &mut shard.cursor;
