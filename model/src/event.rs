@@ -1,4 +1,4 @@
-//! What the world is told: events, and their CloudEvents form.
+//! Published events and their CloudEvents encoding.
 
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -9,16 +9,16 @@ use crate::{
     Revision, Sequence, ShardId, Term, WallTime, grow, health::Input,
 };
 
-/// What an event tells.
+/// The type of an event.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum EventKind {
-    /// A resource came to be; always sequence 1 of its incarnation.
+    /// A resource was created; always sequence 1 of its incarnation.
     Declared,
-    /// Its shown health changed.
+    /// Its reported health changed.
     StatusUpdated,
-    /// It is gone; always the last of its incarnation.
+    /// It was removed; always the last event of its incarnation.
     Removed,
-    /// It was declared anew, otherwise than before.
+    /// Its declaration changed.
     Changed,
 }
 
@@ -35,42 +35,42 @@ impl EventKind {
     }
 }
 
-/// One published event. Everything in it is fixed by the entry that decided it, so that a
-/// repeat is the same byte for byte (SEMANTICS 8).
+/// One published event. The log entry that decided it determines every field, so a resent event is identical byte for
+/// byte (SEMANTICS 8).
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(remote = "Self")]
 pub struct Event {
-    /// What it tells.
+    /// The type of the event.
     pub kind: EventKind,
-    /// Of which resource.
+    /// The resource.
     pub resource_id: ResourceId,
-    /// Of which type.
+    /// The type of the resource.
     pub resource_type: ResourceType,
-    /// Which life of the id.
+    /// The incarnation of the resource.
     pub incarnation: Incarnation,
-    /// The place among the resource's events.
+    /// The sequence number among the resource's events.
     pub sequence: Sequence,
     /// The shard that decided it.
     pub shard: ShardId,
-    /// The place in the shard's outbox.
+    /// The offset in the shard's outbox.
     pub offset: Offset,
     /// The term of the entry that decided it.
     pub term: Term,
     /// The log index of that entry.
     pub revision: Revision,
-    /// When, by the leader's clock.
+    /// The time, by the leader's clock.
     pub time: WallTime,
-    /// The health from now on.
+    /// The new health.
     pub status: HealthStatus,
-    /// The health before; absent where there was none.
+    /// The previous health, if there was one.
     pub previous: Option<HealthStatus>,
-    /// Why.
+    /// The reason for the new health.
     pub reason: String,
-    /// The measurements it was decided with.
+    /// The metrics at the time of the decision.
     pub metrics: Metrics,
-    /// The parent on whose account nobody is paged.
+    /// The failing parent because of which paging is suppressed.
     pub suppressed_by: Option<(ResourceId, Revision)>,
-    /// What it was decided from, for replay.
+    /// The inputs of the decision, for replay.
     pub decided_from: Option<Box<DecidedFrom>>,
 }
 
@@ -79,30 +79,30 @@ grow::marked!(Event, "Event");
 /// The inputs of a decision (SEMANTICS 3).
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct DecidedFrom {
-    /// What happened.
+    /// The input to the state machine.
     pub input: Input,
-    /// The state before.
+    /// The previous state.
     pub prior: Health,
-    /// The declaration in force.
+    /// The declaration in effect.
     pub generation: Generation,
-    /// The configuration in force.
+    /// The configuration in effect.
     pub config_version: u64,
 }
 
-/// Which cluster speaks: part of every event's identity.
+/// The identity of a cluster, which is part of every event's id.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ClusterIdentity {
-    /// Assigned when the cluster is founded.
+    /// Assigned when the cluster is bootstrapped.
     pub id: Uuid,
-    /// Raised when it is restored from a backup or a minority (SEMANTICS 12).
+    /// Incremented when the cluster is restored from a backup or a minority (SEMANTICS 12).
     pub incarnation: u64,
-    /// The name that its people gave it.
+    /// The configured name.
     pub name: String,
 }
 
 impl Event {
-    /// The id that a consumer deduplicates by: UUIDv5 (RFC 9562) in the namespace of the
-    /// cluster's id, of cluster incarnation, resource, incarnation and sequence (SEMANTICS 8).
+    /// Returns the id by which consumers deduplicate: a UUIDv5 (RFC 9562) of cluster incarnation, resource, incarnation
+    /// and sequence, in the namespace of the cluster's id (SEMANTICS 8).
     #[must_use]
     pub fn id(&self, cluster: &ClusterIdentity) -> Uuid {
         let name = format!(
@@ -112,7 +112,7 @@ impl Event {
         Uuid::new_v5(&cluster.id, name.as_bytes())
     }
 
-    /// The event in CloudEvents 1.0 JSON format.
+    /// Encodes the event in CloudEvents 1.0 JSON format.
     #[must_use]
     pub fn to_cloudevent(&self, cluster: &ClusterIdentity) -> Value {
         let id = self.id(cluster);
@@ -134,7 +134,7 @@ impl Event {
             "revision": self.revision.to_string(),
             "data": self.data(id),
         });
-        // An attribute has a value, or is absent.
+        // An attribute must be omitted rather than null.
         if let Some((parent, _)) = &self.suppressed_by {
             event["suppressedby"] = json!(parent);
         }

@@ -1,6 +1,6 @@
-//! What must hold of any bytes that somebody sends as a selector, a cursor, a duration or a size.
+//! Fuzz targets for parsing selectors, cursors, durations and sizes.
 //!
-//! `make fuzz` drives these under coverage, the tests below over the corpus and mutations.
+//! `make fuzz` runs them with coverage guidance; the tests below run them on the corpus and mutations of it.
 
 use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
 
@@ -10,14 +10,14 @@ use crate::{
     selector::{MAX_SELECTOR, Selector},
 };
 
-/// The longest error, in bytes: it goes into an answer as it is.
+/// Maximum length of an error, in bytes. Errors are returned to clients verbatim.
 const MAX_ERROR: usize = 400;
 
-/// A selector is read or refused; what is read is written back, selects what it says, and
-/// what is refused is quoted within bounds.
+/// Checks that a parsed selector round-trips and matches consistently, and that an error is short and printable.
 ///
 /// # Panics
-/// Where that does not hold.
+///
+/// If that does not hold.
 pub fn selector(bytes: &[u8]) {
     let text = String::from_utf8_lossy(bytes);
     let selector: Selector = match text.parse() {
@@ -26,7 +26,7 @@ pub fn selector(bytes: &[u8]) {
     };
     let written = selector.to_string();
     assert!(written.len() <= MAX_SELECTOR, "written with {} bytes", written.len());
-    assert_eq!(written.parse(), Ok(selector.clone()), "{written:?} reads otherwise");
+    assert_eq!(written.parse(), Ok(selector.clone()), "{written:?} does not round-trip");
     assert_eq!(selector.is_empty(), text.trim().is_empty());
     selects_what_it_says(&selector);
 }
@@ -40,17 +40,18 @@ fn selects_what_it_says(selector: &Selector) {
         assert!(selector.equalities().all(same), "{selector} selects {equal:?}");
     }
     if selector.matches(&Labels::default()) {
-        assert_eq!(selector.equalities().count(), 0, "{selector} selects what has no labels");
+        assert_eq!(selector.equalities().count(), 0, "{selector} matches an empty label set");
     }
 }
 
-/// A cursor is read or refused; what is read is written back.
+/// Checks that a parsed cursor round-trips, and that an error is short and printable.
 ///
 /// # Panics
-/// Where that does not hold.
+///
+/// If that does not hold.
 pub fn cursor(bytes: &[u8]) {
     reads_back(&String::from_utf8_lossy(bytes));
-    // A checksum is no secret: what follows it has to hold, too.
+    // Any client can compute the checksum, so the code behind it must be fuzzed too.
     let mut sealed = vec![1];
     sealed.extend(bytes);
     sealed.extend(crc32c::crc32c(&sealed).to_le_bytes());
@@ -61,7 +62,7 @@ fn reads_back(text: &str) {
     match text.parse::<Cursor>() {
         Ok(cursor) => {
             let written = cursor.to_string();
-            assert!(written.len() <= text.len(), "{text} is written with more: {written}");
+            assert!(written.len() <= text.len(), "{text} is formatted longer: {written}");
             assert_eq!(written.parse(), Ok(cursor));
         }
         Err(error) => is_readable(&error.to_string()),

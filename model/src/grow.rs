@@ -1,10 +1,10 @@
-//! How stored and sent values gain fields without a new version of what holds them.
+//! Schema evolution: lets stored and sent values gain fields without a new version of the enclosing format.
 //!
-//! A value that may grow stands in a block of its own: its length, then its fields. A version that knows fewer
-//! fields passes over the rest; one that knows more reads zero bytes for what is missing.
+//! An extensible value is encoded as a block: its length, then its fields. An older version skips the fields that it
+//! does not know; a newer one reads zero bytes for missing fields.
 //!
-//! Invariant: a new field stands last, and its zero (`None`, `false`, 0, empty, an enum's first variant) means
-//! what held before there was the field.
+//! Invariant: a new field is added last, and its zero value (`None`, `false`, 0, empty, an enum's first variant) must
+//! mean the behaviour from before the field existed.
 
 use std::{fmt, marker::PhantomData};
 
@@ -14,19 +14,20 @@ use serde::{
     ser::SerializeTuple,
 };
 
-/// So many bytes may be missing: no version adds more, and a damaged length ends here.
+/// Maximum number of missing bytes. No version adds more, and this bounds the effect of a corrupted length.
 const MOST_MISSING: usize = 256;
 
-/// Reads a value whose last fields may be missing, and passes over what follows it.
+/// Decodes a value whose last fields may be missing, and ignores trailing bytes.
 ///
 /// # Errors
-/// The bytes are of another shape.
+///
+/// The bytes do not match the type.
 pub fn read<T: DeserializeOwned>(bytes: &[u8]) -> postcard::Result<T> {
     let mut reader = postcard::Deserializer::from_flavor(Padded { rest: bytes, missing: 0 });
     T::deserialize(&mut reader)
 }
 
-/// Bytes that end in zeros, as many as are asked for.
+/// A postcard input that is padded with zeros on demand.
 struct Padded<'a> {
     rest: &'a [u8],
     missing: usize,
@@ -57,7 +58,7 @@ impl<'a> postcard::de_flavors::Flavor<'a> for Padded<'a> {
         if count > 0 && self.rest.is_empty() {
             return self.pad(count);
         }
-        // A field is there as a whole or not at all.
+        // A field is either complete or missing entirely.
         let (taken, rest) =
             self.rest.split_at_checked(count).ok_or(postcard::Error::DeserializeUnexpectedEnd)?;
         self.rest = rest;
@@ -69,10 +70,11 @@ impl<'a> postcard::de_flavors::Flavor<'a> for Padded<'a> {
     }
 }
 
-/// Writes a field as a block; forms for people, such as JSON, need none. For `#[serde(with = "grow")]`.
+/// Encodes a field as a block, for use with `#[serde(with)]`. Human-readable formats such as JSON need no block.
 ///
 /// # Errors
-/// Those of the serializer.
+///
+/// The serializer failed.
 pub fn serialize<T: Serialize, S: Serializer>(value: &T, serializer: S) -> Result<S::Ok, S::Error> {
     if serializer.is_human_readable() {
         return value.serialize(serializer);
@@ -81,10 +83,11 @@ pub fn serialize<T: Serialize, S: Serializer>(value: &T, serializer: S) -> Resul
     serializer.serialize_bytes(&block)
 }
 
-/// Reads what [`serialize`] wrote, by any version.
+/// Decodes what any version of [`serialize`] wrote.
 ///
 /// # Errors
-/// Those of the deserializer.
+///
+/// The deserializer failed.
 pub fn deserialize<'de, T: DeserializeOwned, D: Deserializer<'de>>(
     deserializer: D,
 ) -> Result<T, D::Error> {
@@ -122,28 +125,28 @@ impl<'de, T: DeserializeOwned> Deserialize<'de> for Block<T> {
     }
 }
 
-/// A type that was stored without a block once. Its first field tells the two forms apart: a block follows a
-/// first field that no such value had.
+/// A type with a legacy encoding that has no block. The first field distinguishes the two: a block follows a marker
+/// value that the legacy encoding never had there.
 pub(crate) trait Released: Sized {
-    /// The first field of the former form.
+    /// The first field of the legacy encoding.
     type First: Serialize + DeserializeOwned + PartialEq;
-    /// The fields after it.
+    /// The remaining fields.
     type Rest: DeserializeOwned;
 
-    /// What stands in front of a block.
+    /// Returns the marker that precedes a block.
     fn mark() -> Self::First;
 
-    /// Today's value of a former one; `None` where there was no such value.
+    /// Converts a legacy value, or returns `None` if it is invalid.
     fn of_released(first: Self::First, rest: Self::Rest) -> Option<Self>;
 }
 
-/// What [`marked`] makes of such a type.
+/// Implemented by [`marked`] for such a type.
 pub(crate) trait Marked: Released + From<Self::Fields> {
-    /// All fields of today's form, as they stand in the block.
+    /// All fields of the current encoding, as stored in the block.
     type Fields: DeserializeOwned;
 }
 
-/// Writes the mark and the block of `fields`.
+/// Writes the marker and the block of `fields`.
 pub(crate) fn serialize_marked<T: Released, S: Serializer>(
     fields: &impl Serialize,
     serializer: S,
@@ -154,7 +157,7 @@ pub(crate) fn serialize_marked<T: Released, S: Serializer>(
     pair.end()
 }
 
-/// Reads either form.
+/// Decodes either encoding.
 pub(crate) fn deserialize_marked<'de, T: Marked, D: Deserializer<'de>>(
     deserializer: D,
 ) -> Result<T, D::Error> {
@@ -167,7 +170,7 @@ impl<'de, T: Marked> Visitor<'de> for MarkedVisitor<T> {
     type Value = T;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("a mark and a block, or the fields of a former version")
+        f.write_str("a marker and a block, or the fields of an earlier version")
     }
 
     fn visit_seq<A: SeqAccess<'de>>(self, mut sequence: A) -> Result<T, A::Error> {
@@ -178,11 +181,12 @@ impl<'de, T: Marked> Visitor<'de> for MarkedVisitor<T> {
             return Ok(fields.into());
         }
         let rest: T::Rest = sequence.next_element()?.ok_or_else(missing)?;
-        T::of_released(first, rest).ok_or_else(|| de::Error::custom("no such value was stored"))
+        T::of_released(first, rest).ok_or_else(|| de::Error::custom("invalid value in the legacy encoding"))
     }
 }
 
-/// Has a type with `#[serde(remote = "Self")]` stand in a block behind its mark, and as it is in forms for people.
+/// Implements serde for a type with `#[serde(remote = "Self")]`: a marker and a block in binary formats, plain fields
+/// in human-readable ones.
 macro_rules! marked {
     ($type:ident, $name:literal) => {
         const _: () = {

@@ -1,4 +1,4 @@
-//! Decides health. One total, pure state machine, called when a log entry is applied.
+//! The health state machine. It is pure and total, and runs when a log entry is applied.
 //!
 //! Invariant: the same state, policy, time and input give the same result on every replica.
 
@@ -23,9 +23,10 @@ pub use pending::Pending;
 use seen::Seen;
 use streak::{Streak, Verdict};
 
-/// The rules that a version knows. A group goes by them once all of its nodes do (SEMANTICS 3); what was decided
-/// before is decided again as it was. The third decide as the second, and store checks of any kind; the fourth take in
-/// what sources see, the fifth samples, and the sixth keep alerts and uptime. For the seventh see [`PUSH_RULES`].
+/// The latest rules version that this build supports. A Raft group adopts a version once all its nodes support it
+/// (SEMANTICS 3); earlier decisions replay under their original version. Version 3 decides like version 2 and stores
+/// checks of any kind; 4 adds observations from sources, 5 samples, and 6 alerts and uptime. For version 7 see
+/// [`PUSH_RULES`].
 pub const RULES: u32 = 7;
 /// First rules under which a push check's `ttl` may exceed 7 days, keeps running across leader changes, and leaves
 /// the last report in the reason when it expires.
@@ -33,28 +34,28 @@ pub const PUSH_RULES: u32 = 7;
 /// Start of the reason of a push check whose `ttl` has expired.
 pub const OVERDUE_PREFIX: &str = "no report for ";
 
-/// The five states that everybody sees.
+/// The health status of a resource.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "UPPERCASE")]
 pub enum HealthStatus {
-    /// All is well.
+    /// No problem.
     Healthy,
-    /// Worth a look in working hours.
+    /// Needs attention during working hours.
     Warning,
     /// Down, or about to be.
     Critical,
-    /// Nothing can be said: not yet checked, silent, or the monitor's own fault.
+    /// The health is not known: not yet checked, stale, or a fault of the monitor.
     Unknown,
-    /// Somebody works on it; nobody is paged.
+    /// Under maintenance; paging is suppressed.
     Maintenance,
 }
 
 impl HealthStatus {
-    /// All of them.
+    /// All statuses.
     pub const ALL: [Self; 5] =
         [Self::Healthy, Self::Warning, Self::Critical, Self::Unknown, Self::Maintenance];
 
-    /// The name in documents.
+    /// Returns the name used in documents.
     #[must_use]
     pub const fn as_str(self) -> &'static str {
         match self {
@@ -73,7 +74,7 @@ impl fmt::Display for HealthStatus {
     }
 }
 
-/// A text that names no health status.
+/// The error for a string that is not a health status.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("expected HEALTHY, WARNING, CRITICAL, UNKNOWN or MAINTENANCE")]
 pub struct UnknownStatus;
@@ -81,7 +82,7 @@ pub struct UnknownStatus;
 impl FromStr for HealthStatus {
     type Err = UnknownStatus;
 
-    /// Reads the name in any case; the contract's older `unhealthy` is CRITICAL.
+    /// Parses the name case-insensitively. The contract's older `unhealthy` means CRITICAL.
     fn from_str(text: &str) -> Result<Self, UnknownStatus> {
         if text.eq_ignore_ascii_case("unhealthy") {
             return Ok(Self::Critical);
@@ -90,77 +91,76 @@ impl FromStr for HealthStatus {
     }
 }
 
-/// What happened to a resource.
+/// An input to the state machine.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub enum Input {
-    /// A check ended.
+    /// A result was reported.
     Observed(Outcome, Metrics),
-    /// Nothing was heard for longer than the policy allows.
+    /// No result arrived for longer than the policy allows.
     Silent(String),
-    /// The monitor gave up on probing it, for its own reasons.
+    /// The monitor stopped probing the resource because of a fault of its own.
     Parked(String),
-    /// A maintenance window of this name began, or took over from another.
+    /// The named maintenance window began, or replaced another one.
     MaintenanceBegan(String),
-    /// No maintenance window holds any more.
+    /// No maintenance window applies any more.
     MaintenanceEnded,
-    /// The rules or the check were declared anew.
+    /// The policy or the check was redeclared.
     Redeclared,
-    /// A scheduled check ended; two of them lie so far apart.
+    /// A scheduled check finished. The last field is the check interval.
     Checked(Outcome, Metrics, Millis),
-    /// No maintenance window holds any more, and a fresh check is to judge.
+    /// No maintenance window applies any more, and the next check decides the health.
     MaintenanceOver,
-    /// It was in such trouble that nobody could write that down at the time; the next check judges it again.
+    /// The resource had a failure that could not be recorded at the time. The next check re-evaluates it.
     Troubled(String),
-    /// The source that feeds it sees it so.
+    /// The resource's source reported this observation.
     Seen(Sighting),
-    /// The source that feeds it sees it as before.
+    /// The resource's source reported no change.
     Still,
-    /// What it followed from has recovered, and it has not.
+    /// The resource's root cause has recovered, but the resource has not.
     Alone,
 }
 
-/// A change of the shown health, or of what is wrong where the status stays.
+/// A change of the reported status, or of the set of problems while the status stays the same.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Change {
-    /// What it was.
+    /// The previous status.
     pub from: HealthStatus,
-    /// What it is.
+    /// The new status.
     pub to: HealthStatus,
 }
 
-/// Where the decision about one resource stands. Replicated: pending periods, streaks and
-/// flap counters survive every failover.
+/// The health state of one resource. It is replicated, so pending periods, streaks and flap counters survive failover.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(remote = "Self", deny_unknown_fields)]
 pub struct Health {
-    /// The condition beneath maintenance windows; `Maintenance` only where a source sees that somebody works on it.
+    /// The status without maintenance windows. It is `Maintenance` only if a source reports maintenance.
     beneath: HealthStatus,
     reason: String,
     streak: Streak,
     thresholds: BTreeMap<String, ThresholdState>,
     flaps: Flaps,
     maintenance: Option<String>,
-    /// The rules that it is judged by.
+    /// The rules version that applies.
     #[serde(default)]
     rules: u32,
-    /// When the check began whose result counted last.
+    /// The start time of the last check that counted towards a streak.
     #[serde(default)]
     counted: Option<ShardTime>,
-    /// Nothing can be said of it, and that was told.
+    /// True if the resource is stale and that has been reported.
     #[serde(default)]
     mute: bool,
-    /// Its maintenance is over, and the next check is to judge it.
+    /// True if maintenance has ended and the next check will decide the health.
     #[serde(default)]
     awaits_check: bool,
-    /// What its source sees, where it has one.
+    /// The last observation from the resource's source, if it has one.
     #[serde(default)]
     seen: Option<Box<Seen>>,
 }
 
 grow::marked!(Health, "Health");
 
-/// What was stored behind `beneath` before there were blocks. What it consists of keeps its form; what is new stands
-/// in [`Health`].
+/// The legacy encoding of the fields after `beneath`. The encoding of its field types must not change; new fields go in
+/// [`Health`].
 #[derive(Deserialize)]
 pub(crate) struct FormerHealth {
     reason: String,
@@ -195,7 +195,7 @@ impl Default for Health {
     }
 }
 
-/// What is wrong, less how it is worded.
+/// The set of current problems, independent of their wording.
 #[derive(PartialEq, Eq)]
 struct Wrong {
     mute: bool,
@@ -205,24 +205,25 @@ struct Wrong {
 }
 
 impl Health {
-    /// Of a new resource, judged by these rules.
+    /// Creates the state of a new resource under this rules version.
     #[must_use]
     pub fn by(rules: u32) -> Self {
         Self { rules, ..Self::default() }
     }
 
-    /// Has it judged by these rules from now on.
+    /// Sets the rules version for future decisions.
     pub fn judge_by(&mut self, rules: u32) {
         self.rules = rules;
     }
 
-    /// Whether silence is still to be told: of what is known, and since the second rules of what was never heard.
+    /// Returns true if the resource can still be reported as stale: its health is known or, from rules version 2 on, it
+    /// has not been reported as stale yet.
     #[must_use]
     pub fn can_fall_silent(&self) -> bool {
         self.beneath != HealthStatus::Unknown || self.rules >= 2 && !self.mute
     }
 
-    /// Whether no check has come to a result yet.
+    /// Returns true if no check has produced a result yet.
     #[must_use]
     pub fn is_unchecked(&self) -> bool {
         self.beneath == HealthStatus::Unknown && !self.mute && self.streak == Streak::default()
@@ -247,7 +248,7 @@ impl Health {
         Some(if detail.is_empty() { outcome.to_owned() } else { format!("{outcome}: {detail}") })
     }
 
-    /// As it is shown while the monitor itself is in such trouble that it can decide nothing.
+    /// Returns a CRITICAL copy, for display while the monitor itself is unable to make decisions.
     #[must_use]
     pub fn overlaid(&self, reason: &str) -> Self {
         Self {
@@ -258,26 +259,26 @@ impl Health {
         }
     }
 
-    /// Says why there is no result yet, where there is none.
+    /// Records the reason that there is no result yet, if there is none.
     pub fn hinder(&mut self, why: &str) {
         if self.rules >= 2 && self.is_unchecked() {
             self.reason = format!("not checked yet: {why}");
         }
     }
 
-    /// The health that everybody sees.
+    /// Returns the reported status.
     #[must_use]
     pub fn status(&self) -> HealthStatus {
         if self.maintenance.is_some() { HealthStatus::Maintenance } else { self.beneath }
     }
 
-    /// The condition beneath a maintenance window.
+    /// Returns the status without maintenance windows.
     #[must_use]
     pub fn beneath(&self) -> HealthStatus {
         self.beneath
     }
 
-    /// Why it is as it is; empty where there is nothing to say.
+    /// Returns the reason for the status, which may be empty.
     #[must_use]
     pub fn reason(&self) -> String {
         match &self.maintenance {
@@ -289,19 +290,19 @@ impl Health {
         }
     }
 
-    /// Whether changes come so often that the worst of them is held.
+    /// Returns true if the resource is flapping, so that its worst status is held.
     #[must_use]
     pub fn is_flapping(&self) -> bool {
         self.flaps.is_holding()
     }
 
-    /// The name of the maintenance window in force.
+    /// Returns the name of the active maintenance window.
     #[must_use]
     pub fn maintenance(&self) -> Option<&str> {
         self.maintenance.as_deref().filter(|_| !self.awaits_check)
     }
 
-    /// Takes in one input and says what there is to tell.
+    /// Applies one input. Returns the change to publish, if any.
     pub fn observe(&mut self, policy: &Policy, now: ShardTime, input: &Input) -> Option<Change> {
         let (from, wrong) = (self.status(), self.wrong());
         match input {
@@ -321,13 +322,13 @@ impl Health {
             Input::Seen(sighting) => self.sighted(policy, now, sighting),
             Input::Still => self.still(policy, now),
             Input::Alone => {
-                // Not every reader may know the other's name.
+                // The parent is not named, because some readers may not have access to it.
                 let still = format!("did not recover with what it depends on: {}", self.reason);
                 self.reason = clean(&still);
             }
         }
         let to = self.status();
-        // A limit that is no longer declared is no problem that anybody has to look at.
+        // Removing a threshold is not worth an event.
         let declared = matches!(input, Input::Redeclared);
         let news = from != to
             || matches!(input, Input::Alone)
@@ -335,7 +336,7 @@ impl Health {
         news.then_some(Change { from, to })
     }
 
-    /// Whether a change of what is wrong is told where the status stays.
+    /// Returns true if a change of problems is published even when the status stays the same.
     fn tells_more(&self) -> bool {
         self.rules >= 2 && self.maintenance.is_none() && !self.flaps.is_holding()
     }
@@ -351,8 +352,8 @@ impl Health {
         Wrong { mute: self.mute, check, limits: limits.collect(), seen }
     }
 
-    /// Whether a check began about an interval after the last one that counted. After a restart, a takeover or a
-    /// new interval two may lie much closer, and would turn a moment into an outage.
+    /// Returns true if a check started at least half an interval after the last counted one. After a restart, failover
+    /// or interval change, two checks may run close together and would turn a blip into an outage.
     fn is_spaced(&mut self, now: ShardTime, metrics: &Metrics, interval: Millis) -> bool {
         #[expect(
             clippy::cast_possible_truncation,
@@ -391,7 +392,7 @@ impl Health {
         (self.maintenance, self.awaits_check) = (window, false);
     }
 
-    /// What was seen while somebody worked on it says nothing of how it is now.
+    /// Resets the streak: results from during maintenance do not reflect the current health.
     fn await_check(&mut self) {
         if self.maintenance.is_none() || self.beneath == HealthStatus::Unknown {
             return self.maintain(None);
@@ -409,7 +410,7 @@ impl Health {
         if self.awaits_check {
             self.maintain(None);
         }
-        // Told once: how long the silence lasts is no news.
+        // Staleness is reported once, not again as it gets longer.
         self.mute = self.rules >= 2;
         self.counted = None;
         self.beneath = HealthStatus::Unknown;
@@ -423,7 +424,7 @@ impl Health {
         }
     }
 
-    /// The worst of the check and the thresholds, before flapping has its say.
+    /// Returns the worst status of the check and the thresholds, before flap suppression.
     fn raw_condition(&self) -> HealthStatus {
         let worst_threshold = self.thresholds.values().filter_map(|state| state.level).max();
         match self.streak.verdict() {

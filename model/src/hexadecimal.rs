@@ -1,12 +1,12 @@
-//! Bytes for people, such as digests.
+//! Hexadecimal formatting of bytes, such as digests.
 
 use std::fmt::Write as _;
 
-/// Two digits for each byte.
+/// Formats each byte as two lower-case digits.
 #[must_use]
 pub fn hexadecimal(bytes: &[u8]) -> String {
     bytes.iter().fold(String::with_capacity(2 * bytes.len()), |mut text, byte| {
-        // A text takes all that is written.
+        // Writing to a `String` cannot fail.
         let _ = write!(text, "{byte:02x}");
         text
     })

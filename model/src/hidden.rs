@@ -1,24 +1,24 @@
-//! What of a document is a secret by its looks: clients are shown `***` in its place.
+//! Redacts values that look like secrets. Clients get `***` instead.
 
 use serde_json::Value;
 
 use crate::Kinds;
 
-/// Stands in the place of a value that is not shown.
+/// The placeholder for a redacted value.
 pub const HIDDEN: &str = "***";
 
-/// What the names of headers and of parameters hold whose values are secrets.
+/// Substrings of header and parameter names whose values are secrets.
 const SECRET: [&str; 9] =
     ["auth", "cookie", "credential", "key", "passw", "secret", "session", "signature", "token"];
 
-/// Whether what has this name is a secret by its looks, such as `X-Api-Key`.
+/// Returns true if a name suggests a secret, such as `X-Api-Key`.
 #[must_use]
 pub fn is_secret(name: &str) -> bool {
     let name = name.to_ascii_lowercase();
     SECRET.iter().any(|part| name.contains(part)) || name == "sig"
 }
 
-/// A URL without the secrets in it: a name and a password before the host, and parameters.
+/// Redacts the user, the password and secret parameters of a URL.
 #[must_use]
 pub fn url(text: &str) -> String {
     let Some((scheme, rest)) = text.split_once("://") else { return text.to_owned() };
@@ -31,7 +31,7 @@ pub fn url(text: &str) -> String {
     with_query(&format!("{scheme}://{host}{rest}"), is_secret)
 }
 
-/// A URL in which the values of some parameters are hidden.
+/// Redacts the values of the query parameters that `hides` selects.
 fn with_query(text: &str, hides: fn(&str) -> bool) -> String {
     let Some((path, query)) = text.split_once('?') else { return text.to_owned() };
     let (query, fragment) = query.split_at(query.find('#').unwrap_or(query.len()));
@@ -43,8 +43,8 @@ fn with_query(text: &str, hides: fn(&str) -> bool) -> String {
     format!("{path}?{}{fragment}", parameters.join("&"))
 }
 
-/// Hides the secrets of a configuration, what the entries of its `secrets:` map are called, and what those of the
-/// sections of kinds say.
+/// Redacts a configuration: its secrets, the `secrets:` map including its names, and the entries of sections that
+/// belong to check kinds.
 pub fn hide_configuration(document: &mut Value, kinds: Kinds) {
     if let Value::Object(sections) = document {
         sections.remove("secrets");
@@ -80,7 +80,7 @@ fn hide_peer(peer: &mut Value) {
     }
 }
 
-/// A URL with its path and query hidden.
+/// Redacts the path and query of a URL.
 fn origin(text: &str) -> String {
     let Some((scheme, rest)) = text.split_once("://") else { return HIDDEN.to_owned() };
     let (authority, rest) = rest.split_at(rest.find(['/', '\\', '?', '#']).unwrap_or(rest.len()));
@@ -125,7 +125,7 @@ fn hide_values(value: &mut Value) {
     }
 }
 
-/// Hides the secrets of what has declarations in it.
+/// Redacts the secrets in a document that contains declarations.
 pub(crate) fn hide(document: &mut Value) {
     match document {
         Value::Object(map) => {
@@ -140,7 +140,7 @@ pub(crate) fn hide(document: &mut Value) {
 
 pub(crate) fn hide_headers(headers: &mut Value) {
     let headers = headers.as_object_mut().into_iter().flatten();
-    // One that names an entry of `secrets:` tells nothing.
+    // A reference to an entry of `secrets:` reveals nothing.
     for (_, value) in
         headers.filter(|(name, value)| is_secret(name) && (value.is_string() || value.is_number()))
     {
@@ -148,7 +148,7 @@ pub(crate) fn hide_headers(headers: &mut Value) {
     }
 }
 
-/// Whether a URL holds what [`url`] puts in the place of a secret.
+/// Returns true if a URL contains a placeholder from [`url`].
 pub(crate) fn is_hidden_url(text: &str) -> bool {
     let query = text.split_once('?').map_or("", |(_, query)| query);
     let query = query.split('#').next().unwrap_or_default();

@@ -1,11 +1,11 @@
-//! Identities as types: two numbers that mean different things cannot be mixed up.
+//! Identifier newtypes, so that numbers with different meanings cannot be mixed up.
 
 use std::{fmt, str::FromStr, sync::Arc};
 
 use serde::{Deserialize, Serialize, Serializer};
 use xxhash_rust::xxh3::xxh3_64;
 
-/// The longest resource id, in bytes (SEMANTICS 27).
+/// Maximum length of a resource id, in bytes (SEMANTICS 27).
 pub const MAX_RESOURCE_ID: usize = 200;
 
 macro_rules! number {
@@ -26,7 +26,7 @@ macro_rules! number {
 }
 
 number!(
-    /// A slice of the resources: one Raft group. Groups 1..=N hold the shards 0..N.
+    /// A partition of the resources: one Raft group. Groups 1..=N hold the shards 0..N.
     ShardId(u32)
 );
 number!(
@@ -42,15 +42,15 @@ number!(
     Revision(u64)
 );
 number!(
-    /// The log index of the declaration in force (SEMANTICS 14).
+    /// The log index of the current declaration (SEMANTICS 14).
     Generation(u64)
 );
 number!(
-    /// The place of a published event among the events of its resource, from 1.
+    /// The sequence number of a published event within its resource, starting at 1.
     Sequence(u64)
 );
 number!(
-    /// The place of an event in its shard's outbox, contiguous from 1.
+    /// The offset of an event in its shard's outbox, contiguous from 1.
     Offset(u64)
 );
 
@@ -79,16 +79,16 @@ impl ShardId {
     }
 }
 
-/// One life of a resource id: the log position of its declaration (SEMANTICS 8).
+/// One incarnation of a resource id: the log position of its declaration (SEMANTICS 8).
 ///
-/// Shown as `INDEX.POSITION`. An id that is removed and declared again gets a new one.
+/// Formatted as `INDEX.POSITION`. An id that is removed and declared again gets a new one.
 #[derive(
     Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
 )]
 pub struct Incarnation {
     /// The log index of the entry that declared the resource.
     pub index: u64,
-    /// The command's place within that entry.
+    /// The index of the command within that entry.
     pub position: u32,
 }
 
@@ -110,15 +110,15 @@ impl FromStr for Incarnation {
     }
 }
 
-/// The name that a resource is known by: `[A-Za-z0-9._:@-]{1,200}` (SEMANTICS 27).
+/// The id of a resource: `[A-Za-z0-9._:@-]{1,200}` (SEMANTICS 27).
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Deserialize)]
 #[serde(try_from = "String")]
 pub struct ResourceId(Arc<str>);
 
-/// Why a text is not an id.
+/// The reason that a string is not a valid id.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum InvalidId {
-    /// No characters at all.
+    /// The string is empty.
     #[error("an id has 1 to {MAX_RESOURCE_ID} characters, this one is empty")]
     Empty,
     /// More characters than the limit.
@@ -133,10 +133,11 @@ pub enum InvalidId {
 }
 
 impl ResourceId {
-    /// Checks `text` against the id rules.
+    /// Validates `text` as an id.
     ///
     /// # Errors
-    /// Says which rule is broken, for a person to read.
+    ///
+    /// Names the rule that the id violates.
     pub fn new(text: impl AsRef<str>) -> Result<Self, InvalidId> {
         let text = text.as_ref();
         if text.is_empty() {
@@ -151,10 +152,10 @@ impl ResourceId {
         Ok(Self(text.into()))
     }
 
-    /// An id from a natural name of any length and alphabet.
+    /// Derives an id from a name of any length and alphabet.
     ///
-    /// A name that is too long or has other characters is cut and ends in a hash of the
-    /// whole, so that two names never share an id by being shortened (SEMANTICS 27).
+    /// A name that is too long or has other characters is truncated and gets a hash of the full name as its suffix, so
+    /// that truncation never makes two names collide (SEMANTICS 27).
     #[must_use]
     pub fn from_natural(name: &str) -> Self {
         if let Ok(id) = Self::new(name) {
@@ -168,7 +169,7 @@ impl ResourceId {
         Self(text.into())
     }
 
-    /// That of the source with this name.
+    /// Returns the id of the source with this name.
     #[must_use]
     pub fn of_source(name: &str) -> Self {
         Self::from_natural(&format!("source:{name}"))
@@ -219,7 +220,7 @@ impl From<ResourceId> for String {
     }
 }
 
-/// As text, without a copy of it.
+/// Serializes as a string without copying it.
 impl Serialize for ResourceId {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         serializer.serialize_str(&self.0)

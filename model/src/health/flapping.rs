@@ -1,16 +1,16 @@
-//! Changes that come so often that they are one condition: the worst is held until calm.
+//! Flap suppression: while the status changes too often, the worst one is held.
 
 use serde::{Deserialize, Serialize};
 
 use super::HealthStatus;
 use crate::{ShardTime, spec::Flapping};
 
-/// When the condition changed lately, and what is held because of it.
+/// Recent status changes, and the status held because of them.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct Flaps {
     raw: HealthStatus,
-    /// Each with the worse of the two conditions.
+    /// The time of each change, with the worse of its two statuses.
     changes: Vec<(ShardTime, HealthStatus)>,
     held: Option<HealthStatus>,
 }
@@ -26,12 +26,12 @@ impl Flaps {
         self.held.is_some()
     }
 
-    /// Nothing is known of the resource any more.
+    /// Marks the underlying status as unknown.
     pub(super) fn fall_silent(&mut self) {
         self.raw = HealthStatus::Unknown;
     }
 
-    /// Takes in the condition of one observation and returns the one to show.
+    /// Records the status of one observation and returns the status to report.
     pub(super) fn settle(
         &mut self,
         policy: Option<Flapping>,
@@ -44,7 +44,7 @@ impl Flaps {
         };
         let limit = policy.changes as usize;
         self.changes.retain(|(at, _)| now.since(*at) < policy.window);
-        // The first verdict on a new or silent resource is no change of its condition.
+        // The first result of a new or stale resource does not count as a change.
         if raw != self.raw && self.raw != HealthStatus::Unknown {
             self.changes.push((now, worse(self.raw, raw)));
             let excess = self.changes.len().saturating_sub(limit);

@@ -1,4 +1,4 @@
-//! Metrics beside their limits, and the words for what is wrong.
+//! Evaluates metrics against thresholds, and builds the health reason.
 
 use super::{Health, HealthStatus, Verdict, severity_status};
 use crate::{
@@ -8,7 +8,7 @@ use crate::{
 };
 
 impl Policy {
-    /// The limits on a metric: its own, else those of the narrowest family that it belongs to, as
+    /// Returns the threshold for a metric: its own, or else that of the most specific matching family, such as
     /// `disk_usage_percent:*`.
     #[must_use]
     pub fn limit_of(&self, metric: &str) -> Option<&Threshold> {
@@ -24,7 +24,8 @@ impl Policy {
 }
 
 impl Health {
-    /// Holds what was measured against the limits. Returns whose level was in force and is not measured any more.
+    /// Evaluates the metrics against the thresholds. Returns the metrics that had an active level and are no longer
+    /// measured.
     pub(super) fn measure(
         &mut self,
         policy: &Policy,
@@ -48,8 +49,8 @@ impl Health {
         self.miss(policy, now, metrics)
     }
 
-    /// A metric that was not measured proves neither a violation nor a recovery. Where it is missing for as long as
-    /// silence takes, its time begins anew, and nobody can say that a level is still in force.
+    /// Handles missing metrics, which prove neither a violation nor a recovery. Once a metric has been missing for
+    /// `stale_after`, its hold time restarts and its level is no longer considered active.
     fn miss(&mut self, policy: &Policy, now: ShardTime, metrics: &Metrics) -> Vec<String> {
         let mut gone = Vec::new();
         let forgets = self.rules >= 2;
@@ -75,7 +76,7 @@ impl Health {
         raw: HealthStatus,
         gone: Vec<String>,
     ) -> String {
-        // The first rules named what made the status, and hid a second disk behind a worse one.
+        // Rules version 1 listed only the problems that determined the status, so a worse disk hid a second one.
         let told = |severity| self.rules >= 2 || severity_status(Some(severity)) == raw;
         let mut parts: Vec<String> = self.seen.iter().flat_map(|seen| seen.reasons()).collect();
         if matches!(self.streak.verdict(), Verdict::Failing(severity) if told(severity)) {

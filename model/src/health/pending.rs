@@ -1,22 +1,22 @@
-//! What is wrong with a resource and does not count yet.
+//! Pending problems: those whose hold time has not elapsed yet.
 
 use super::{Health, HealthStatus, limits::violation, severity_status};
 use crate::{Metrics, Millis, Policy, Resource, ShardTime, WallTime, threshold::Threshold};
 
-/// What a resource will be if something that is wrong with it lasts.
+/// The status that a resource will get if a current problem persists.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Pending {
-    /// What it will be.
+    /// The future status.
     pub status: HealthStatus,
-    /// From then on.
+    /// The time at which it will apply.
     pub at: WallTime,
-    /// What is wrong.
+    /// The problem.
     pub reason: String,
 }
 
 impl Resource {
-    /// What is wrong and does not count yet, or will count for more, the next first. It follows from the row alone, and
-    /// so stays the same until the row changes.
+    /// Returns the problems that do not affect the status yet or will escalate, soonest first. The result depends only
+    /// on the row, so it is stable until the row changes.
     #[must_use]
     pub fn pending(&self) -> Vec<Pending> {
         let state = &self.state;
@@ -29,7 +29,7 @@ impl Resource {
 }
 
 impl Health {
-    /// Nothing comes of it while nobody sees the resource, or a maintenance window holds.
+    /// Returns the pending problems. There are none while the resource is stale or in a maintenance window.
     fn awaited(
         &self,
         policy: &Policy,
@@ -44,9 +44,9 @@ impl Health {
         let limits =
             violated.filter_map(|(name, state)| Some((name, state, policy.limit_of(name)?)));
         let limits = limits.flat_map(|(name, state, limit)| {
-            let told = Threshold { hold: Millis(0), ..*limit };
+            let immediate = Threshold { hold: Millis(0), ..*limit };
             state.awaited(limit).map(move |(level, at)| {
-                let reason = violation(name, metrics.get(name), &told, level);
+                let reason = violation(name, metrics.get(name), &immediate, level);
                 (at, severity_status(Some(level)), reason)
             })
         });
@@ -84,7 +84,7 @@ mod tests {
         }
     }
 
-    /// What is pending of a resource that was seen so once a minute.
+    /// Returns the pending problems of a resource after these observations, one per minute.
     fn pending(sightings: &[Sighting]) -> Vec<(u64, HealthStatus, String)> {
         let mut health = Health::by(RULES);
         for (minute, sighting) in (0..).zip(sightings) {
@@ -115,7 +115,7 @@ mod tests {
         let warning = (5, HealthStatus::Warning, "cpu_usage_percent 96 above 85".to_owned());
         let critical = (6, HealthStatus::Critical, "cpu_usage_percent 96 above 95".to_owned());
         assert_eq!(pending(&[busy(90.0), busy(96.0)]), [warning, critical.clone()]);
-        assert_eq!(pending(&[busy(50.0), busy(96.0)]), [critical], "it comes with the milder one");
+        assert_eq!(pending(&[busy(50.0), busy(96.0)]), [critical], "both levels are due at the same time");
         assert_eq!(pending(&[busy(90.0), busy(50.0)]), []);
     }
 

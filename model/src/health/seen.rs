@@ -1,4 +1,4 @@
-//! What a source sees wrong with a resource, and since when: hold times go on whoever watches.
+//! The faults that a source observes on a resource, and their durations. Hold times continue across failovers.
 
 use std::collections::BTreeSet;
 
@@ -10,10 +10,10 @@ use crate::{
     sighting::{Cause, Fault, Sighting},
 };
 
-/// Clocks and delays differ by less.
+/// Tolerance for clock skew and delays in a fault's start time.
 const EARLIER: Millis = Millis::from_secs(60);
 
-/// The last sighting, and how far each fault has got.
+/// The last observation, with the progress of each fault.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct Seen {
@@ -21,15 +21,15 @@ pub(super) struct Seen {
     faults: Vec<Lasting>,
 }
 
-/// A fault and for how long it has lasted, which may be longer than its shard has a time of its own.
+/// A fault and its duration, which may exceed the age of the shard's clock.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 struct Lasting {
     fault: Fault,
-    /// How long it had lasted when it was seen last.
+    /// The fault's duration when it was last observed.
     lasted: Millis,
     seen: ShardTime,
-    /// How many of its steps count.
+    /// The number of its steps that have been reached.
     reached: usize,
 }
 
@@ -44,7 +44,7 @@ impl Lasting {
         Millis(self.lasted.0.saturating_add(now.since(self.seen).0))
     }
 
-    /// Whether it is the same again, and has not begun much earlier than was known.
+    /// Returns true if `fault` is the same fault and did not start much earlier than recorded.
     fn is(&self, fault: &Fault, now: ShardTime) -> bool {
         let known = Millis(self.lasted_by(now).0.saturating_add(EARLIER.0));
         self.fault.says_as(fault) && fault.lasted <= known
@@ -55,13 +55,13 @@ impl Lasting {
         self.reached = self.fault.steps.iter().take_while(|step| step.after <= lasted).count();
     }
 
-    /// What it makes of the resource, if anything yet.
+    /// Returns the status that the fault currently causes, if any.
     fn status(&self) -> Option<HealthStatus> {
         let last = self.reached.checked_sub(1)?;
         self.fault.steps.get(last).map(|step| step.status)
     }
 
-    /// What it may make of the resource next, and when.
+    /// Returns the time and status of the fault's next step.
     fn next(&self) -> Option<(ShardTime, HealthStatus)> {
         let step = self.fault.steps.get(self.reached)?;
         let left = Millis(step.after.0.saturating_sub(self.lasted.0));
@@ -80,7 +80,7 @@ impl Seen {
         self.faults.iter_mut().for_each(|lasting| lasting.go_on(now));
     }
 
-    /// The faults that count, the worst first.
+    /// Returns the faults that affect the status, worst first.
     fn counting(&self) -> Vec<(HealthStatus, &Fault)> {
         let counting = self.faults.iter().filter_map(|one| Some((one.status()?, &one.fault)));
         let mut counting: Vec<_> =
@@ -89,12 +89,12 @@ impl Seen {
         counting
     }
 
-    /// What all of them make of the resource.
+    /// Returns the combined status of all faults.
     pub(super) fn status(&self) -> HealthStatus {
         self.counting().first().map_or(HealthStatus::Healthy, |(status, _)| *status)
     }
 
-    /// What each fault may make of the resource next, with when and its reason.
+    /// Returns the time, status and reason of each fault's next step.
     pub(super) fn awaited(&self) -> impl Iterator<Item = (ShardTime, HealthStatus, &str)> {
         self.faults.iter().filter_map(|lasting| {
             let (at, status) = lasting.next()?;
@@ -102,20 +102,20 @@ impl Seen {
         })
     }
 
-    /// Why, the worst first, and the same words once.
+    /// Returns the distinct reasons, worst first.
     pub(super) fn reasons(&self) -> impl Iterator<Item = String> {
         let mut told = BTreeSet::new();
         let reasons = self.counting().into_iter().map(|(_, fault)| fault.reason.clone());
         reasons.filter(move |reason| told.insert(reason.clone()))
     }
 
-    /// What is wrong, less how it is worded.
+    /// Returns the name and status of each active fault, independent of its wording.
     pub(super) fn wrong(&self) -> Vec<(Box<str>, HealthStatus)> {
         self.counting().into_iter().map(|(status, fault)| (fault.name.clone(), status)).collect()
     }
 }
 
-/// How bad a health is beside others that hold at the same time.
+/// Ranks a status by severity, for combining concurrent statuses.
 pub(super) fn rank(status: HealthStatus) -> u8 {
     match status {
         HealthStatus::Healthy => 0,
@@ -127,7 +127,7 @@ pub(super) fn rank(status: HealthStatus) -> u8 {
 }
 
 impl Resource {
-    /// Whether its source has said and measured the same before, as of a time on the wall.
+    /// Returns true if the source has already reported the same observation and metrics, as of wall time `now`.
     #[must_use]
     pub fn is_known(&self, sighting: &Sighting, now: WallTime) -> bool {
         let state = &self.state;
@@ -137,7 +137,6 @@ impl Resource {
 }
 
 impl Health {
-    /// Takes in what its source sees.
     /// Returns true during maintenance that a person has announced, by a window or by an annotation. A source also
     /// shows MAINTENANCE by itself, for example while an autoscaler removes a node.
     #[must_use]
@@ -153,7 +152,7 @@ impl Health {
         self.look(policy, now, &sighting.metrics, gone);
     }
 
-    /// Its source sees it as before: times go on, and what was silent is known again.
+    /// Handles an unchanged observation: hold times advance, and a stale resource becomes known again.
     pub(super) fn still(&mut self, policy: &Policy, now: ShardTime) {
         if self.seen.is_some() {
             self.look(policy, now, &Metrics::default(), Vec::new());
@@ -175,8 +174,8 @@ impl Health {
         self.reason = self.explain(policy, metrics, raw, gone);
     }
 
-    /// When the next fault may count for more, if nothing else is seen; at once where its source has not spoken
-    /// since it fell silent.
+    /// Returns the time at which the next fault escalates without a new observation, or time zero if the resource is
+    /// stale.
     #[must_use]
     pub fn next_step(&self) -> Option<ShardTime> {
         let seen = self.seen.as_ref()?;
@@ -186,7 +185,7 @@ impl Health {
         seen.awaited().map(|(at, ..)| at).min()
     }
 
-    /// Whether its source has said the same before, and nothing has come between.
+    /// Returns true if this equals the last observation and the resource has not been stale since.
     #[must_use]
     pub fn sees(&self, sighting: &Sighting, now: ShardTime) -> bool {
         let Some(seen) = self.seen.as_ref().filter(|_| !self.mute) else { return false };
@@ -196,8 +195,8 @@ impl Health {
             && pairs.all(|(lasting, fault)| lasting.is(fault, now))
     }
 
-    /// The resource from whose faults all of this follows. One that has a fault of its own that is as bad follows
-    /// from nothing.
+    /// Returns the resource that causes all of this resource's worst faults, or `None` if it has an equally bad fault
+    /// of its own.
     #[must_use]
     pub fn cause(&self) -> Option<&Cause> {
         let counting = self.seen.as_ref()?.counting();
@@ -210,7 +209,7 @@ impl Health {
         if follow && !by_limits && !self.mute { first.because.as_ref() } else { None }
     }
 
-    /// What is said of it while its source is blind: how it was before.
+    /// Appends the last known status to the reason for a source that has failed.
     pub(super) fn last_seen(&self, reason: &str) -> String {
         if self.seen.is_none() || self.mute {
             return reason.to_owned();
@@ -275,7 +274,7 @@ mod tests {
         let old = health(&[(60, seen(silent_node().lasting(minutes(7))))]);
         assert_eq!(old.status(), HealthStatus::Critical);
         let new_shard = health(&[(0, seen(silent_node().lasting(minutes(7))))]);
-        assert_eq!(new_shard.status(), HealthStatus::Critical, "its shard is younger");
+        assert_eq!(new_shard.status(), HealthStatus::Critical, "the shard is younger than the fault");
         let young = health(&[(60, seen(silent_node().lasting(minutes(2))))]);
         assert_eq!((young.status(), young.next_step()), (HealthStatus::Warning, Some(at(63))));
     }
@@ -289,7 +288,7 @@ mod tests {
         assert_eq!(hidden.reason(), told);
         assert_eq!(hidden.next_step(), Some(ShardTime(0)));
         let back = health(&[(0, seen(silent_node())), (1, blind), (6, Input::Still)]);
-        assert_eq!(back.status(), HealthStatus::Critical, "its time went on");
+        assert_eq!(back.status(), HealthStatus::Critical, "the hold time kept running");
     }
 
     #[test]
@@ -316,7 +315,7 @@ mod tests {
         let health = health(&[(0, Input::Seen(sighting.clone()))]);
         let lasting = |span| Sighting::well("3 of 3 available").with(silent_node().lasting(span));
         assert!(health.sees(&sighting, at(0)) && health.sees(&lasting(minutes(9)), at(9)));
-        assert!(!health.sees(&lasting(minutes(9)), at(0)), "it has begun earlier");
+        assert!(!health.sees(&lasting(minutes(9)), at(0)), "it started earlier");
         assert!(!health.sees(&Sighting::well("3 of 3 available"), at(0)));
     }
 }

@@ -1,10 +1,10 @@
-//! Consecutive results of the check: how many it takes to fall and to recover.
+//! Counts consecutive check results against the failure and success thresholds.
 
 use serde::{Deserialize, Serialize};
 
 use crate::{Outcome, Policy, outcome::Severity};
 
-/// What the results in a row amount to.
+/// The state that the consecutive results amount to.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub(super) enum Verdict {
@@ -14,7 +14,7 @@ pub(super) enum Verdict {
     Failing(Severity),
 }
 
-/// Runs of equal results, the verdict in force, and what the last result said.
+/// Counts of consecutive results, the current verdict, and the last result's message.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct Streak {
@@ -22,7 +22,7 @@ pub(super) struct Streak {
     passed: u32,
     failed: u32,
     critical: u32,
-    /// Results in a row that were not critical.
+    /// Consecutive results that were not critical.
     calm: u32,
     reason: String,
 }
@@ -43,7 +43,7 @@ impl Streak {
             .find_map(|(run, outcome)| (run > 0).then_some(outcome))
     }
 
-    /// Takes in a result. One that does not count begins a run, but makes none longer.
+    /// Records a result. If `counts` is false, it can start a run but does not extend one.
     pub(super) fn record(&mut self, policy: &Policy, outcome: &Outcome, counts: bool) {
         self.count(outcome, counts);
         self.verdict = self.next_verdict(policy);
@@ -75,7 +75,7 @@ impl Streak {
         let fallen = |run: u32| run >= policy.failures;
         match self.verdict {
             _ if fallen(self.critical) => Verdict::Failing(Severity::Critical),
-            // Nothing bad is known yet, so one pass is enough.
+            // No failure is known yet, so one pass is enough.
             Verdict::Unknown if self.passed > 0 => Verdict::Passing,
             Verdict::Failing(_) if self.passed >= policy.successes => Verdict::Passing,
             Verdict::Failing(Severity::Critical)

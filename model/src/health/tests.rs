@@ -44,7 +44,7 @@ fn cpu(value: f64) -> Input {
     Input::Observed(Outcome::passed(), metrics)
 }
 
-/// The shown status after each input, one second apart.
+/// Returns the reported status after each input, one second apart.
 fn run(policy: &Policy, inputs: &[Input]) -> (Health, Vec<&'static str>) {
     let mut health = Health::default();
     let mut shown = Vec::new();
@@ -139,9 +139,9 @@ fn a_limit_is_not_violated_while_its_metric_is_missing() {
     let (_, shown) = run(&policy, &[cpu(96.0), pass(), pass(), pass(), cpu(96.0), cpu(96.0)]);
     assert_eq!(shown, ["HEALTHY"; 6]);
     let (_, shown) = run(&policy, &[cpu(96.0), pass(), cpu(96.0), cpu(96.0)]);
-    assert_eq!(shown[3], "CRITICAL", "one that is missing for a moment is no break");
+    assert_eq!(shown[3], "CRITICAL", "a briefly missing metric does not restart the hold time");
     let (_, shown) = run(&policy, &[cpu(96.0), cpu(96.0), cpu(96.0), cpu(96.0), pass()]);
-    assert_eq!(shown[3..], ["CRITICAL"; 2], "a level in force stays");
+    assert_eq!(shown[3..], ["CRITICAL"; 2], "an active level stays");
 }
 
 fn any_input() -> impl Strategy<Value = Input> {
@@ -154,7 +154,7 @@ fn any_input() -> impl Strategy<Value = Input> {
     ]
 }
 
-/// What changes a health although nobody has observed anything.
+/// Generates the inputs other than check results.
 pub(crate) fn any_but_observed() -> impl Strategy<Value = Input> {
     prop_oneof![
         Just(Input::Silent("silent".to_owned())),
