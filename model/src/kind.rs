@@ -1,6 +1,7 @@
-//! What a kind of check is: the keys of its document, what it measures, and what follows from a declaration.
+//! Describes check kinds: their configuration keys, metrics and validation.
 //!
-//! Invariant: whoever reads, stores, describes or shows a check knows its kind by this alone, and none by name.
+//! Invariant: code that decodes, stores, documents or displays checks uses only this description, and never refers to a
+//! kind by name.
 
 mod hidden;
 mod key;
@@ -33,71 +34,72 @@ pub use read::{Context, Files};
 pub use table::Table;
 pub use types::{PATH, SCALAR, SCALARS};
 
-/// A declaration of one kind, as its document says it. What is left out there has its default here.
+/// The typed configuration of one check kind. Keys that the document omits have their defaults here.
 pub trait Check: DeserializeOwned + 'static {
     /// The key that names the kind below `check:`.
     const NAME: &'static str;
-    /// What it does, in a sentence.
+    /// A one-sentence description.
     const ABOUT: &'static str;
-    /// The keys of its document.
+    /// The configuration keys.
     const KEYS: &'static [Key];
-    /// What it measures. What is reported or asked of others' programs is known to nobody before.
+    /// The metrics of the check; `None` if they are not known in advance, as for pushed results and plugins.
     const METRICS: Option<&'static [Metric]>;
-    /// What the node's configuration says for all of them, if anything.
+    /// The section of the node's configuration that this kind uses, if any.
     const SECTION: Option<Section> = None;
-    /// Whether it finds resources of its own, so that people declare it below `sources:`.
+    /// True if the kind discovers resources, and so is declared below `sources:`.
     const IS_SOURCE: bool = false;
-    /// Whether it answers questions about money.
+    /// True if the kind supports cost queries.
     const KNOWS_COST: bool = false;
 
-    /// Refuses keys that cannot be used together. A key with a value that was refused itself is `null`.
+    /// Rejects combinations of keys that conflict. A key whose own value was rejected is `null`.
     fn refuse(document: &Map<String, Value>, found: &mut Findings) {
         let _ = (document, found);
     }
 
-    /// Leaves out what says nothing beside other keys, so that what means the same has one form.
+    /// Removes redundant keys, so that equivalent documents have one canonical form.
     fn simplify(document: &mut Map<String, Value>) {
         let _ = document;
     }
 
-    /// Tells what never works, or is never looked at, although the first release took it.
+    /// Reports settings that never work or have no effect, but that the first release accepted.
     fn concerns(&self, found: &mut Findings) {
         let _ = found;
     }
 
-    /// Who runs it.
+    /// Returns where the check runs.
     fn runs(&self) -> Runs {
         Runs::Anywhere
     }
 
-    /// The entries of the node's `secrets:` map that it sends, each with everybody who reads it there.
+    /// Returns the entries of the node's `secrets:` map that the check sends, paired with each destination.
     fn sends(&self) -> Vec<(String, Place)> {
         Vec::new()
     }
 
-    /// Whether nobody else reads what it sends than before: only then may secrets stay that a client was not shown.
+    /// Returns true if the check sends to the same destinations as `former`. Only then may redacted secrets be
+    /// restored.
     fn reaches_as(&self, former: &Self) -> bool {
         let _ = former;
         false
     }
 }
 
-/// A kind, as shared code knows it.
+/// A type-erased description of a check kind.
 #[derive(Clone, Copy)]
 pub struct Kind {
-    /// The key that names it.
+    /// The key that names the kind.
     pub name: &'static str,
-    /// What it does, in a sentence.
+    /// A one-sentence description.
     pub about: &'static str,
-    /// The keys of its document.
+    /// The configuration keys.
     pub keys: &'static [Key],
-    /// What it measures; `None` if nobody knows before.
+    /// The metrics; `None` if they are not known in advance.
     pub metrics: Option<&'static [Metric]>,
-    /// What the node's configuration says for all checks of the kind, if anything.
+    /// The section of the node's configuration that this kind uses, if any.
     pub section: Option<Section>,
-    /// Whether it finds resources of its own, so that people declare it below `sources:`.
+    /// True if the kind discovers resources, and so is declared below `sources:`.
     pub is_source: bool,
-    /// Whether it answers questions about money.
+    /// True if the kind supports cost queries.
     pub knows_cost: bool,
     refuse: Refuse,
     simplify: fn(&mut Map<String, Value>),
@@ -108,7 +110,7 @@ pub struct Kind {
 }
 
 impl Kind {
-    /// That of these declarations.
+    /// Creates the description of a check type.
     #[must_use]
     pub const fn of<C: Check>() -> Self {
         Self {
@@ -135,7 +137,7 @@ impl Kind {
         }
     }
 
-    /// Reads the document of a check that stands at `pointer`; every problem is reported.
+    /// Decodes the check document at `pointer`, and reports every problem.
     fn read(
         &self,
         context: &Context<'_>,
@@ -161,10 +163,10 @@ impl fmt::Debug for Kind {
     }
 }
 
-/// What of a document cannot be used together. A key with a value that was refused itself is `null`.
+/// Rejects combinations of keys that conflict. A key whose own value was rejected is `null`.
 pub type Refuse = fn(&Map<String, Value>, &mut Findings);
 
-/// Reads a document that stands at a pointer by its keys, and reports every problem.
+/// Decodes the document at a pointer by its keys, and reports every problem.
 pub fn document(
     keys: &'static [Key],
     refuse: Refuse,
@@ -180,12 +182,12 @@ pub fn document(
     (problems.len() == before).then_some(Value::Object(document))
 }
 
-/// A document as its declaration.
+/// Deserializes a document to its check type.
 fn typed<C: Check>(document: Value) -> Result<C, String> {
     serde_json::from_value(document).map_err(|error| error.to_string())
 }
 
-/// What is wrong with a check, each with its place.
+/// Collects the problems of a check, each with its JSON pointer.
 #[derive(Debug)]
 pub struct Findings {
     at: String,
@@ -197,7 +199,7 @@ impl Findings {
         Self { at: pointer.to_owned(), problems: Vec::new() }
     }
 
-    /// Says it of a key, such as `url`, or `headers/Host` for one within.
+    /// Adds a problem at a key such as `url`, or a nested one such as `headers/Host`.
     pub fn add(&mut self, key: &str, detail: impl Into<String>) {
         let pointer = key.splitn(2, '/').fold(self.at.clone(), |at, key| child(&at, key));
         self.problems.push(Problem { pointer, detail: detail.into() });
@@ -205,25 +207,25 @@ impl Findings {
 }
 
 impl Section {
-    /// Reads the map, each entry by its name.
+    /// Decodes the section, a map of entries by name.
     #[must_use]
     pub fn read(&self, value: &Value, problems: &Problems) -> Map<String, Value> {
         read::section(self, value, &child("", self.name), problems)
     }
 }
 
-/// The kinds that a build has.
+/// The check kinds in a build.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Kinds(&'static [Kind]);
 
 impl Kinds {
-    /// These.
+    /// Creates the list.
     #[must_use]
     pub const fn new(kinds: &'static [Kind]) -> Self {
         Self(kinds)
     }
 
-    /// All of them.
+    /// Iterates over all kinds.
     pub fn iter(self) -> impl Iterator<Item = &'static Kind> {
         self.0.iter()
     }
@@ -232,26 +234,26 @@ impl Kinds {
         self.iter().find(|kind| kind.name == name)
     }
 
-    /// Those that find resources of their own.
+    /// Iterates over the kinds that discover resources.
     pub fn sources(self) -> impl Iterator<Item = &'static Kind> {
         self.iter().filter(|kind| kind.is_source)
     }
 
-    /// That of a check.
+    /// Returns the kind of a check, if this build has it.
     #[must_use]
     pub fn of(self, check: &CheckSpec) -> Option<&'static Kind> {
         self.get(check.kind())
     }
 
-    /// Whether any node may make such a check for another: not if it finds resources, or needs what a node's own
-    /// configuration names.
+    /// Returns true if any node may run the check on behalf of another. Sources cannot, nor can checks that need a
+    /// section of a node's own configuration.
     #[must_use]
     pub fn can_travel(self, check: &CheckSpec) -> bool {
         let kind = self.of(check).filter(|kind| !kind.is_source && kind.section.is_none());
         kind.is_some() && check.is_for_anybody()
     }
 
-    /// Reads `{ http: { … } }` and the like.
+    /// Decodes `{ http: { … } }` and the like.
     pub(crate) fn read(
         self,
         context: &Context<'_>,
@@ -261,7 +263,7 @@ impl Kinds {
         let (name, value) = fields.variant()?;
         let pointer = fields.at(name);
         if name == SOURCE {
-            problems.report(pointer, "is what a source has found: nobody else declares it");
+            problems.report(pointer, "is reserved for resources that a source discovers, and cannot be declared");
             return None;
         }
         let Some(kind) = self.get(name) else {
@@ -273,13 +275,13 @@ impl Kinds {
         kind.read(context, value, &pointer, problems)
     }
 
-    /// What a check measures; `None` if nobody knows before.
+    /// Returns the metrics of a check, or `None` if they are not known in advance.
     #[must_use]
     pub fn metrics(self, check: &CheckSpec) -> Option<&'static [Metric]> {
         self.of(check)?.metrics
     }
 
-    /// What is wrong with a check although it is taken, each with its place below the resource's declaration.
+    /// Returns the warnings about an accepted check, with pointers relative to the resource's declaration.
     #[must_use]
     pub fn concerns(self, check: &CheckSpec) -> Vec<Problem> {
         let find = || {
@@ -292,18 +294,18 @@ impl Kinds {
         check.concerns(find).to_vec()
     }
 
-    /// The entries of the node's `secrets:` map that a check sends, each with everybody who reads it there.
+    /// Returns the entries of the node's `secrets:` map that a check sends, paired with each destination.
     #[must_use]
     pub fn sends(self, check: &CheckSpec) -> Vec<(String, Place)> {
         self.of(check).map(|kind| (kind.sends)(check.document())).unwrap_or_default()
     }
 
-    /// The sections that kinds have in the node's configuration.
+    /// Iterates over the sections of the node's configuration that belong to kinds.
     pub fn sections(self) -> impl Iterator<Item = &'static Section> {
         self.iter().filter_map(|kind| kind.section.as_ref())
     }
 
-    /// The entry of its kind's section that a check names, with its place in the document.
+    /// Returns the section, the pointer and the name of the section entry that a check refers to.
     #[must_use]
     pub fn entry(self, check: &CheckSpec) -> Option<(&'static Section, String, String)> {
         let kind = self.of(check)?;
@@ -317,8 +319,8 @@ impl Kinds {
         found
     }
 
-    /// Short keys that may stand beside a resource's name, such as `url`, each with the kinds that have it. The first
-    /// is meant if there is no check.
+    /// Returns the shorthand keys that may appear next to a resource's name, such as `url`, each with the kinds that
+    /// have it. Without an explicit check, the first kind applies.
     #[must_use]
     pub fn targets(self) -> Vec<(&'static str, Vec<&'static str>)> {
         let mut targets: Vec<(&str, Vec<&str>)> = Vec::new();
@@ -334,10 +336,11 @@ impl Kinds {
     }
 }
 
-/// The declaration of a check, for whoever runs it.
+/// Deserializes a check to its type, in order to run it.
 ///
 /// # Errors
-/// Says what this version does not know of it: a later one may have stored it.
+///
+/// This version does not support the check, which a later version may have stored.
 pub fn open<C: Check>(check: &CheckSpec) -> Result<C, String> {
     let document = check.document();
     let is_unknown = |key: &&String| C::KEYS.iter().all(|known| known.name != **key);

@@ -1,9 +1,9 @@
-//! What Bellwether talks about and what it decides.
+//! Bellwether's domain types and pure decision logic.
 //!
-//! Comments and tests of all crates cite rules by number, such as SEMANTICS 9: `docs/semantics.md` has them.
+//! Comments and tests in all crates cite numbered rules from `docs/semantics.md`, such as SEMANTICS 9.
 //!
-//! Invariant: nothing here reads a clock, draws a random number, does I/O, awaits, or
-//! depends on hash order. The same inputs give the same bytes on every replica.
+//! Invariant: nothing here reads a clock, draws a random number, does I/O, awaits, or depends on hash order. The same
+//! inputs give the same bytes on every replica.
 
 pub mod access;
 mod backoff;

@@ -1,4 +1,4 @@
-//! Maintenance windows: while one holds, no transition of a matching resource pages anybody.
+//! Maintenance windows. While one is active, transitions of matching resources do not page.
 
 use std::collections::BTreeSet;
 
@@ -10,28 +10,28 @@ use crate::{
     selector::Selector,
 };
 
-/// The most resources that one window may name.
+/// Maximum number of resource ids in one window.
 pub const MAX_NAMED: usize = 10_000;
 
-/// A window as somebody asked for it.
+/// A maintenance window as requested.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Maintenance {
     /// Its name.
     pub name: String,
-    /// Resources with matching labels; none where absent.
+    /// Selects resources by label; none if absent.
     pub selector: Option<Selector>,
     /// Resources by id.
     pub resource_ids: BTreeSet<ResourceId>,
-    /// When it begins.
+    /// The start time.
     pub starts_at: WallTime,
-    /// When it ends.
+    /// The end time.
     pub ends_at: WallTime,
-    /// Why.
+    /// The reason for the maintenance.
     pub reason: String,
 }
 
 impl Maintenance {
-    /// Reads the body of a request. Without `starts_at` it begins at `now`.
+    /// Decodes a request body. `starts_at` defaults to `now`.
     pub fn decode(
         name: &str,
         mut fields: Fields<'_>,
@@ -77,7 +77,7 @@ impl Maintenance {
         })
     }
 
-    /// Whether a resource falls under it.
+    /// Returns true if the window selects the resource.
     #[must_use]
     pub fn covers(&self, id: &ResourceId, labels: &Labels) -> bool {
         self.resource_ids.contains(id)
@@ -92,36 +92,36 @@ fn wall_time(value: &serde_json::Value) -> Result<WallTime, String> {
     })
 }
 
-/// A window in one shard: its times are offsets of that shard's time (SEMANTICS 18).
-/// A deleted one stays as a tombstone, so that an older version cannot come back.
+/// A window as stored in one shard, in that shard's time (SEMANTICS 18). A deleted window stays as a tombstone, so that
+/// an older version cannot reappear.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ShardMaintenance {
-    /// The version of `meta` that this is; the highest per name wins.
+    /// The `meta` version of this entry. The highest per name wins.
     pub version: u64,
     /// The window and its span; absent once deleted.
     pub window: Option<(Maintenance, Span)>,
-    /// The resources that its author reaches; it covers no others, whatever it names.
+    /// The scope of the window's author. The window never covers resources outside it.
     pub within: Selector,
 }
 
-/// From when to when, in shard time.
+/// A time range in shard time.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Span {
-    /// When it begins.
+    /// The start, inclusive.
     pub starts: ShardTime,
-    /// When it is over.
+    /// The end, exclusive.
     pub ends: ShardTime,
 }
 
 impl Span {
-    /// The span of a window that was accepted at the shard's `now`, when clocks showed `wall`.
+    /// Converts a window to shard time, given that it was accepted at shard time `now` and wall time `wall`.
     #[must_use]
     pub fn accepted(window: &Maintenance, now: ShardTime, wall: WallTime) -> Self {
         let starts = now.plus(window.starts_at.since(wall));
         Self { starts, ends: now.plus(window.ends_at.since(wall)) }
     }
 
-    /// Whether it holds at `now`.
+    /// Returns true if the span contains `now`.
     #[must_use]
     pub fn holds(&self, now: ShardTime) -> bool {
         self.starts <= now && now < self.ends
@@ -129,13 +129,13 @@ impl Span {
 }
 
 impl ShardMaintenance {
-    /// Whether it holds for a resource at `now`.
+    /// Returns true if the window is active for a resource at `now`.
     #[must_use]
     pub fn holds(&self, now: ShardTime, id: &ResourceId, labels: &Labels) -> bool {
         self.window.as_ref().is_some_and(|(_, span)| span.holds(now)) && self.covers(id, labels)
     }
 
-    /// Whether a resource falls under it, whenever it holds.
+    /// Returns true if the window covers the resource, regardless of time.
     #[must_use]
     pub fn covers(&self, id: &ResourceId, labels: &Labels) -> bool {
         let covers = self.window.as_ref().is_some_and(|(window, _)| window.covers(id, labels));

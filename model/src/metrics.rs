@@ -1,4 +1,4 @@
-//! What was measured of a resource. A value that was not measured is absent, never 0.
+//! The metrics of a resource. A value that was not measured is absent, never 0.
 
 use std::sync::Arc;
 
@@ -6,32 +6,32 @@ use serde::{Deserialize, Serialize};
 
 use crate::Pairs;
 
-/// The most extra metrics that one observation may carry.
+/// Maximum number of extra metrics in one observation.
 pub const MAX_EXTRA: usize = 64;
-/// The longest name of a metric, in bytes.
+/// Maximum length of a metric name, in bytes.
 pub const MAX_NAME: usize = 100;
 
-/// The measurements of one observation: the contract's six by name, all others in `extra`.
+/// The metrics of one observation: the contract's six as fields, all others in `extra`.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub struct Metrics {
-    /// Share of the processors' time in use, 0 to 100.
+    /// CPU usage, 0 to 100.
     pub cpu_usage_percent: Option<f64>,
-    /// Share of the memory in use, 0 to 100.
+    /// Memory usage, 0 to 100.
     pub memory_usage_percent: Option<f64>,
-    /// Share of the fullest disk in use, 0 to 100.
+    /// Usage of the fullest disk, 0 to 100.
     pub disk_usage_percent: Option<f64>,
-    /// Bytes received and sent a second.
+    /// Bytes received and sent per second.
     pub network_io_bytes_per_sec: Option<f64>,
-    /// Pods that run here.
+    /// Number of running pods.
     pub pod_count: Option<u64>,
-    /// Replicas that are ready.
+    /// Number of ready replicas.
     pub ready_replicas: Option<u64>,
-    /// Everything else, by name. Rows, events and log entries share what was measured once.
+    /// All other metrics, by name. Rows, events and log entries share one allocation.
     pub extra: Arc<Pairs<f64>>,
 }
 
 impl Metrics {
-    /// The value of a metric by its name, named ones first.
+    /// Returns a metric by name, from the fields or from `extra`.
     #[must_use]
     pub fn get(&self, name: &str) -> Option<f64> {
         #[expect(clippy::cast_precision_loss, reason = "counts of pods are far below 2^53")]
@@ -47,7 +47,7 @@ impl Metrics {
         }
     }
 
-    /// Adds a value to `extra`, for probes that measure something of their own.
+    /// Returns the metrics with a value added to `extra`.
     #[must_use]
     pub fn with(mut self, name: &str, value: f64) -> Self {
         self.set(name, value);
@@ -59,7 +59,7 @@ impl Metrics {
         Arc::make_mut(&mut self.extra).insert(name, value);
     }
 
-    /// Drops what is not a finite number and what is beyond the limits.
+    /// Drops values that are not finite, and extra metrics that exceed the limits.
     #[must_use]
     pub fn sanitized(mut self) -> Self {
         for value in [
@@ -82,7 +82,7 @@ impl Metrics {
         self
     }
 
-    /// Every measured value with its name, in the order of the contract.
+    /// Iterates over all metrics with their names, in the order of the contract.
     pub fn iter(&self) -> impl Iterator<Item = (&str, f64)> {
         const NAMED: [&str; 6] = [
             "cpu_usage_percent",

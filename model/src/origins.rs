@@ -1,35 +1,34 @@
-//! Where a secret may go, and where a request goes.
+//! The allowed origins of a secret, and the destinations of a request.
 //!
-//! Invariant: what an origin does not name is not allowed. Names are compared as URLs have them: in lower case, and
-//! in ASCII.
+//! Invariant: a destination that no origin matches is denied. Hosts are compared in URL form: lower-case ASCII.
 
 use std::{fmt, str::FromStr};
 
 use url::Url;
 
-/// An origin to which the configuration lets a secret go: `https://api.example.org`, `https://*.shop.example:8443`,
-/// or `db.example:5432` for any protocol, TLS without a verified certificate included.
+/// An origin to which the configuration allows sending a secret: `https://api.example.org`,
+/// `https://*.shop.example:8443`, or `db.example:5432` for any protocol, including TLS without verification.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct AllowedOrigin {
-    /// Any where absent.
+    /// `None` allows any protocol.
     protocol: Option<Protocol>,
     host: String,
-    /// Whether all names below the host are meant, and not the host itself.
+    /// True for a wildcard, which matches all subdomains but not the host itself.
     below: bool,
     port: u16,
 }
 
-/// How much a connection says of who is at its other end.
+/// The protocol of a connection, which determines if the peer is authenticated.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Protocol {
     Http,
-    /// The certificate was verified.
+    /// TLS with a verified certificate.
     Https,
-    /// Nobody looks at the certificate.
+    /// TLS without certificate verification.
     Unverified,
 }
 
-/// Somebody who gets to read a request.
+/// A server or proxy that can read a request.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Place {
     protocol: Protocol,
@@ -37,17 +36,17 @@ pub struct Place {
     port: u16,
 }
 
-/// What decides who gets to read requests, beside their URL.
+/// The settings besides the URL that determine the destinations of a request.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Reach {
-    /// What the `Host` header and `server_name` say: behind one address there may be many sites.
+    /// The names from the `Host` header and `server_name`. One address may serve many sites.
     names: Vec<String>,
     proxy: Option<Url>,
     verify: bool,
 }
 
 impl AllowedOrigin {
-    /// Whether it names this place.
+    /// Returns true if the origin matches the destination.
     #[must_use]
     pub fn allows(&self, place: &Place) -> bool {
         let is_host = if self.below {
@@ -75,7 +74,7 @@ impl FromStr for AllowedOrigin {
             "https" => Some(Protocol::Https),
             _ => return Err(EXPECTED),
         };
-        // The port of a URL's scheme is not in the URL any more.
+        // Check the text, because `Url` drops a port that is the scheme's default.
         let has_port = text.rsplit_once(':').is_some_and(|(_, port)| port.parse::<u16>().is_ok());
         let more = url.path() != "/" || url.query().is_some() || url.fragment().is_some();
         let host = url.host_str().unwrap_or_default();
@@ -102,14 +101,14 @@ impl fmt::Display for Place {
 }
 
 impl Reach {
-    /// That of requests for sites of these names, as `Host` headers and certificates have them.
+    /// Creates the settings. `names` are the host names in `Host` headers and certificates.
     #[must_use]
     pub fn new(names: Vec<String>, proxy: Option<Url>, verify: bool) -> Self {
         Self { names, proxy, verify }
     }
 
-    /// Everybody who gets to read a request to this URL. Through a proxy, a verified certificate keeps what is sent
-    /// from it.
+    /// Returns every party that can read a request to this URL. A proxy is one of them unless the request uses verified
+    /// TLS.
     #[must_use]
     pub fn places(&self, url: &Url) -> Vec<Place> {
         let protocol = match url.scheme() {
@@ -125,7 +124,7 @@ impl Reach {
         own.into_iter().chain(named).chain(proxy).collect()
     }
 
-    /// The proxy, which reads its own password.
+    /// Returns the proxy, which is the destination of its own password.
     #[must_use]
     pub fn proxy(&self) -> Option<Place> {
         let url = self.proxy.as_ref()?;
@@ -134,8 +133,8 @@ impl Reach {
     }
 }
 
-/// The host of a `Host` header or of a certificate, as URLs have it. What is more than a host
-/// can be read in more than one way: it is put in quotes, in which no origin ends.
+/// Normalizes the host in a `Host` header or certificate name to URL form. Anything more than a host is ambiguous, so
+/// it is quoted and then matches no origin.
 fn bare(name: &str) -> String {
     let is_plain = !name.contains(['@', '/', '\\', '?', '#']);
     let url = Url::parse(&format!("https://{name}/")).ok().filter(|_| is_plain);

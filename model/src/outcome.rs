@@ -1,11 +1,11 @@
-//! What one check concluded, and why a check that should have happened did not.
+//! The outcome of a check, and the reasons that a scheduled check can be missed.
 
 use serde::{Deserialize, Serialize};
 
-/// The longest reason or message that is kept, in bytes.
+/// Maximum length of a reason or message, in bytes.
 pub const MAX_REASON: usize = 300;
 
-/// How bad a failed check is.
+/// The severity of a failed check.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Severity {
@@ -15,26 +15,26 @@ pub enum Severity {
     Critical,
 }
 
-/// What a check says about its target (SEMANTICS 4).
+/// The outcome of a check of a target (SEMANTICS 4).
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Outcome {
-    /// The target did what was asked. The message is for people and may be empty.
+    /// The target passed the check. The message may be empty.
     Passed {
-        /// A note such as "answered over tcp, icmp is not permitted".
+        /// A note such as "responded over tcp, icmp is not permitted".
         message: String,
     },
-    /// The target did not do what was asked.
+    /// The target failed the check.
     Failed {
-        /// How bad that is.
+        /// The severity of the failure.
         severity: Severity,
-        /// Precisely what was wrong, such as "connection refused by 127.0.0.1:80".
+        /// The exact problem, such as "connection refused by 127.0.0.1:80".
         reason: String,
     },
 }
 
 impl Outcome {
-    /// A pass with nothing to add.
+    /// Creates a pass without a message.
     #[must_use]
     pub fn passed() -> Self {
         Self::Passed { message: String::new() }
@@ -52,14 +52,13 @@ impl Outcome {
         Self::Failed { severity: Severity::Warning, reason: reason.into() }
     }
 
-    /// Whether the target passed.
+    /// Returns true if the target passed.
     #[must_use]
     pub fn is_passed(&self) -> bool {
         matches!(self, Self::Passed { .. })
     }
 
-    /// The same with its text cut to the limit and free of control characters, because
-    /// targets choose parts of it.
+    /// Truncates the text and replaces its control characters, because parts of it come from the target.
     #[must_use]
     pub fn sanitized(self) -> Self {
         match self {
@@ -77,7 +76,7 @@ fn is_clean(text: &str) -> bool {
     text.len() <= MAX_REASON && !text.chars().any(char::is_control)
 }
 
-/// Cuts a text at a character boundary and replaces control characters.
+/// Truncates a text at a character boundary and replaces control characters.
 #[must_use]
 pub fn clean(text: &str) -> String {
     if is_clean(text) {
@@ -94,15 +93,15 @@ pub fn clean(text: &str) -> String {
     kept
 }
 
-/// Why a scheduled slot ended without a result: the monitor's own doing, never the
-/// target's health (SEMANTICS 4).
+/// The reason that a slot ended without a result. It is always a fault of the monitor and says nothing about the target
+/// (SEMANTICS 4).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum Miss {
-    /// The resolver did not answer or could not be reached.
+    /// The resolver did not respond or was unreachable.
     Resolver,
     /// This host has no route to the target.
     NoRoute,
-    /// No file descriptors, ports or memory were left.
+    /// The host ran out of file descriptors, ports or memory.
     Resources,
     /// The operating system did not permit the probe.
     Permission,
@@ -112,13 +111,13 @@ pub enum Miss {
     Overload,
     /// No live node may run the probe.
     NoProber,
-    /// The slot fell into the gap before another node took the shard over.
+    /// The slot was due during a failover of the shard.
     Takeover,
-    /// The slot fell into the gap before this node was up again.
+    /// The slot was due while this node was restarting.
     Restart,
-    /// The resource was declared anew while the probe ran.
+    /// The resource was redeclared while the probe ran.
     Changed,
-    /// A push-fed resource got no report while the slot lasted.
+    /// A push check got no report during the slot.
     NoReport,
     /// A secret or a file that the check needs could not be read.
     Secret,
@@ -141,7 +140,8 @@ impl Miss {
         Self::Secret,
     ];
 
-    /// What happened, for people.
+    /// Returns a description for users. It becomes part of replicated health reasons, so it must be the same on all
+    /// nodes.
     #[must_use]
     pub const fn explain(self) -> &'static str {
         match self {
@@ -160,7 +160,7 @@ impl Miss {
         }
     }
 
-    /// The name in the coverage report and in metrics.
+    /// Returns the name used in the coverage report and in metrics.
     #[must_use]
     pub const fn as_str(self) -> &'static str {
         match self {

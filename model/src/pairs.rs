@@ -1,5 +1,5 @@
-//! A small map in one block of memory. There are two in each of many thousand rows, most of them
-//! with a handful of pairs, and a tree takes a node of eleven for one.
+//! A small sorted map in a single allocation. Each of many thousand rows has two, mostly with a few entries, and a
+//! `BTreeMap` allocates a node for eleven entries even for one.
 
 use std::{collections::BTreeMap, fmt, marker::PhantomData};
 
@@ -9,47 +9,47 @@ use serde::{
     ser::SerializeMap,
 };
 
-/// Room that is made for pairs which a message only announces.
+/// Maximum capacity to preallocate from an untrusted length.
 const ANNOUNCED: usize = 64;
 
-/// Values by name, in the order of the names. Written as a map, in every format.
+/// Values by name, sorted by name. Serialized as a map in every format.
 ///
 /// Invariant: the names are strictly ascending.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Pairs<V>(Box<[(Box<str>, V)]>);
 
 impl<V> Pairs<V> {
-    /// The value of a name.
+    /// Returns the value for a name.
     #[must_use]
     pub fn get(&self, name: &str) -> Option<&V> {
         let place = self.0.binary_search_by(|(found, _)| (**found).cmp(name));
         place.ok().map(|place| &self.0[place].1)
     }
 
-    /// Whether there is a value of a name.
+    /// Returns true if the name is present.
     #[must_use]
     pub fn contains_key(&self, name: &str) -> bool {
         self.get(name).is_some()
     }
 
-    /// How many pairs there are.
+    /// Returns the number of pairs.
     #[must_use]
     pub fn len(&self) -> usize {
         self.0.len()
     }
 
-    /// Whether there are none.
+    /// Returns true if there are no pairs.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
 
-    /// All pairs, in the order of the names.
+    /// Iterates over the pairs, sorted by name.
     pub fn iter(&self) -> impl Iterator<Item = (&str, &V)> {
         self.0.iter().map(|(name, value)| (&**name, value))
     }
 
-    /// Sets the value of a name. Copies all pairs, so that many at once are better collected.
+    /// Sets the value for a name. This copies all pairs, so use `collect` to add many.
     pub fn insert(&mut self, name: &str, value: V) {
         match self.0.binary_search_by(|(found, _)| (**found).cmp(name)) {
             Ok(place) => self.0[place].1 = value,
@@ -57,7 +57,7 @@ impl<V> Pairs<V> {
         }
     }
 
-    /// Keeps what `keep` says.
+    /// Retains the pairs for which `keep` returns true.
     pub fn retain(&mut self, mut keep: impl FnMut(&str, &V) -> bool) {
         self.change(|pairs| pairs.retain(|(name, value)| keep(name, value)));
     }
@@ -81,7 +81,7 @@ impl<V: fmt::Debug> fmt::Debug for Pairs<V> {
     }
 }
 
-/// Of several values of a name the last one counts.
+/// If a name occurs more than once, the last value wins.
 impl<K: Into<Box<str>>, V> FromIterator<(K, V)> for Pairs<V> {
     fn from_iter<I: IntoIterator<Item = (K, V)>>(pairs: I) -> Self {
         let sorted: BTreeMap<Box<str>, V> =
@@ -112,7 +112,7 @@ impl<'de, V: Deserialize<'de>> Visitor<'de> for Reading<V> {
     type Value = Pairs<V>;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("a map with texts as keys")
+        f.write_str("a map with string keys")
     }
 
     fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<Pairs<V>, A::Error> {

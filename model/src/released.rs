@@ -1,6 +1,6 @@
-//! The forms in which version 0.1.0 stored what has grown since, and what becomes of them.
+//! The storage formats of version 0.1.0 for types that have since gained fields, and their conversions.
 //!
-//! Invariant: these types never change. Fields are told apart by their order alone.
+//! Invariant: these types never change. Fields are identified only by their order.
 
 pub(crate) mod checks;
 
@@ -20,7 +20,7 @@ use crate::{
     threshold::Threshold,
 };
 
-/// Stands in front of a block where a kind's number would stand.
+/// The marker that precedes a block, where the legacy encoding has a variant index.
 const MARK: u32 = 255;
 
 #[derive(Deserialize)]
@@ -88,7 +88,7 @@ impl Released for ResourceSpec {
     type First = String;
     type Rest = SpecRest;
 
-    /// An id is never empty.
+    /// An id is never empty, so the empty string can be the marker.
     fn mark() -> String {
         String::new()
     }
@@ -123,7 +123,7 @@ impl From<Check> for checks::Stored {
                 Self::Tcp(checks::TcpCheck { address, send, expect })
             }
             Check::Icmp { host, count, max_loss_percent } => {
-                // Whether somebody had declared the 0 that was the default is not known: it stays in force.
+                // An explicit 0 cannot be distinguished from the old default of 0, so it stays in effect.
                 let usual_loss = false;
                 Self::Icmp(checks::IcmpCheck { host, count, max_loss_percent, usual_loss })
             }
@@ -188,7 +188,7 @@ impl Released for Health {
 
 #[derive(Deserialize)]
 pub(crate) struct StateRest {
-    /// Less its first field.
+    /// Without its first field.
     health: FormerHealth,
     metrics: Metrics,
     last_updated: WallTime,

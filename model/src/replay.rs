@@ -1,6 +1,6 @@
-//! Decides a stored transition again, from what it was decided from (SEMANTICS 3).
+//! Replays a stored transition from its recorded inputs (SEMANTICS 3).
 //!
-//! Invariant: by the policy that decided it, a transition comes out as it was stored.
+//! Invariant: replaying with the original policy reproduces the stored transition.
 
 mod shown;
 
@@ -10,37 +10,36 @@ use crate::{
     Generation, Health, HealthStatus, Policy, ShardTime, event::DecidedFrom, health::Input,
 };
 
-/// All that it takes to decide a stored transition again, but for the policy. Its JSON form is
-/// part of the API, and so are the names in [`Health`] and [`Input`], which no stored record holds.
-/// A form with more in it than is known here is refused, because a decision without that would be
-/// another one.
+/// All inputs needed to replay a stored transition, except the policy. Its JSON form is part of the API, including the
+/// names in [`Health`] and [`Input`], which stored records do not contain. Unknown fields are rejected, because
+/// ignoring them could change the decision.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Inputs {
-    /// When it was decided, in the shard's time: hold times and flapping count in it.
+    /// The shard time of the decision, which hold times and flap detection use.
     pub at: ShardTime,
-    /// The declaration that was in force.
+    /// The declaration that was in effect.
     pub generation: Generation,
-    /// The configuration that was in force.
+    /// The configuration that was in effect.
     pub config_version: u64,
-    /// What happened.
+    /// The input to the state machine.
     #[serde(with = "shown")]
     pub input: Input,
-    /// The state before.
+    /// The previous state.
     pub prior: Health,
 }
 
-/// What comes of deciding again.
+/// The result of a replay.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Decision {
-    /// The health from then on.
+    /// The resulting status.
     pub status: HealthStatus,
-    /// Why.
+    /// The reason for the status.
     pub reason: String,
 }
 
 impl Inputs {
-    /// The inputs of a transition that was decided at this moment.
+    /// Builds the inputs of a transition that was decided at `at`.
     #[must_use]
     pub fn of(at: ShardTime, from: &DecidedFrom) -> Self {
         Self {
@@ -52,9 +51,8 @@ impl Inputs {
         }
     }
 
-    /// Decides again, as if `policy` had been declared just before. Where it was in force already,
-    /// that changes nothing; where not, what its former limits had found is forgotten as far as a
-    /// new declaration forgets it.
+    /// Replays the decision as if `policy` had been declared just before. For the original policy that changes nothing;
+    /// for another one, threshold state is dropped as on any redeclaration.
     #[must_use]
     pub fn decide(&self, policy: &Policy) -> Decision {
         let mut health = self.prior.clone();

@@ -1,4 +1,4 @@
-//! What is watched: its type, labels, owner, and the row that the API shows.
+//! Monitored resources: their type, labels, owner and state.
 
 use std::{fmt, str::FromStr, sync::Arc};
 
@@ -14,7 +14,7 @@ pub type Labels = Pairs<Box<str>>;
 
 macro_rules! resource_types {
     ($($(#[$doc:meta])* $variant:ident = $name:literal,)*) => {
-        /// The kinds of resource: the contract's eight and eight more.
+        /// The resource types: the contract's eight and eight more.
         #[derive(
             Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
         )]
@@ -23,7 +23,7 @@ macro_rules! resource_types {
         }
 
         impl ResourceType {
-            /// All of them, in the order of the contract.
+            /// All types, in the order of the contract.
             pub const ALL: &'static [Self] = &[$(Self::$variant,)*];
 
             /// The name in documents, such as `KUBERNETES_NODE`.
@@ -42,7 +42,7 @@ resource_types! {
     KubernetesNode = "KUBERNETES_NODE",
     /// A pod.
     KubernetesPod = "KUBERNETES_POD",
-    /// A virtual machine of a cloud.
+    /// A cloud virtual machine.
     CloudInstance = "CLOUD_INSTANCE",
     /// A switch, router or firewall.
     NetworkDevice = "NETWORK_DEVICE",
@@ -50,9 +50,9 @@ resource_types! {
     LoadBalancer = "LOAD_BALANCER",
     /// A database server.
     Database = "DATABASE",
-    /// A disk of a cloud or a persistent volume.
+    /// A cloud disk or a persistent volume.
     StorageVolume = "STORAGE_VOLUME",
-    /// A machine with an operating system of its own.
+    /// A machine with its own operating system.
     Host = "HOST",
     /// A container outside Kubernetes.
     Container = "CONTAINER",
@@ -60,18 +60,18 @@ resource_types! {
     Service = "SERVICE",
     /// A Kubernetes namespace.
     Namespace = "NAMESPACE",
-    /// Something that answers on the network.
+    /// A network endpoint.
     Endpoint = "ENDPOINT",
     /// A device at the edge.
     EdgeDevice = "EDGE_DEVICE",
-    /// A graphics processor.
+    /// A GPU.
     Gpu = "GPU",
-    /// A Deployment, StatefulSet, DaemonSet, Job or CronJob of Kubernetes; only sources find any.
+    /// A Kubernetes Deployment, StatefulSet, DaemonSet, Job or CronJob. Only sources create these.
     Workload = "WORKLOAD",
 }
 
 impl ResourceType {
-    /// Those that people declare. The others are found by sources alone.
+    /// Iterates over the types that users may declare. Only sources create the others.
     pub fn declared() -> impl Iterator<Item = Self> {
         Self::ALL.iter().copied().filter(|one| *one != Self::Workload)
     }
@@ -83,7 +83,7 @@ impl fmt::Display for ResourceType {
     }
 }
 
-/// A text that names no resource type.
+/// The error for a string that is not a resource type.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{found:?} is not a resource type{hint}")]
 pub struct UnknownResourceType {
@@ -94,7 +94,7 @@ pub struct UnknownResourceType {
 impl FromStr for ResourceType {
     type Err = UnknownResourceType;
 
-    /// Reads the name in any case.
+    /// Parses the name case-insensitively.
     fn from_str(text: &str) -> Result<Self, UnknownResourceType> {
         Self::ALL.iter().copied().find(|t| t.as_str().eq_ignore_ascii_case(text)).ok_or_else(|| {
             let known: Vec<&str> = Self::ALL.iter().map(|t| t.as_str()).collect();
@@ -106,7 +106,7 @@ impl FromStr for ResourceType {
     }
 }
 
-/// Who declared a resource and may change it.
+/// The owner of a resource, which declared it and may change it.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum Owner {
     /// The configuration file.
@@ -115,12 +115,12 @@ pub enum Owner {
     Api,
     /// A source, by its id.
     Source(String),
-    /// The configuration that somebody has applied to the cluster: it may name no more than a client.
+    /// A configuration applied to the cluster. It has the same restrictions as an API client.
     Applied,
 }
 
 impl Owner {
-    /// Whether it is the configuration, wherever that is from.
+    /// Returns true for the configuration, whether from a file or applied.
     #[must_use]
     pub fn is_configuration(&self) -> bool {
         matches!(self, Self::Config | Self::Applied)
@@ -137,70 +137,70 @@ impl fmt::Display for Owner {
     }
 }
 
-/// All that a shard knows of one resource.
+/// The complete state of one resource in a shard.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Resource {
-    /// The declaration in force.
+    /// The current declaration.
     pub spec: Arc<ResourceSpec>,
-    /// Which life of the id and which declaration this is.
+    /// The owner, incarnation and generation.
     pub identity: Identity,
-    /// What changes with each observation.
+    /// The state that changes with each observation.
     pub state: ResourceState,
 }
 
-/// Which life of the id and which declaration of it is in force.
+/// Identifies the incarnation of a resource and its current declaration.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Identity {
-    /// Who declared it.
+    /// The owner.
     pub owner: Owner,
-    /// The life of the id.
+    /// The incarnation of the id.
     pub incarnation: Incarnation,
-    /// The declaration in force.
+    /// The generation of the current declaration.
     pub generation: Generation,
     /// The configuration version that declared it, 0 for the API.
     pub config_version: u64,
 }
 
-/// What changes with each observation.
+/// The state of a resource that changes with each observation.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(remote = "Self")]
 pub struct ResourceState {
-    /// The decision machine.
+    /// The health state machine.
     pub health: Health,
-    /// The measurements of the last accepted observation.
+    /// The metrics of the last accepted observation.
     pub metrics: Metrics,
-    /// When the last accepted observation was made; the declaration until there is one.
+    /// The time of the last accepted observation, or of the declaration until there is one.
     pub last_updated: WallTime,
-    /// When something was last heard, in shard time: staleness counts from here.
+    /// The shard time of the last input. Staleness is measured from here.
     pub heard: ShardTime,
     /// The `observed_at` of the last accepted push, which the next one must exceed (SEMANTICS 20).
     pub pushed_at: Option<WallTime>,
-    /// Since when the shown health holds.
+    /// The time since which the reported health has been unchanged.
     pub health_since: WallTime,
-    /// How many events of this incarnation were published.
+    /// The number of events published for this incarnation.
     pub sequence: Sequence,
-    /// When this row last changed, as log index and place within the entry.
+    /// The position of the last change to this row: the log index, and the index within the entry.
     pub changed: (Revision, u32),
-    /// The schedule and what became of its slots.
+    /// The schedule and the results of its slots.
     pub ledger: Ledger,
-    /// The parent on whose account nobody is paged, with its revision (SEMANTICS 5).
+    /// The failing parent because of which paging is suppressed, with its revision (SEMANTICS 5).
     pub suppressed_by: Option<(ResourceId, Revision)>,
-    /// The term in which this row last changed; 0 where that was before terms were kept.
+    /// The term in which this row last changed; 0 if that was before terms were stored.
     pub term: Term,
-    /// Why the last slot ended without a result, if it did.
+    /// The reason that the last slot had no result, if it had none.
     pub missed: Option<Miss>,
 }
 
 grow::marked!(ResourceState, "ResourceState");
 
 impl Resource {
-    /// The name it is known by.
+    /// Returns the resource's id.
     #[must_use]
     pub fn id(&self) -> &ResourceId {
         &self.spec.id
     }
 
-    /// The health that everybody sees.
+    /// Returns the reported status.
     #[must_use]
     pub fn status(&self) -> HealthStatus {
         self.state.health.status()

@@ -1,4 +1,4 @@
-//! Health of a whole from the health of its parts: pure functions.
+//! Pure functions that aggregate the health of a cluster from its parts.
 
 use serde::{Deserialize, Serialize};
 
@@ -9,9 +9,9 @@ use crate::{HealthStatus, Resource, ResourceType};
 pub struct ClusterHealth {
     /// The id that the parts name in `cluster_id`.
     pub cluster_id: String,
-    /// The name of the cluster's own resource; the id where there is none.
+    /// The name of the cluster's own resource, or the id if there is none.
     pub cluster_name: String,
-    /// The worst that matters; see [`ClusterHealth::of`].
+    /// The aggregated health; see [`ClusterHealth::of`].
     pub overall_health: HealthStatus,
     /// Nodes of the cluster.
     pub node_count: u64,
@@ -19,16 +19,16 @@ pub struct ClusterHealth {
     pub healthy_nodes: u64,
     /// Pods of the cluster.
     pub pod_count: u64,
-    /// Pods that run, as the cluster's own resource counts them; those that are HEALTHY if it does not.
+    /// Running pods as counted by the cluster's own resource, or else the number of HEALTHY pods.
     pub running_pods: u64,
 }
 
 impl ClusterHealth {
-    /// Rolls the cluster's parts up; `None` where there are none.
+    /// Aggregates the cluster's parts. Returns `None` if there are none.
     ///
-    /// The cluster's own resource counts in full. Parts count by share: all nodes (or, without
-    /// nodes, all pods) CRITICAL is CRITICAL, any trouble among the parts is WARNING, nothing
-    /// but silence is UNKNOWN, and parts in maintenance do not count while others do.
+    /// The cluster's own resource counts in full. Parts count by share: the result is CRITICAL if all nodes (or,
+    /// without nodes, all pods) are CRITICAL, UNKNOWN if all are UNKNOWN, and WARNING for any other problem. Parts in
+    /// maintenance are ignored unless all are.
     pub fn of<'a>(cluster_id: &str, parts: impl IntoIterator<Item = &'a Resource>) -> Option<Self> {
         let mut tally = Tally::default();
         parts.into_iter().for_each(|part| tally.add(part));
@@ -98,8 +98,8 @@ impl Tally {
 
     fn overall(&self) -> HealthStatus {
         let base = self.nodes.verdict().or(self.pods.verdict()).or(self.others.verdict());
-        // Beneath the layer that carries the cluster, trouble is at most a warning, and silence is no news if that is
-        // silent, too.
+        // Problems outside the base layer are at most WARNING, and UNKNOWN adds nothing if the base layer is UNKNOWN
+        // too.
         let soften = |status| match status {
             HealthStatus::Unknown if base == Some(HealthStatus::Unknown) => HealthStatus::Unknown,
             HealthStatus::Critical | HealthStatus::Unknown => HealthStatus::Warning,

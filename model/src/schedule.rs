@@ -1,29 +1,29 @@
-//! When the slots of a resource are due: arithmetic, so that the ledger can be checked.
+//! Computes when the slots of a resource are due. It is pure arithmetic, so that the ledger can be verified.
 
 use serde::{Deserialize, Serialize};
 use xxhash_rust::xxh3::xxh3_64;
 
 use crate::{Millis, ResourceId, ShardTime};
 
-/// The first slot of an epoch is due within this time, even where the interval is long, so
-/// that nobody waits an hour for the first word on a new resource.
+/// The first slot of an epoch is due within this time even if the interval is long, so that a new resource gets its
+/// first result quickly.
 const FIRST_WITHIN: Millis = Millis::from_secs(10);
 
-/// A schedule that holds until the interval changes (SEMANTICS 6).
+/// A schedule, which lasts until the interval changes (SEMANTICS 6).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Epoch {
-    /// Which epoch of its incarnation, from 0.
+    /// The epoch's number within the incarnation, starting at 0.
     pub number: u32,
-    /// When it began.
+    /// The start time.
     pub start: ShardTime,
-    /// Between two slots.
+    /// The time between two slots.
     pub interval: Millis,
-    /// This resource's place within the interval, so that a fleet is spread evenly.
+    /// The resource's offset within the interval, which spreads checks evenly.
     pub phase: Millis,
 }
 
 impl Epoch {
-    /// The epoch of a resource that begins at `start`. The phase follows from the id alone.
+    /// Creates an epoch that begins at `start`. The phase is derived from the id.
     #[must_use]
     pub fn new(number: u32, start: ShardTime, interval: Millis, id: &ResourceId) -> Self {
         let interval = Millis(interval.0.max(1));
@@ -31,7 +31,7 @@ impl Epoch {
         Self { number, start, interval, phase }
     }
 
-    /// When slot `slot` is due.
+    /// Returns the time at which `slot` is due.
     #[must_use]
     pub fn due(&self, slot: u64) -> ShardTime {
         let regular = |n: u64| self.start.plus(self.phase).plus(self.interval.times(n));
@@ -61,13 +61,13 @@ impl Epoch {
         self.first_at_or_after(ShardTime(now.0.saturating_add(1))).checked_sub(1)
     }
 
-    /// How many slots are due in `from <= due < to`.
+    /// Returns the number of slots with `from <= due < to`.
     #[must_use]
     pub fn slots_between(&self, from: ShardTime, to: ShardTime) -> u64 {
         self.first_at_or_after(to).saturating_sub(self.first_at_or_after(from))
     }
 
-    /// Whether slot 0 comes before the regular grid, because the grid starts late.
+    /// Returns true if slot 0 is an extra slot before the regular grid, because the grid starts late.
     fn starts_early(&self) -> bool {
         self.phase >= FIRST_WITHIN
     }

@@ -1,5 +1,5 @@
-//! Label selectors in Kubernetes syntax: `a=b,c!=d,e in (x,y),f notin (z),g,!h`. Other texts than Kubernetes has
-//! stand in quotes: `team="Shop & Web"`, where a backslash stands before a quote or another backslash.
+//! Label selectors in Kubernetes syntax: `a=b,c!=d,e in (x,y),f notin (z),g,!h`. Keys and values that Kubernetes does
+//! not allow are quoted, as in `team="Shop & Web"`; a backslash escapes a quote or another backslash.
 
 mod read;
 
@@ -9,11 +9,11 @@ use serde::{Deserialize, Serialize};
 
 use crate::Labels;
 
-/// The longest selector, in bytes, as it is given and as it is written.
+/// Maximum length of a selector in bytes, both as given and as formatted.
 pub const MAX_SELECTOR: usize = 8_192;
-/// The longest key of a label, in characters.
+/// Maximum length of a label key, in characters.
 pub const MAX_KEY: usize = 512;
-/// The longest value of a label, in characters.
+/// Maximum length of a label value, in characters.
 pub const MAX_VALUE: usize = 1_024;
 
 /// A conjunction of requirements. The empty one selects everything.
@@ -27,13 +27,13 @@ pub enum Requirement {
     In(String, BTreeSet<String>),
     /// The key is absent or has none of the values.
     NotIn(String, BTreeSet<String>),
-    /// The key is there.
+    /// The key is present.
     Exists(String),
     /// The key is absent.
     Absent(String),
 }
 
-/// Why a text is not a selector.
+/// The error for a string that is not a valid selector.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error(
     "{detail}; a selector is written like `team=shop,tier in (web,api),!test`, and other texts in quotes: `team=\"Shop & Web\"`"
@@ -43,16 +43,16 @@ pub struct InvalidSelector {
 }
 
 impl Selector {
-    /// The one that selects everything.
+    /// The selector that matches everything.
     pub const ALL: Self = Self(Vec::new());
 
-    /// Whether the labels meet every requirement.
+    /// Returns true if the labels meet every requirement.
     #[must_use]
     pub fn matches(&self, labels: &Labels) -> bool {
         self.0.iter().all(|requirement| requirement.matches(labels))
     }
 
-    /// What both select.
+    /// Returns the intersection of two selectors.
     #[must_use]
     pub fn and(mut self, other: &Self) -> Self {
         let more = other.0.iter().filter(|requirement| !self.0.contains(requirement));
@@ -61,14 +61,14 @@ impl Selector {
         self
     }
 
-    /// Whether it asks for all that the other asks for, so that it selects nothing else. One that does so in other
-    /// words is not found out.
+    /// Returns true if this selector contains every requirement of `other`, and so matches a subset of it. The
+    /// comparison is syntactic: differently written equivalents are not detected.
     #[must_use]
     pub fn implies(&self, other: &Self) -> bool {
         other.0.iter().all(|requirement| self.0.contains(requirement))
     }
 
-    /// Whether it selects everything.
+    /// Returns true if the selector matches everything.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
@@ -116,25 +116,24 @@ impl FromStr for Selector {
     }
 }
 
-/// Whether a text may be a label's key: any text may, where it is not too long.
+/// Returns true if `key` is a valid label key: any non-empty text within the length limit.
 #[must_use]
 pub fn is_label_key(key: &str) -> bool {
     !key.is_empty() && key.chars().count() <= MAX_KEY
 }
 
-/// Whether a text may be a label's value; the empty one may.
+/// Returns true if `value` is a valid label value, which may be empty.
 #[must_use]
 pub fn is_label_value(value: &str) -> bool {
     value.chars().count() <= MAX_VALUE
 }
 
-/// Whether a selector may name a key without quotes: as Kubernetes writes one.
+/// Returns true for a valid Kubernetes key, which needs no quotes in a selector.
 fn is_plain_key(key: &str) -> bool {
     !key.is_empty() && key.len() <= 253 && is_label_text(key, "._/-")
 }
 
-/// Whether a text has the form of a label's value in Kubernetes: a selector needs no quotes for it, and it does as a
-/// name in other places.
+/// Returns true for a valid Kubernetes label value. It needs no quotes in a selector and is also usable as a name.
 #[must_use]
 pub fn is_plain_value(value: &str) -> bool {
     value.len() <= 63 && is_label_text(value, "._-")
@@ -179,13 +178,13 @@ fn write_set(
     write!(f, "{key} {word} ({})", values.join(","))
 }
 
-/// A key as selectors write it.
+/// Formats a key for a selector, quoted if necessary.
 #[must_use]
 pub fn shown_key(key: &str) -> Cow<'_, str> {
     if is_plain_key(key) { Cow::Borrowed(key) } else { Cow::Owned(quoted(key)) }
 }
 
-/// A value as selectors write it.
+/// Formats a value for a selector, quoted if necessary.
 #[must_use]
 pub fn shown_value(value: &str) -> Cow<'_, str> {
     if is_plain_value(value) { Cow::Borrowed(value) } else { Cow::Owned(quoted(value)) }

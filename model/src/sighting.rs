@@ -1,81 +1,81 @@
-//! What a source sees of a resource: faults, each with what becomes of the resource while it lasts.
+//! A source's observation of a resource: its faults, each with the statuses that it causes over time.
 //!
-//! Invariant: a source says since when a fault lasts, and the shard decides when it counts: its times survive whoever
-//! watches.
+//! Invariant: the source reports how long a fault has lasted, and the shard decides when it affects the status, so hold
+//! times survive restarts of the source.
 
 use serde::{Deserialize, Serialize};
 
 use crate::{HealthStatus, Metrics, Millis, ResourceId, Revision, outcome::clean};
 
-/// The most faults of one resource, and the most steps of one fault.
+/// Maximum number of faults per resource, and of steps per fault.
 pub const MAX_FAULTS: usize = 16;
 const MAX_STEPS: usize = 4;
-/// The longest name of a fault, in bytes.
+/// Maximum length of a fault's name, in bytes.
 const MAX_NAME: usize = 100;
 
-/// How a resource looks to its source.
+/// The state of a resource as observed by its source.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Sighting {
-    /// What there is to say of it while nothing is wrong, for people; may be empty.
+    /// A message to display while there is no fault; may be empty.
     pub note: String,
-    /// What is wrong.
+    /// The current faults.
     pub faults: Vec<Fault>,
-    /// What was measured.
+    /// The metrics.
     pub metrics: Metrics,
 }
 
-/// One thing that is wrong with a resource.
+/// One problem of a resource.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Fault {
-    /// What it is. A fault keeps its time for as long as its name is seen, whatever its reason says.
+    /// The fault's identity. Its duration accumulates as long as this name is reported, even if the reason changes.
     pub name: Box<str>,
-    /// What it looks like now, for people.
+    /// The current description, for users.
     pub reason: String,
-    /// What the resource is once the fault has lasted so long, the earliest first.
+    /// The statuses that the fault causes after each duration, earliest first.
     pub steps: Vec<Step>,
-    /// For how long it had lasted when it was seen.
+    /// The fault's duration at the time of the observation.
     pub lasted: Millis,
-    /// What this follows from: nobody is paged for this one.
+    /// The root cause, if it is another resource. Paging for this fault is then suppressed.
     pub because: Option<Cause>,
 }
 
-/// The resource from whose fault another one follows.
+/// The resource whose fault causes another fault.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Cause {
-    /// Which.
+    /// The resource's id.
     pub resource: ResourceId,
-    /// Its revision as it was known then; 0 if it was not.
+    /// Its revision as known at the time; 0 if unknown.
     pub revision: Revision,
 }
 
-/// What a fault makes of a resource after a while.
+/// The status that a fault causes after a duration.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Step {
-    /// After so long.
+    /// The duration.
     pub after: Millis,
-    /// The health that it has from then on.
+    /// The status from then on.
     pub status: HealthStatus,
 }
 
 impl Sighting {
-    /// Nothing is wrong.
+    /// Creates an observation without faults.
     #[must_use]
     pub fn well(note: impl Into<String>) -> Self {
         Self { note: note.into(), ..Self::default() }
     }
 
-    /// The same with one more fault.
+    /// Adds a fault.
     #[must_use]
     pub fn with(mut self, fault: Fault) -> Self {
         self.faults.push(fault);
         self
     }
 
-    /// The same within its limits, and free of what does not belong into a text.
+    /// Enforces the size limits and replaces control characters.
     #[must_use]
     pub fn sanitized(mut self) -> Self {
         self.note = clean(&self.note);
@@ -97,45 +97,45 @@ impl Fault {
     /// The name of the fault by which a source shows maintenance that a person has announced.
     pub const ANNOUNCED: &str = "maintenance";
 
-    /// One that changes nothing yet; steps say what it does.
+    /// Creates a fault without steps, which has no effect until steps are added.
     #[must_use]
     pub fn new(name: &str, reason: impl Into<String>) -> Self {
         let (steps, lasted, because) = (Vec::new(), Millis(0), None);
         Self { name: name.into(), reason: reason.into(), steps, lasted, because }
     }
 
-    /// The resource has this health once the fault has lasted so long.
+    /// Adds a step: the resource has `status` once the fault has lasted for `after`.
     #[must_use]
     pub fn then(mut self, after: Millis, status: HealthStatus) -> Self {
         self.steps.push(Step { after, status });
         self
     }
 
-    /// It is WARNING after so long.
+    /// Adds a step to WARNING.
     #[must_use]
     pub fn warning(self, after: Millis) -> Self {
         self.then(after, HealthStatus::Warning)
     }
 
-    /// It is CRITICAL after so long.
+    /// Adds a step to CRITICAL.
     #[must_use]
     pub fn critical(self, after: Millis) -> Self {
         self.then(after, HealthStatus::Critical)
     }
 
-    /// The fault had lasted so long when it was seen.
+    /// Sets the fault's duration at the time of the observation.
     #[must_use]
     pub fn lasting(self, lasted: Millis) -> Self {
         Self { lasted, ..self }
     }
 
-    /// It follows from what is wrong with another resource.
+    /// Sets another resource as the root cause.
     #[must_use]
     pub fn because(self, resource: ResourceId) -> Self {
         Self { because: Some(Cause { resource, revision: Revision(0) }), ..self }
     }
 
-    /// Whether it says the same as another one, however long each has lasted.
+    /// Returns true if the faults are equal apart from their durations.
     #[must_use]
     pub fn says_as(&self, other: &Self) -> bool {
         let cause = |fault: &Self| fault.because.as_ref().map(|cause| cause.resource.clone());

@@ -1,21 +1,21 @@
-//! What became of each scheduled slot: exactly one end, kept as run-length ranges.
+//! The ledger of scheduled slots. Each slot gets exactly one result, stored run-length encoded.
 
 use serde::{Deserialize, Serialize};
 
 use crate::{Miss, ShardTime, schedule::Epoch};
 
-/// How a slot ended.
+/// The result of a slot.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum Ended {
     /// The check passed.
     Ok,
-    /// The check failed: the target's doing.
+    /// The check failed, because of the target.
     Failed,
-    /// There was no result: the monitor's doing.
+    /// There was no result, because of the monitor.
     Missed(Miss),
 }
 
-/// Neighbouring slots of one epoch that ended alike: `from <= slot < to`.
+/// Consecutive slots of one epoch with the same result: `from <= slot < to`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Run {
     /// The epoch that the slots belong to.
@@ -24,11 +24,11 @@ pub struct Run {
     pub from: u64,
     /// The slot after the last.
     pub to: u64,
-    /// How they ended.
+    /// Their result.
     pub ended: Ended,
 }
 
-/// An epoch that is over, and how many slots it had.
+/// An epoch that has ended, with its number of slots.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ClosedEpoch {
     /// Its schedule.
@@ -37,7 +37,7 @@ pub struct ClosedEpoch {
     pub slots: u64,
 }
 
-/// The schedule in force and the end of every slot so far; closed runs are stored apart.
+/// The current schedule and its progress. Closed runs are stored separately.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Ledger {
     epoch: Epoch,
@@ -45,56 +45,56 @@ pub struct Ledger {
     open: Option<Run>,
 }
 
-/// Why a result cannot end a slot.
+/// The reason that a result for a slot is rejected.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum Refused {
-    /// The slot has its end already (SEMANTICS 6).
+    /// The slot already has a result (SEMANTICS 6).
     #[error("slot {0} has ended already")]
     Repeated(u64),
-    /// The slot belongs to a schedule that is over.
+    /// The slot belongs to an earlier epoch.
     #[error("epoch {0} is over")]
     FormerEpoch(u32),
-    /// The slot is not due yet, which no honest schedule claims.
+    /// The slot is not due yet; a correct scheduler never reports this.
     #[error("slot {0} is not due yet")]
     Early(u64),
 }
 
 impl Ledger {
-    /// A ledger whose first slot is still to come.
+    /// Creates a ledger in which no slot has ended.
     #[must_use]
     pub fn new(epoch: Epoch) -> Self {
         Self { epoch, next: 0, open: None }
     }
 
-    /// The schedule in force.
+    /// Returns the current schedule.
     #[must_use]
     pub fn epoch(&self) -> &Epoch {
         &self.epoch
     }
 
-    /// The first slot that has not ended.
+    /// Returns the first slot that has not ended.
     #[must_use]
     pub fn next(&self) -> u64 {
         self.next
     }
 
-    /// The run that may still grow.
+    /// Returns the run that may still grow.
     #[must_use]
     pub fn open(&self) -> Option<&Run> {
         self.open.as_ref()
     }
 
-    /// Up to when every slot has ended: the coverage watermark (SEMANTICS 7).
+    /// Returns the coverage watermark: the time up to which every slot has ended (SEMANTICS 7).
     #[must_use]
     pub fn watermark(&self, now: ShardTime) -> ShardTime {
         self.epoch.due(self.next).min(now)
     }
 
-    /// Ends `slot`. Slots before it that are still open ended as missed for `gap`. Returns
-    /// the runs that cannot grow any more.
+    /// Ends `slot`, and marks earlier open slots as missed with reason `gap`. Returns the runs that are now closed.
     ///
     /// # Errors
-    /// A slot that has ended, belongs to a former epoch or is not due is refused; nothing changes.
+    ///
+    /// The slot has already ended, belongs to an earlier epoch, or is not due. The ledger is unchanged.
     pub fn end(
         &mut self,
         epoch: u32,
@@ -109,10 +109,11 @@ impl Ledger {
         Ok(closed)
     }
 
-    /// Whether `slot` may end now.
+    /// Checks that `slot` may end now.
     ///
     /// # Errors
-    /// It has ended, belongs to a former epoch, or is not due.
+    ///
+    /// The slot has already ended, belongs to an earlier epoch, or is not due.
     pub fn check(&self, epoch: u32, slot: u64, now: ShardTime) -> Result<(), Refused> {
         if epoch != self.epoch.number {
             return Err(Refused::FormerEpoch(epoch));
@@ -126,7 +127,7 @@ impl Ledger {
         Ok(())
     }
 
-    /// Ends every open slot before `slot` as missed for `gap`.
+    /// Marks every open slot before `slot` as missed with reason `gap`.
     pub fn end_before(&mut self, slot: u64, gap: Miss) -> Vec<Run> {
         if slot <= self.next {
             return Vec::new();
@@ -134,7 +135,7 @@ impl Ledger {
         self.append(self.next, slot, Ended::Missed(gap)).into_iter().collect()
     }
 
-    /// Ends the epoch at `now`: its open slots are missed(changed), and `epoch` takes over.
+    /// Ends the current epoch at `now`, marks its open slots as missed (`Changed`), and starts `epoch`.
     pub fn restart(&mut self, epoch: Epoch, now: ShardTime) -> (Vec<Run>, ClosedEpoch) {
         let due = self.epoch.first_at_or_after(now);
         let mut closed = self.end_before(due, Miss::Changed);

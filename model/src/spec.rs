@@ -1,4 +1,4 @@
-//! A declaration: what a resource is, how it is checked, and by which rules it is judged.
+//! The declaration of a resource: its identity, its check and its health policy.
 
 mod concerns;
 mod decode;
@@ -12,11 +12,11 @@ use crate::{CheckSpec, Labels, Millis, ResourceId, ResourceType, grow, threshold
 
 pub use decode::{Defaults, Origin, SpecDecoder, candidate_thresholds};
 
-/// The most labels of one resource.
+/// Maximum number of labels per resource.
 pub const MAX_LABELS: usize = 64;
-/// The most parents of one resource.
+/// Maximum number of parents per resource.
 pub const MAX_PARENTS: usize = 64;
-/// The most thresholds of one resource.
+/// Maximum number of thresholds per resource.
 pub const MAX_THRESHOLDS: usize = 64;
 /// Longest `ttl` and `stale_after` of a push check; enough for a yearly job.
 pub const MAX_TTL: Millis = Millis::from_secs(366 * 86_400);
@@ -27,11 +27,11 @@ const MAX_STALE_AFTER: Millis = Millis::from_secs(7 * 86_400);
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(remote = "Self")]
 pub struct ResourceSpec {
-    /// The name it is known by.
+    /// The resource's id.
     pub id: ResourceId,
-    /// What kind of thing it is.
+    /// The resource's type.
     pub resource_type: ResourceType,
-    /// A name for people.
+    /// The display name.
     pub name: String,
     /// A Kubernetes namespace, or any other grouping.
     pub namespace: Option<String>,
@@ -39,22 +39,22 @@ pub struct ResourceSpec {
     pub cluster_id: Option<String>,
     /// Labels for selectors.
     pub labels: Labels,
-    /// Where it is; the declaring node's region where absent.
+    /// The resource's region; defaults to that of the declaring node.
     pub region: Option<String>,
-    /// Parents: while one of them is down, this one pages nobody.
+    /// The parents. While one of them is down, paging for this resource is suppressed.
     pub depends_on: Vec<ResourceId>,
-    /// What to check.
+    /// The check.
     pub check: CheckSpec,
-    /// How often.
+    /// The time between checks.
     pub interval: Millis,
-    /// How long one check may take, name resolution and body included.
+    /// The timeout of one check, including name resolution and reading a body.
     pub timeout: Millis,
-    /// By which rules it is judged.
+    /// The rules that determine its health.
     #[serde(with = "grow")]
     pub policy: Policy,
-    /// What people should know of it, in their own words.
+    /// A free-form description.
     pub description: Option<String>,
-    /// A node of this region makes its checks; absent if the leader of its shard does, wherever that is.
+    /// The region whose nodes run the check. If absent, the shard's leader runs it, in any region.
     pub probe_region: Option<String>,
 }
 
@@ -63,40 +63,40 @@ grow::marked!(ResourceSpec, "ResourceSpec");
 /// The rules that turn observations into health.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Policy {
-    /// Failed checks in a row before the health falls.
+    /// Consecutive failures before the resource becomes unhealthy.
     pub failures: u32,
-    /// Passed checks in a row before it recovers.
+    /// Consecutive passes before it recovers.
     pub successes: u32,
-    /// Silence longer than this is UNKNOWN.
+    /// The resource becomes UNKNOWN after this long without a result.
     pub stale_after: Millis,
-    /// Limits by metric.
+    /// Thresholds by metric.
     pub thresholds: BTreeMap<String, Threshold>,
-    /// When changes come so often that they are one condition.
+    /// Flap detection, if enabled.
     pub flapping: Option<Flapping>,
 }
 
-/// So many changes of health within a window hold the worst of them until it is calm.
+/// Flap detection: after this many health changes within a window, the worst status is held until the changes subside.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Flapping {
-    /// Changes that make it flapping.
+    /// The number of changes that counts as flapping.
     pub changes: u32,
-    /// The window they fall in; calm is a window with fewer than half of them.
+    /// The window. Flapping ends when it contains fewer than half that many changes.
     pub window: Millis,
 }
 
-/// How often a source says that it still sees what it feeds.
+/// The interval at which a source confirms that its feeds are current.
 pub const FEED_INTERVAL: Millis = Millis::from_secs(5);
-/// A feed that has not spoken for so long is blind.
+/// A feed counts as failed after this long without a confirmation.
 pub const FEED_SILENCE: Millis = Millis::from_secs(60);
 
 impl ResourceSpec {
-    /// What a source declares: seen by one of its feeds, and judged by the faults that it sees there.
+    /// Creates the spec of a discovered resource, whose health comes from the faults that `feed` reports.
     #[must_use]
     pub fn fed(id: ResourceId, resource_type: ResourceType, name: &str, feed: &str) -> Self {
         Self::of_object(id, resource_type, name, (feed, None))
     }
 
-    /// The same of an object that has an id of its own. Another one of the same name is a new resource.
+    /// Like [`Self::fed`], for an object with its own unique id. Another object with the same name is a new resource.
     #[must_use]
     pub fn of_object(
         id: ResourceId,
@@ -129,7 +129,7 @@ impl ResourceSpec {
         }
     }
 
-    /// The first of the rules ([`crate::health::RULES`]) whose nodes can read it.
+    /// Returns the first rules version ([`crate::health::RULES`]) whose nodes can read this spec.
     #[must_use]
     pub fn readable_since(&self) -> u32 {
         // An older leader would restart such a wait, and reject the declaration if it had to parse it.
@@ -140,13 +140,13 @@ impl ResourceSpec {
         self.check.readable_since().max(if is_new { 4 } else { 1 })
     }
 
-    /// How many slots a second it asks for; push-fed resources have a slot per `ttl`.
+    /// Returns the time between slots: the `ttl` of a push check, otherwise the interval.
     #[must_use]
     pub fn slot_interval(&self) -> Millis {
         self.check.ttl().unwrap_or(self.interval)
     }
 
-    /// The declaration as people write it, defaults filled in.
+    /// Returns the declaration as users write it, with defaults filled in.
     #[must_use]
     pub fn to_json(&self) -> Value {
         let mut map = Map::new();

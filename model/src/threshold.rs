@@ -1,38 +1,38 @@
-//! Limits on a metric: two levels, a direction, hysteresis and a holding time.
+//! Thresholds on a metric: two levels, a direction, hysteresis and a hold time.
 
 use serde::{Deserialize, Serialize};
 
 use crate::{Millis, ShardTime, outcome::Severity};
 
-/// On which side of its limits a metric is bad.
+/// The side of a threshold on which a value violates it.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Direction {
-    /// Bad above the limit.
+    /// Violated above the limit.
     #[default]
     Above,
-    /// Bad below the limit.
+    /// Violated below the limit.
     Below,
 }
 
-/// The limits on one metric. At least one of the two levels is set.
+/// The threshold on one metric. At least one of the two levels is set.
 #[derive(Debug, Clone, Copy, PartialEq, Serialize, Deserialize)]
 pub struct Threshold {
     /// Beyond this the resource is WARNING.
     pub warning: Option<f64>,
     /// Beyond this the resource is CRITICAL.
     pub critical: Option<f64>,
-    /// Which side is bad.
+    /// The side on which a value violates the limits.
     pub direction: Direction,
-    /// How far a value must come back inside the limit before the level is left.
+    /// The margin by which a value must return inside the limit before the level clears.
     pub hysteresis: f64,
-    /// How long a value must violate before the level is entered.
+    /// The time for which a value must violate the limit before the level becomes active.
     #[serde(rename = "for")]
     pub hold: Millis,
 }
 
 impl Threshold {
-    /// The limit of a level.
+    /// Returns the limit of a level.
     #[must_use]
     pub fn limit(&self, level: Severity) -> Option<f64> {
         match level {
@@ -41,8 +41,7 @@ impl Threshold {
         }
     }
 
-    /// The worst level that `value` violates, given the level that holds now: a level that
-    /// holds is left only beyond the hysteresis.
+    /// Returns the worst level that `value` violates. The active level, `holding`, clears only beyond the hysteresis.
     #[must_use]
     pub fn violated(&self, value: f64, holding: Option<Severity>) -> Option<Severity> {
         [Severity::Critical, Severity::Warning].into_iter().find(|level| {
@@ -56,29 +55,29 @@ impl Threshold {
     }
 }
 
-/// Where one threshold stands: the level in force, and since when each has been violated.
+/// The state of one threshold: the active level, and the start of each level's violation.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ThresholdState {
-    /// The level in force.
+    /// The active level.
     pub level: Option<Severity>,
-    /// Since when the limits have been violated without a break, whichever of them.
+    /// The start of the current uninterrupted violation of either limit.
     pub warning_since: Option<ShardTime>,
-    /// The same of the worse one.
+    /// The start of the current uninterrupted violation of the critical limit.
     pub critical_since: Option<ShardTime>,
-    /// When the last value came that violated them.
+    /// The time of the last violating value.
     pub seen: Option<ShardTime>,
 }
 
 impl ThresholdState {
-    /// Takes in one value. A level whose time is not over completes only here, at an observation that
-    /// still violates, never by time alone (SEMANTICS 2).
+    /// Applies one value. A pending level becomes active only here, on a value that still violates it, never through
+    /// time alone (SEMANTICS 2).
     #[must_use]
     pub fn observe(self, threshold: &Threshold, value: f64, now: ShardTime) -> Self {
         let Some(violated) = threshold.violated(value, self.level) else {
             return Self::default();
         };
-        // Who violates the worse limit violates the milder one, too, whose time goes on.
+        // A value that violates the critical limit also violates the warning limit, whose hold time continues.
         let warning = self.warning_since.unwrap_or(now);
         let critical = match violated {
             Severity::Critical => Some(self.critical_since.unwrap_or(now)),
@@ -95,7 +94,7 @@ impl ThresholdState {
         Self { level, warning_since: Some(warning), critical_since: critical, seen: Some(now) }
     }
 
-    /// Levels that are violated and not in force yet, each with when it may be.
+    /// Returns the pending levels, each with the earliest time at which it can become active.
     pub(crate) fn awaited(
         self,
         threshold: &Threshold,
@@ -110,7 +109,7 @@ impl ThresholdState {
             .filter_map(move |(level, since)| Some((level, since?.plus(hold))))
     }
 
-    /// Nothing is known of the value any more: levels that are not in force begin anew.
+    /// Resets the hold times of pending levels, because the value is no longer known.
     pub fn fall_silent(&mut self) {
         (self.warning_since, self.critical_since) = (None, None);
     }

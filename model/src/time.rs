@@ -1,28 +1,28 @@
-//! Time without a clock: durations, a shard's own replicated time, and wall clocks for display.
+//! Time types that never read a clock: durations, replicated shard time, and wall time for display.
 
 use std::{fmt, str::FromStr};
 
 use chrono::{DateTime, SecondsFormat, Utc};
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 
-/// A length of time in milliseconds. Written as `30s`, `5m`, `1h30m`, `250ms`, `2d`, `2w`, `1y`.
+/// A duration in milliseconds. Written as `30s`, `5m`, `1h30m`, `250ms`, `2d`, `2w`, `1y`.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Millis(pub u64);
 
-/// A moment of a shard's own time, in milliseconds since the shard was founded (SEMANTICS 1).
+/// A point in shard time, in milliseconds since the shard was bootstrapped (SEMANTICS 1).
 ///
-/// It runs on what the leader's commands carry, so every replica agrees on it.
+/// It advances with the timestamps in the leader's commands, so every replica agrees on it.
 #[derive(
     Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
 )]
 #[serde(transparent)]
 pub struct ShardTime(pub u64);
 
-/// A wall-clock moment in milliseconds since 1970, UTC. For display; it decides nothing.
+/// A wall-clock time in milliseconds since 1970, UTC. It is for display and never drives decisions.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct WallTime(pub i64);
 
-/// A text that is not a duration.
+/// The error for a string that is not a duration.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error(
     "{0:?} is not a duration; write a number and a unit, such as 250ms, 30s, 5m, 1h30m, 2d, 2w or 1y"
@@ -75,25 +75,25 @@ impl Millis {
         parse(text, false).map(|total| Self(total.try_into().unwrap_or(u64::MAX)))
     }
 
-    /// So many seconds.
+    /// Creates a duration from seconds.
     #[must_use]
     pub const fn from_secs(seconds: u64) -> Self {
         Self(seconds * 1_000)
     }
 
-    /// This length of time, so many times; saturating.
+    /// Multiplies the duration, saturating.
     #[must_use]
     pub const fn times(self, n: u64) -> Self {
         Self(self.0.saturating_mul(n))
     }
 
-    /// A length of time that a timer of the runtime has measured.
+    /// Converts from a standard duration, saturating.
     #[must_use]
     pub fn of(duration: std::time::Duration) -> Self {
         Self(u64::try_from(duration.as_millis()).unwrap_or(u64::MAX))
     }
 
-    /// For timers of the runtime.
+    /// Converts to a standard duration.
     #[must_use]
     pub const fn as_duration(self) -> std::time::Duration {
         std::time::Duration::from_millis(self.0)
@@ -127,7 +127,7 @@ impl FromStr for Millis {
     }
 }
 
-// People read `30s`; stored records hold the number.
+// Human-readable formats use `30s`; stored records use the number.
 impl Serialize for Millis {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         if serializer.is_human_readable() {
@@ -149,19 +149,19 @@ impl<'de> Deserialize<'de> for Millis {
 }
 
 impl ShardTime {
-    /// The moment `span` after this one; saturating.
+    /// Adds a duration, saturating.
     #[must_use]
     pub const fn plus(self, span: Millis) -> Self {
         Self(self.0.saturating_add(span.0))
     }
 
-    /// The moment `span` before this one, but not before the shard's founding.
+    /// Subtracts a duration, saturating at the start of the shard.
     #[must_use]
     pub const fn minus(self, span: Millis) -> Self {
         Self(self.0.saturating_sub(span.0))
     }
 
-    /// How long after `earlier` this is; zero where it is before.
+    /// Returns the time since `earlier`, or zero if that is later.
     #[must_use]
     pub const fn since(self, earlier: Self) -> Millis {
         Millis(self.0.saturating_sub(earlier.0))
@@ -175,31 +175,31 @@ impl fmt::Display for ShardTime {
 }
 
 impl WallTime {
-    /// The latest moment that RFC 3339 can write (the year 9999).
+    /// The latest time that RFC 3339 can represent (the year 9999).
     pub const MAX: Self = Self(253_402_300_799_999);
 
-    /// Reads an RFC 3339 time; fractions below a millisecond are cut.
+    /// Parses an RFC 3339 time, truncated to milliseconds.
     #[must_use]
     pub fn parse_rfc3339(text: &str) -> Option<Self> {
         let parsed = DateTime::parse_from_rfc3339(text).ok()?.timestamp_millis();
         (0..=Self::MAX.0).contains(&parsed).then_some(Self(parsed))
     }
 
-    /// The moment `span` later.
+    /// Adds a duration, saturating at [`Self::MAX`].
     #[must_use]
     pub fn plus(self, span: Millis) -> Self {
         let span = i64::try_from(span.0).unwrap_or(i64::MAX);
         Self(self.0.saturating_add(span).min(Self::MAX.0))
     }
 
-    /// The moment `span` earlier, but not before 1970.
+    /// Subtracts a duration, saturating at 1970.
     #[must_use]
     pub fn minus(self, span: Millis) -> Self {
         let span = i64::try_from(span.0).unwrap_or(i64::MAX);
         Self(self.0.saturating_sub(span).max(0))
     }
 
-    /// How long after `earlier` this is; zero where it is before.
+    /// Returns the time since `earlier`, or zero if that is later.
     #[must_use]
     pub fn since(self, earlier: Self) -> Millis {
         Millis(u64::try_from(self.0.saturating_sub(earlier.0)).unwrap_or(0))

@@ -1,6 +1,6 @@
-//! How long resources were up, and for how much of the time anybody knows.
+//! Computes the availability of resources, and the share of time for which their health is known.
 //!
-//! Each moment counts once. Maintenance comes first, then time in which nothing was checked, then the health.
+//! Each moment counts once. Maintenance takes precedence, then time without checks, then the health.
 
 use std::ops::{AddAssign, Range};
 
@@ -8,36 +8,36 @@ use serde::{Deserialize, Serialize};
 
 use crate::{HealthStatus, Millis, WallTime};
 
-/// The longest time that can be asked about.
+/// Maximum period of an uptime query.
 pub const LONGEST: Millis = Millis::from_secs(93 * 86_400);
 
-/// A health that holds until the next mark.
+/// A health status that lasts until the next mark.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Mark {
-    /// From when.
+    /// The start time.
     pub at: WallTime,
     /// The health.
     pub status: HealthStatus,
-    /// Why, at that moment.
+    /// The reason at that time.
     pub reason: String,
 }
 
-/// A stretch of time with one health.
+/// A time range with one health status.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Span {
-    /// Its beginning, and the first moment after it.
+    /// The half-open time range.
     pub time: Range<WallTime>,
     /// The health; UNKNOWN if nothing was checked.
     pub status: HealthStatus,
-    /// Why.
+    /// The reason.
     pub reason: String,
 }
 
 /// The reason of a span in which checks were missed.
 pub const NOT_CHECKED: &str = "not checked";
 
-/// What a resource went through within a period. `marks` are in order; `blind` is when it was not checked, in any order.
-/// The time before the first mark is left out.
+/// Builds the health timeline of a resource within a period. `marks` must be sorted; `blind` lists the ranges without
+/// checks, in any order. The time before the first mark is omitted.
 #[must_use]
 pub fn timeline(marks: &[Mark], blind: &[Range<WallTime>], period: &Range<WallTime>) -> Vec<Span> {
     let mut blind = blind.to_vec();
@@ -68,7 +68,7 @@ fn extend(spans: &mut Vec<Span>, time: Range<WallTime>, status: HealthStatus, re
     }
 }
 
-/// Milliseconds by health, of one resource or of many. Sums are added; ratios never are.
+/// Milliseconds by health, for one resource or many. Totals can be added; ratios cannot.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Tally {
     /// HEALTHY.
@@ -84,7 +84,7 @@ pub struct Tally {
 }
 
 impl Tally {
-    /// That of the spans from a moment on.
+    /// Sums the spans from `from` on.
     #[must_use]
     pub fn of(spans: &[Span], from: WallTime) -> Self {
         let mut tally = Self::default();
@@ -100,32 +100,32 @@ impl Tally {
         tally
     }
 
-    /// The time of which the health is known, without maintenance.
+    /// Returns the time with known health, excluding maintenance.
     #[must_use]
     pub fn known(&self) -> u64 {
         self.up + self.degraded + self.down
     }
 
-    /// The time down, of which WARNING gives the share `degraded`, from 0 to 1.
+    /// Returns the downtime, in which WARNING time is weighted by `degraded`, from 0 to 1.
     #[must_use]
     pub fn lost(&self, degraded: f64) -> f64 {
         self.down as f64 + self.degraded as f64 * degraded
     }
 
-    /// 1 − D / (T − M − U); none if nothing is known.
+    /// Returns 1 − downtime / (total − maintenance − unknown), or `None` if no time is known.
     #[must_use]
     pub fn availability(&self, degraded: f64) -> Option<f64> {
         (self.known() > 0).then(|| 1.0 - self.lost(degraded) / self.known() as f64)
     }
 
-    /// 1 − U / (T − M); none if all was maintenance.
+    /// Returns 1 − unknown / (total − maintenance), or `None` if all time was maintenance.
     #[must_use]
     pub fn coverage(&self) -> Option<f64> {
         let owed = self.known() + self.unknown;
         (owed > 0).then(|| self.known() as f64 / owed as f64)
     }
 
-    /// (1 − target) × (T − M): how long it may be down.
+    /// Returns the error budget, the allowed downtime: (1 − target) × (total − maintenance).
     #[must_use]
     pub fn budget(&self, target: f64) -> f64 {
         (1.0 - target) * (self.known() + self.unknown) as f64

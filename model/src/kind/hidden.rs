@@ -1,6 +1,6 @@
-//! What clients are shown of a check, and what may stay when they send it back; and the files that it names.
+//! Redacts checks for clients, restores redacted values that clients send back, and lists the files that a check uses.
 //!
-//! Invariant: a value that was hidden goes on only to where it went before.
+//! Invariant: a redacted value is restored only if it goes to the same destination as before.
 
 use serde_json::Value;
 
@@ -12,12 +12,12 @@ use crate::{
 };
 
 impl Kinds {
-    /// The check as clients are shown it: as [`CheckSpec::to_json`], less its secrets.
+    /// Returns the check for clients: [`CheckSpec::to_json`] with secrets redacted.
     #[must_use]
     pub fn shown(self, check: &CheckSpec) -> Value {
         let mut document = check.document();
         match self.of(check) {
-            // What else holds a URL, such as a body to look for, is meant as it is.
+            // Other values that contain a URL, such as a body to match, are left unchanged.
             Some(kind) => visit(kind.keys, &mut document, "", &mut |takes, _, value| match takes {
                 Takes::Url => *value = url(value.as_str().unwrap_or_default()).into(),
                 Takes::Headers => hide_headers(value),
@@ -28,7 +28,7 @@ impl Kinds {
         check.around(document)
     }
 
-    /// Whether a client has sent back what it was shown in the place of a secret.
+    /// Returns true if the check contains a redaction placeholder that a client has sent back.
     #[must_use]
     pub fn has_hidden(self, check: &CheckSpec) -> bool {
         let mut found = false;
@@ -38,10 +38,11 @@ impl Kinds {
         found
     }
 
-    /// Puts the values of the former declaration in the place of what was hidden.
+    /// Replaces redaction placeholders with the values from the previous declaration.
     ///
     /// # Errors
-    /// Names each value that there is none for, or that would go elsewhere than before.
+    ///
+    /// Lists each placeholder that has no previous value, or whose value would go to a different destination.
     pub fn keep_hidden(
         self,
         check: &mut CheckSpec,
@@ -65,7 +66,7 @@ impl Kinds {
         if problems.is_empty() { Ok(()) } else { Err(problems) }
     }
 
-    /// Secrets in plain text, each by its place in the document: whoever reads the declaration reads them, too.
+    /// Returns the pointers of secrets in plain text, which anyone who can read the declaration can also read.
     #[must_use]
     pub fn plain_secrets(self, check: &CheckSpec) -> Vec<String> {
         let mut found = Vec::new();
@@ -81,7 +82,7 @@ impl Kinds {
         found
     }
 
-    /// Shows each file of the node that a check names, with its place in the document; it may be renamed.
+    /// Calls `each` with the pointer and path of every node file that a check uses. The callback may change the path.
     pub fn files(self, check: &mut CheckSpec, each: impl FnMut(&str, Holds, &mut String)) {
         if let Some(kind) = self.of(check) {
             kind.files(check, each);
@@ -90,7 +91,7 @@ impl Kinds {
 }
 
 impl Kind {
-    /// Whether a check names a file of the node.
+    /// Returns true if a check uses a file on the node.
     #[must_use]
     pub fn names_file(&self, check: &CheckSpec) -> bool {
         let mut found = false;
@@ -113,7 +114,7 @@ impl Kind {
     }
 }
 
-/// Shows each value that stands for a hidden one, with its place in the document.
+/// Calls `each` with the pointer and value of every redaction placeholder.
 fn each_hidden(kind: &Kind, document: &mut Value, each: &mut dyn FnMut(&str, &mut Value)) {
     visit(kind.keys, document, "", &mut |takes, pointer, value| match (takes, &mut *value) {
         (Takes::Url, Value::String(text)) if is_hidden_url(text) => each(pointer, value),
@@ -128,8 +129,8 @@ fn each_hidden(kind: &Kind, document: &mut Value, each: &mut dyn FnMut(&str, &mu
 
 fn unknown(pointer: String) -> Problem {
     let detail = format!(
-        "`{HIDDEN}` stands for a value that is not shown, and this check has none to keep, or asks another server \
-         than before; write the value itself, or name an entry of the node's `secrets:` map"
+        "`{HIDDEN}` stands for a value that is not shown, but this check has no previous value, or its server \
+         has changed; write the value itself, or name an entry of the node's `secrets:` map"
     );
     Problem { pointer, detail }
 }

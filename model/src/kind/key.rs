@@ -1,4 +1,4 @@
-//! The keys of a document, as data: what reads, describes and shows them follows from it.
+//! Declarative descriptions of configuration keys, from which decoding, schemas and documentation are derived.
 
 use serde_json::Value;
 
@@ -9,65 +9,65 @@ use crate::Millis;
 pub struct Key {
     /// Its name.
     pub name: &'static str,
-    /// What it says, in a sentence.
+    /// A one-sentence description.
     pub about: &'static str,
-    /// What it takes.
+    /// The type of its value.
     pub takes: Takes,
-    /// What holds without it.
+    /// The behaviour if it is absent.
     pub absent: Absent,
-    /// Whether it may stand beside the resource's name, in short.
+    /// True if it may appear next to the resource's name as a shorthand.
     pub is_target: bool,
     /// The key in a receiver's `global` section that applies if this one is absent.
     pub global: Option<&'static str>,
 }
 
-/// What holds if a key is absent.
+/// The behaviour if a key is absent.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Absent {
-    /// Nothing, or what `about` says.
+    /// No default, or the behaviour described in `about`.
     Nothing,
-    /// It is refused: the key must be there.
+    /// An error: the key is required.
     Refused,
-    /// This value, as JSON or an unquoted string, which is then part of the declaration.
+    /// This default, as JSON or an unquoted string, is written into the declaration.
     Filled(&'static str),
-    /// This value, as JSON. Who writes it has said nothing, too.
+    /// This default, as JSON, is implied. An explicit value that equals it is removed.
     Usual(&'static str),
-    /// The name of the node that declares.
+    /// The name of the declaring node.
     ThisNode,
 }
 
-/// What a key takes. Sizes are in bytes, unless something else is said.
+/// The type of a key's value. Lengths are in bytes.
 #[derive(Debug, Clone, Copy)]
 pub enum Takes {
-    /// At least a byte and at most so many, without control characters.
+    /// A non-empty string of at most this length, without control characters.
     Text(usize),
-    /// At most so many, line breaks and tabs included.
+    /// A string of at most this length, which may contain line breaks and tabs.
     Body(usize),
-    /// A whole number, from the first to the second.
+    /// An integer in this inclusive range.
     Whole(u64, u64),
-    /// A number of bytes or a text such as `2GiB`, from the first to the second. It is stored as a number.
+    /// A number of bytes or a string such as `2GiB`, in this inclusive range. It is stored as a number.
     Size(u64, u64),
-    /// A number, from the first to below the second.
+    /// A number in this half-open range.
     Number(f64, f64),
     /// `true` or `false`.
     YesNo,
-    /// A duration, from the first to the second.
+    /// A duration in this inclusive range.
     Span(Millis, Millis),
-    /// What it is called, and the words that are known.
+    /// An enumeration: its name for messages, and its values.
     OneOf(&'static str, &'static [&'static str]),
     /// `host:port`.
     Address,
-    /// A URL of http or https.
+    /// An `http` or `https` URL.
     Url,
-    /// A file of the node, which the configuration alone may name (SEMANTICS 28).
+    /// A file on the node, which only the configuration file may name (SEMANTICS 28).
     File(Holds),
     /// An entry of the node's `secrets:` map.
     Secret,
-    /// An entry of the section that the kind has in the node's configuration ([`Section`]).
+    /// An entry of the kind's section in the node's configuration ([`Section`]).
     Entry,
-    /// HTTP headers, each with a text or `{ secret: NAME }`.
+    /// HTTP headers, each a string or `{ secret: NAME }`.
     Headers,
-    /// A list of at most so many.
+    /// A list with at most this many items.
     List(usize, &'static Takes),
     /// An object with these keys.
     Object(&'static [Key]),
@@ -75,13 +75,13 @@ pub enum Takes {
     Shorthand(&'static [Key]),
     /// An object with the same keys as the one that contains it, for trees.
     Recursive,
-    /// A map from names to values, with at most so many entries.
+    /// A map from names to values, with at most this many entries.
     Map(usize, &'static Takes),
     /// A notification template.
     Template(Blank),
     /// Any JSON.
     Any,
-    /// Something of the kind's own.
+    /// A type defined by the kind.
     Own(&'static Form),
 }
 
@@ -108,58 +108,58 @@ pub enum Blank {
     Default,
 }
 
-/// A map of the node's configuration whose entries the checks of a kind name. It belongs to who runs the node: clients
-/// of the API name entries, and see nothing of them.
+/// A map in the node's configuration whose entries the checks of a kind refer to. It belongs to the node's operator:
+/// API clients can refer to entries but cannot read them.
 #[derive(Debug, Clone, Copy)]
 pub struct Section {
-    /// Its key at the top of the configuration.
+    /// Its top-level key in the configuration.
     pub name: &'static str,
-    /// What it holds, in a sentence.
+    /// A one-sentence description.
     pub about: &'static str,
     /// The keys of an entry.
     pub keys: &'static [Key],
 }
 
-/// What a file of the node holds.
+/// The expected content of a file on the node.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum Holds {
     /// Anything.
     Anything,
-    /// Certificates of authorities, in any form that a check reads.
+    /// CA certificates, in any format that checks accept.
     Authorities,
     /// Certificates as PEM.
     Certificates,
     /// A private key as PEM.
     PrivateKey,
-    /// It is a folder of files.
+    /// A directory of files.
     Files,
-    /// What the node writes there.
+    /// Output that the node writes.
     Output,
 }
 
-/// How a value of a kind's own is read and described.
+/// The decoder and schema of a custom value type.
 #[derive(Debug)]
 pub struct Form {
-    /// Gives the value as it is stored, or says what was expected.
+    /// Returns the normalized value, or an error that describes the expected one.
     pub read: fn(&Value) -> Result<Value, String>,
     /// Its JSON Schema.
     pub schema: fn() -> Value,
 }
 
 impl Key {
-    /// A key that may be absent.
+    /// Creates an optional key.
     #[must_use]
     pub const fn new(name: &'static str, takes: Takes, about: &'static str) -> Self {
         Self { name, about, takes, absent: Absent::Nothing, is_target: false, global: None }
     }
 
-    /// It must be there.
+    /// Makes the key required.
     #[must_use]
     pub const fn required(self) -> Self {
         Self { absent: Absent::Refused, ..self }
     }
 
-    /// If it is absent, this holds.
+    /// Sets the behaviour if the key is absent.
     #[must_use]
     pub const fn or(self, absent: Absent) -> Self {
         Self { absent, ..self }
@@ -177,13 +177,13 @@ impl Key {
         Self { global: Some(name), ..self }
     }
 
-    /// It may stand beside the resource's name.
+    /// Allows the key next to the resource's name as a shorthand.
     #[must_use]
     pub const fn target(self) -> Self {
         Self { is_target: true, ..self }
     }
 
-    /// The value that holds if it is absent.
+    /// Returns the default value, if there is one.
     #[must_use]
     pub fn default(&self) -> Option<Value> {
         match self.absent {

@@ -1,25 +1,25 @@
-//! What a check measures.
+//! Descriptions of the metrics of checks.
 
-/// One metric, or a family of them, whose name ends in `:*`.
+/// One metric, or a family of metrics whose name ends in `:*`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Metric {
     /// Its name.
     pub name: &'static str,
     /// Its unit, such as `ms`, `%` or `bytes`; empty for a plain number.
     pub unit: &'static str,
-    /// What it says.
+    /// Its description.
     pub about: &'static str,
 }
 
 impl Metric {
-    /// This one.
+    /// Creates a description.
     #[must_use]
     pub const fn new(name: &'static str, unit: &'static str, about: &'static str) -> Self {
         Self { name, unit, about }
     }
 }
 
-/// Whether a limit's name, which may be a family, too, can ever meet one of the metrics.
+/// Returns true if a threshold name, which may be a family, can match one of the metrics.
 #[must_use]
 pub fn can_have(metrics: &[Metric], limit: &str) -> bool {
     let meets = |known: &Metric| match (known.name.strip_suffix('*'), limit.strip_suffix('*')) {

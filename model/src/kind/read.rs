@@ -1,4 +1,5 @@
-//! Reads a document by the keys of its kind: every problem at once, and one form for whatever means the same.
+//! Decodes a document by the keys of its kind. Reports all problems at once, and normalizes equivalent documents to one
+//! form.
 
 use std::collections::BTreeSet;
 
@@ -13,32 +14,32 @@ use crate::{
     spec::Origin,
 };
 
-/// The longest path of a file, in bytes.
+/// Maximum length of a file path, in bytes.
 pub(super) const MAX_PATH: usize = 1_000;
-/// The longest name of a secret, in bytes.
+/// Maximum length of a secret's name, in bytes.
 pub(super) const MAX_SECRET: usize = 100;
-/// The longest URL, in bytes.
+/// Maximum length of a URL, in bytes.
 pub(super) const MAX_URL: usize = 2_000;
-/// The longest `host:port`, in bytes.
+/// Maximum length of a `host:port`, in bytes.
 pub(super) const MAX_ADDRESS: usize = 300;
-/// The most headers of a request.
+/// Maximum number of headers in a request.
 pub(super) const MAX_HEADERS: usize = 32;
-/// The longest value of a header, in bytes.
+/// Maximum length of a header value, in bytes.
 pub(super) const MAX_HEADER: usize = 2_000;
 
-/// What a check may name depends on who declares it.
+/// The context of a declaration, which determines what a check may refer to.
 pub struct Context<'a> {
-    /// Who declares it.
+    /// The origin of the declaration.
     pub origin: Origin,
-    /// The node that declares it.
+    /// The declaring node.
     pub node: &'a str,
     /// The names in the node's `secrets:` map.
     pub secrets: &'a BTreeSet<String>,
-    /// Gives a file its place, if that is known by now.
+    /// Resolves file paths, if that is possible at this stage.
     pub files: Option<Files<'a>>,
 }
 
-/// Says where a file of the node is, by the key that names it, or why it cannot be used.
+/// Resolves a file path, given the pointer of its key, or returns why the file is unusable.
 pub type Files<'a> = &'a dyn Fn(&str, Holds, String) -> Result<String, String>;
 
 pub(super) struct Reader<'a> {
@@ -47,7 +48,7 @@ pub(super) struct Reader<'a> {
 }
 
 impl Reader<'_> {
-    /// The document, defaults that are part of it filled in. A value that was refused is `null`.
+    /// Decodes an object and fills in its stored defaults. A rejected value becomes `null`.
     pub(super) fn object(
         &self,
         keys: &'static [Key],
@@ -128,7 +129,7 @@ impl Reader<'_> {
         read.collect::<Vec<_>>().into_iter().collect::<Option<_>>().map(Value::Array)
     }
 
-    /// The file, also if it cannot be used: what else is wrong is told as if it could.
+    /// Decodes a file path. An unusable path is reported but still returned, so that other problems are found too.
     fn file(&self, holds: Holds, value: &Value, at: &str) -> Option<Value> {
         let written = text(MAX_PATH)(value).map_err(|detail| self.problems.report(at, detail));
         let path = written.ok()?;
@@ -142,7 +143,7 @@ impl Reader<'_> {
         Some(placed.unwrap_or(path).into())
     }
 
-    /// The names of the others are none of a client's business.
+    /// Decodes a secret's name. API clients get no suggestions, which would reveal other names.
     fn secret(&self, value: &Value) -> Result<Value, String> {
         let name = text(MAX_SECRET)(value)?;
         if self.context.secrets.contains(&name) {
@@ -169,7 +170,7 @@ impl Reader<'_> {
         Some(Value::Object(headers))
     }
 
-    /// A text, or `{ secret: NAME }`.
+    /// Decodes a string or `{ secret: NAME }`.
     fn header(&self, value: &Value, at: &str) -> Option<Value> {
         const BY_NAME: &[Key] = &[Key::new("secret", Takes::Secret, "The entry.")];
         if !value.is_object() {
@@ -177,17 +178,17 @@ impl Reader<'_> {
         }
         let read = self.object(BY_NAME, value, at)?;
         if !read.contains_key("secret") {
-            let expected = "expected a text, or `{ secret: NAME }` with an entry of `secrets:`";
+            let expected = "expected a string, or `{ secret: NAME }` with an entry of `secrets:`";
             self.problems.report(at, expected);
         }
         Some(Value::Object(read))
     }
 }
 
-/// The most entries of a section.
+/// Maximum number of entries in a section.
 const MAX_ENTRIES: usize = 1_000;
 
-/// Reads a section of the configuration, each entry by its name.
+/// Decodes a section of the configuration, a map of entries by name.
 pub(super) fn section(
     section: &Section,
     value: &Value,
@@ -209,7 +210,7 @@ pub(super) fn section(
     read
 }
 
-/// An empty list, and an object without keys, say nothing, unless any value may be meant.
+/// Returns true for an empty list or object, which counts as absent unless the key accepts any JSON.
 fn is_empty(takes: &Takes, value: &Value) -> bool {
     let is_empty =
         value.as_array().is_some_and(Vec::is_empty) || value.as_object().is_some_and(Map::is_empty);
@@ -219,19 +220,19 @@ fn is_empty(takes: &Takes, value: &Value) -> bool {
 fn within(value: &Value, from: f64, below: f64) -> Result<Value, String> {
     let found = number(value)?;
     if (from..below).contains(&found) {
-        // Of the two zeros one is enough.
+        // Normalize -0.0 to 0.0.
         return Ok((found + 0.0).into());
     }
     Err(format!("{found} is outside {from} to below {below}"))
 }
 
-/// In any case, as people type it.
+/// Decodes an enumeration value, case-insensitively.
 fn one_of(what: &str, known: &[&str], value: &Value) -> Result<Value, String> {
     const MAX_LISTED: usize = 5;
     let word = value.as_str().unwrap_or_default();
     let found = known.iter().find(|known| value.is_string() && known.eq_ignore_ascii_case(word));
     found.map(|known| (*known).into()).ok_or_else(|| {
-        // A short list says more than a guess: the value may be a real one that is not supported.
+        // A short list helps more than a guess: the value may be a real one that is not supported.
         if known.len() > MAX_LISTED {
             return format!("unknown {what}{}", nearest(word, known));
         }
@@ -241,7 +242,7 @@ fn one_of(what: &str, known: &[&str], value: &Value) -> Result<Value, String> {
     })
 }
 
-/// An IPv6 address stands in brackets.
+/// Decodes `host:port`. An IPv6 address must be in brackets.
 fn host_port(value: &Value) -> Result<Value, String> {
     let address = text(MAX_ADDRESS)(value)?;
     let invalid = || "expected host:port, such as db.example:5432 or [::1]:5432".to_owned();
@@ -260,13 +261,12 @@ fn http_url(value: &Value) -> Result<Value, String> {
     let authority = rest.map(|rest| rest.split(['/', '?', '#']).next().unwrap_or_default());
     match authority {
         None => Err("expected a URL that starts with http:// or https://".to_owned()),
-        Some(authority) if authority.contains('@') => Err("a URL cannot hold a password; use \
-            basic_auth, bearer_token_file or bearer_token_secret"
+        Some(authority) if authority.contains('@') => Err("the URL must not contain a password; use basic_auth, bearer_token_file or bearer_token_secret"
             .to_owned()),
         Some(authority) if authority.is_empty() || authority.starts_with(':') => {
-            Err("the URL names no host".to_owned())
+            Err("the URL has no host".to_owned())
         }
-        Some(_) if url.contains(' ') => Err("the URL holds a space; write %20".to_owned()),
+        Some(_) if url.contains(' ') => Err("the URL contains a space; write %20".to_owned()),
         Some(_) => Ok(url.into()),
     }
 }

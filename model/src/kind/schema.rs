@@ -1,4 +1,4 @@
-//! The JSON Schema (draft 2020-12) of a check, made from its keys.
+//! Generates the JSON Schema (draft 2020-12) of a check from its keys.
 
 use serde_json::{Map, Value, json};
 
@@ -8,13 +8,13 @@ use super::{
     types::scalar,
 };
 
-/// Durations as [`crate::Millis`] reads them.
+/// The pattern of durations that [`crate::Millis`] parses.
 pub const DURATION: &str = "^([0-9]+(y|w|d|h|m|s|ms))+$";
-/// Sizes as [`crate::size::parse`] reads them.
+/// The pattern of sizes that [`crate::size::parse`] parses.
 pub const SIZE: &str = r"^[0-9]+\s*[kKmMgGtT]?[iI]*[bB]*\s*$";
 
 impl Kinds {
-    /// That of a resource's `check:`: exactly one key, which names the kind.
+    /// Returns the schema of a resource's `check:`: exactly one key, which names the kind.
     #[must_use]
     pub fn schema(self) -> Value {
         let kinds: Map<String, Value> =
@@ -28,7 +28,7 @@ impl Kinds {
 }
 
 impl Section {
-    /// That of the whole map.
+    /// Returns the schema of the whole section.
     #[must_use]
     pub fn schema(&self) -> Value {
         json!({"description": self.about, "type": ["object", "null"], "maxProperties": 1_000,
@@ -37,14 +37,14 @@ impl Section {
 }
 
 impl Kind {
-    /// That of its document.
+    /// Returns the schema of the kind's document.
     #[must_use]
     pub fn schema(&self) -> Value {
         of_keys(self.about, self.keys)
     }
 }
 
-/// That of a document with these keys.
+/// Returns the schema of a document with these keys.
 #[must_use]
 pub fn of_keys(about: &str, keys: &[Key]) -> Value {
     let required: Vec<&str> =
@@ -110,7 +110,7 @@ pub fn of_value(takes: &Takes) -> Value {
 fn headers() -> Value {
     const BY_NAME: &[Key] = &[Key::new("secret", Takes::Secret, "The entry.").required()];
     let plain = json!({"type": "string", "maxLength": MAX_HEADER});
-    let secret = of_keys("A value that an entry of `secrets:` holds.", BY_NAME);
+    let secret = of_keys("A value from an entry of `secrets:`.", BY_NAME);
     json!({"type": ["object", "null"], "maxProperties": MAX_HEADERS,
         "additionalProperties": {"anyOf": [plain, secret]}})
 }
@@ -119,7 +119,7 @@ fn text(most: usize) -> Value {
     json!({"type": "string", "minLength": 1, "maxLength": most})
 }
 
-/// An object that has these keys and no others.
+/// Returns the schema of an object with exactly these keys.
 #[must_use]
 pub fn object(description: &str, required: &[&str], properties: Value) -> Value {
     let mut object = Map::new();

@@ -31,7 +31,7 @@ pub struct Table<'a> {
 }
 
 impl<'a> Table<'a> {
-    /// Validates `value`, which stands at `pointer`. Returns `None` if it is not a mapping.
+    /// Validates `value`, which is at `pointer`. Returns `None` if it is not a mapping.
     pub fn new(
         keys: &'static [Key],
         value: &'a Value,
@@ -333,7 +333,7 @@ mod tests {
         let document = json!({"spares": ["a", {"host": "b", "port": 1}, 5]});
         let (found, problems) = decode(&document, |table| table.each("spares", server));
         assert_eq!(found, ["a:80", "b:1"]);
-        assert_eq!(problems, ["/spares/2: expected a text, found 5"]);
+        assert_eq!(problems, ["/spares/2: expected a string, found 5"]);
     }
 
     #[test]

@@ -1,4 +1,4 @@
-//! Kinds for tests of what knows none.
+//! Sample check kinds for testing kind-independent code.
 
 use serde::Deserialize;
 use serde_json::{Map, Value};
@@ -9,7 +9,7 @@ use crate::{Millis, check::Runs};
 pub(crate) const KINDS: Kinds =
     Kinds::new(&[Kind::of::<Http>(), Kind::of::<Tcp>(), Kind::of::<Push>()]);
 
-const DURATION: Metric = Metric::new("duration_ms", "ms", "How long it took.");
+const DURATION: Metric = Metric::new("duration_ms", "ms", "Duration of the check.");
 
 #[derive(Deserialize)]
 pub(crate) struct Http {
@@ -21,12 +21,12 @@ impl Check for Http {
     const ABOUT: &'static str = "A request.";
     const KEYS: &'static [Key] = &[
         Key::new("url", Takes::Url, "Where.").required().target(),
-        Key::new("headers", Takes::Headers, "What else to send."),
-        Key::new("body_contains", Takes::Text(100), "What must be there."),
+        Key::new("headers", Takes::Headers, "Headers to send."),
+        Key::new("body_contains", Takes::Text(100), "Expected text."),
         Key::new("bearer_token_file", Takes::File(Holds::Anything), "The token."),
-        Key::new("ca_file", Takes::File(Holds::Authorities), "Whom to trust."),
-        Key::new("follow_redirects", Takes::Whole(0, 20), "How far to go.").or(Absent::Usual("0")),
-        Key::new("status", Takes::List(8, &Takes::Text(7)), "What passes.")
+        Key::new("ca_file", Takes::File(Holds::Authorities), "CA certificates."),
+        Key::new("follow_redirects", Takes::Whole(0, 20), "Maximum redirects.").or(Absent::Usual("0")),
+        Key::new("status", Takes::List(8, &Takes::Text(7)), "Passing statuses.")
             .or(Absent::Usual(r#"["200-299"]"#)),
     ];
     const METRICS: Option<&'static [Metric]> = Some(&[DURATION]);
@@ -56,7 +56,7 @@ impl Check for Tcp {
     const ABOUT: &'static str = "A connection.";
     const KEYS: &'static [Key] = &[
         Key::new("address", Takes::Address, "Where.").required().target(),
-        Key::new("tries", Takes::Whole(1, 9), "How often.").or(Absent::Filled("3")),
+        Key::new("tries", Takes::Whole(1, 9), "Number of attempts.").or(Absent::Filled("3")),
     ];
     const METRICS: Option<&'static [Metric]> = Some(&[DURATION]);
 }
@@ -70,7 +70,7 @@ impl Check for Push {
     const NAME: &'static str = "push";
     const ABOUT: &'static str = "A report.";
     const KEYS: &'static [Key] =
-        &[Key::new("ttl", Takes::Span(Millis(1_000), crate::spec::MAX_TTL), "When at last.")
+        &[Key::new("ttl", Takes::Span(Millis(1_000), crate::spec::MAX_TTL), "Maximum time between reports.")
             .required()];
     const METRICS: Option<&'static [Metric]> = None;
 

@@ -1,4 +1,4 @@
-//! What holds of any kind, by the samples.
+//! Tests of kind-independent behaviour, using the sample kinds.
 
 use std::collections::BTreeSet;
 
@@ -38,7 +38,7 @@ fn what_means_the_same_has_one_form() {
     assert_eq!(
         tcp.to_json(),
         json!({"tcp": {"address": "a:1", "tries": 3}}),
-        "a default that is declared"
+        "a stored default is filled in"
     );
 }
 
@@ -59,10 +59,10 @@ fn every_problem_is_found_at_once() {
     for part in [
         "/http/url: expected a URL that starts with http:// or https://",
         "/http/headers/a b: is not a header name",
-        "/http/headers/X-Key: expected a text, or `{ secret: NAME }`",
+        "/http/headers/X-Key: expected a string, or `{ secret: NAME }`",
         "/http/follow_redirects: 99 is outside 0 to 20",
         "/http/bearer_token_file: only the configuration file may name files of the node",
-        "/http/status/0: expected a text",
+        "/http/status/0: expected a string",
         "/http/colour: unknown key `colour`",
         "/http/headers: set this or a token",
     ] {

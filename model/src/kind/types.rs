@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 use super::{Form, Takes};
 use crate::decode::{text, texts, word};
 
-/// The longest [`PATH`], in bytes.
+/// Maximum length of a [`PATH`], in bytes.
 const MAX_PATH: usize = 4_096;
 
 /// A string, which may be empty. An unquoted number or boolean counts as its text, as in Prometheus's files.

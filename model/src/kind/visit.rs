@@ -1,11 +1,11 @@
-//! Walks over the values of a document, each with what its key takes.
+//! Visits the values of a document together with their declared types.
 
 use serde_json::Value;
 
 use super::{Key, Takes};
 use crate::decode::child;
 
-/// Shows each value that is there with its place. Lists are shown as a whole.
+/// Calls `each` with the type, pointer and value of every key that is present. Lists are not descended into.
 pub(super) fn visit(
     keys: &[Key],
     document: &mut Value,

@@ -1,10 +1,9 @@
-//! The forms in which checks are stored.
+//! The storage formats of checks.
 //!
-//! The first kinds were stored field by field. They still are, as long as their fields say all: so nodes of that
-//! version read what today's write while a cluster is upgraded one by one. Any other kind, and any key that came
-//! later, is stored as a document.
+//! The original kinds are stored field by field whenever those fields can represent the whole check, so that older
+//! nodes can read them during a rolling upgrade. Other kinds, and checks with newer keys, are stored as documents.
 //!
-//! Invariant: these types never change. Fields are told apart by their order alone.
+//! Invariant: these types never change. Fields are identified only by their order.
 
 mod http;
 
@@ -15,7 +14,7 @@ pub(crate) use http::{HttpCheck, SecretRef, StatusRange};
 
 use crate::{CheckSpec, Millis, check::Runs, grow};
 
-/// A check as stored, each kind in a block that may grow ([`crate::grow`]).
+/// A stored check, each kind in an extensible block ([`crate::grow`]).
 #[derive(Clone, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub(crate) enum Stored {
@@ -57,7 +56,7 @@ pub(crate) struct IcmpCheck {
     pub(super) host: String,
     pub(super) count: u16,
     pub(super) max_loss_percent: f64,
-    /// Nobody has said what loss is a failure: the 50 % of then stand in the field before.
+    /// True if `max_loss_percent` was not declared. The previous field then holds the old default of 50 %.
     pub(super) usual_loss: bool,
 }
 
@@ -147,7 +146,7 @@ impl From<CheckSpec> for Stored {
 }
 
 impl Stored {
-    /// The form of the first kinds, if it says all that the check does.
+    /// Returns the legacy format if it can represent the check exactly.
     fn field_by_field(check: &CheckSpec) -> Option<Self> {
         let document = check.document();
         let stored = match check.kind() {
@@ -236,7 +235,7 @@ impl ClientCertificate {
         Some(Self { cert_file, key_file })
     }
 
-    /// The file of the key, if it is another one.
+    /// Returns the key file if it differs from the certificate file.
     fn own_key(&self) -> Option<&String> {
         (self.key_file != self.cert_file).then_some(&self.key_file)
     }
@@ -259,7 +258,7 @@ fn without_nulls(value: Value) -> Value {
 mod tests {
     use super::*;
 
-    /// All that the first kinds can say.
+    /// Returns checks that use every field of the original kinds, with their variant indexes.
     fn first_kinds() -> Vec<(CheckSpec, u8)> {
         let anywhere =
             |kind: &str, document: Value| CheckSpec::new(kind, &document, Runs::Anywhere);

@@ -1,4 +1,4 @@
-//! How an input is shown: an object whose `kind` says what happened.
+//! The JSON form of an input: an object tagged by `kind`.
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
@@ -10,7 +10,7 @@ enum Shown {
     Observed {
         outcome: Outcome,
         metrics: Metrics,
-        /// How far apart scheduled checks lie; absent for what a client reported.
+        /// The check interval; absent for a pushed result.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         interval: Option<Millis>,
     },

@@ -11,7 +11,7 @@ use crate::{
     threshold::{Direction, Threshold},
 };
 
-/// Why one stored transition was what it was: the change, its reason and its inputs.
+/// A stored transition: the change, its reason and its inputs.
 struct Stored {
     change: Change,
     reason: String,
@@ -43,7 +43,7 @@ fn cpu(value: f64) -> Input {
     Input::Observed(Outcome::passed(), metrics.with("queue", value / 2.0))
 }
 
-/// What would be stored of these steps, one second apart; a step may declare another policy.
+/// Returns the transitions stored for these steps, one second apart. A step may declare another policy.
 fn run(steps: &[(Policy, Input)]) -> Vec<(Policy, Stored)> {
     let (mut health, mut stored) = (Health::default(), Vec::new());
     let mut in_force: Option<&Policy> = None;
@@ -99,7 +99,7 @@ fn a_hold_time_counts_from_when_the_violation_was_first_seen() {
     assert_eq!(again(warned, &longer).0, "HEALTHY");
 }
 
-/// Of a limit that is left out nothing is remembered, or it would hold for ever.
+/// The state of a removed threshold must be dropped, or its level would stay active forever.
 #[test]
 fn a_limit_that_is_left_out_no_longer_holds() {
     let both = policy(&[("cpu_usage_percent", limit(85.0, 0)), ("queue", limit(95.0, 0))]);
@@ -164,7 +164,7 @@ fn any_policy() -> impl Strategy<Value = Policy> {
     )
 }
 
-/// Some policies, one after the other, each in force for some inputs.
+/// Generates a sequence of policies, each in effect for some inputs.
 fn any_life() -> impl Strategy<Value = Vec<(Policy, Input)>> {
     let reign = (any_policy(), prop::collection::vec(any_input(), 1..25));
     prop::collection::vec(reign, 1..4).prop_map(|reigns| {

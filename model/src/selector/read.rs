@@ -1,4 +1,4 @@
-//! Reads selectors: words and signs, where quotes hold any text.
+//! The selector tokenizer and parser.
 
 use std::{collections::BTreeSet, iter::Peekable, str::CharIndices};
 
@@ -7,15 +7,15 @@ use super::{
     is_plain_key, is_plain_value,
 };
 
-/// How much of a text is shown where it is wrong, in characters.
+/// Maximum characters of the input in an error.
 const SHOWN: usize = 40;
 
-/// What a selector is made of.
+/// A token of a selector.
 #[derive(Debug, Clone, PartialEq, Eq)]
 enum Token {
-    /// As it stands.
+    /// Unquoted text.
     Word(String),
-    /// Within quotes.
+    /// Quoted text.
     Quoted(String),
     Comma,
     Open,
@@ -35,7 +35,7 @@ pub(super) fn selector(text: &str) -> Result<Selector, InvalidSelector> {
     }
     let parts = split_outside_parentheses(&tokens)?;
     let selector = parts.into_iter().map(requirement).collect::<Result<_, _>>().map(Selector)?;
-    // Written with the usual spaces and quotes it can be longer, and must still be one.
+    // The formatted selector, with spaces and quotes, may be longer and must still be parseable.
     if selector.to_string().len() > MAX_SELECTOR {
         return Err(invalid(format!("longer than {MAX_SELECTOR} bytes")));
     }
@@ -51,7 +51,7 @@ fn tokens(text: &str) -> Result<Vec<Token>, InvalidSelector> {
             '(' => Token::Open,
             ')' => Token::Close,
             '=' => {
-                // Kubernetes takes two for one.
+                // Kubernetes treats `==` as `=`.
                 is_next(&mut rest);
                 Token::Equal
             }
@@ -71,7 +71,7 @@ fn tokens(text: &str) -> Result<Vec<Token>, InvalidSelector> {
     Ok(tokens)
 }
 
-/// The text up to the closing quote. A backslash takes the character behind it for itself.
+/// Reads up to the closing quote. A backslash escapes the next character.
 fn quoted(rest: &mut Peekable<CharIndices<'_>>) -> Result<String, InvalidSelector> {
     let mut text = String::new();
     while let Some((_, c)) = rest.next() {
@@ -81,14 +81,14 @@ fn quoted(rest: &mut Peekable<CharIndices<'_>>) -> Result<String, InvalidSelecto
             c => text.push(c),
         }
     }
-    Err(invalid("a `\"` without its second"))
+    Err(invalid("a `\"` without a closing quote"))
 }
 
 fn split_outside_parentheses(tokens: &[Token]) -> Result<Vec<&[Token]>, InvalidSelector> {
     let (mut parts, mut start, mut inside) = (Vec::new(), 0, false);
     for (at, token) in tokens.iter().enumerate() {
         match token {
-            Token::Open if inside => return Err(invalid("a parenthesis within a parenthesis")),
+            Token::Open if inside => return Err(invalid("nested parentheses")),
             Token::Open => inside = true,
             Token::Close if !inside => return Err(invalid("a `)` without its `(`")),
             Token::Close => inside = false,
@@ -118,7 +118,7 @@ fn requirement(tokens: &[Token]) -> Result<Requirement, InvalidSelector> {
         [name, Token::Word(word), Token::Open, values @ .., Token::Close] if word == "notin" => {
             Requirement::NotIn(key(name)?, set(values)?)
         }
-        [] => return Err(invalid("a comma with nothing beside it")),
+        [] => return Err(invalid("a comma without a requirement")),
         other => return Err(invalid(format!("not a requirement: {}", shown(&written(other))))),
     })
 }
@@ -139,7 +139,7 @@ fn key(token: &Token) -> Result<String, InvalidSelector> {
     }
 }
 
-/// Nothing is the empty value.
+/// Parses a value. No token means the empty value.
 fn value(tokens: &[Token]) -> Result<String, InvalidSelector> {
     match tokens {
         [] => Ok(String::new()),
@@ -149,7 +149,7 @@ fn value(tokens: &[Token]) -> Result<String, InvalidSelector> {
     }
 }
 
-/// About as it was given.
+/// Reconstructs the approximate input, for errors.
 fn written(tokens: &[Token]) -> String {
     let texts = tokens.iter().map(|token| match token {
         Token::Word(text) | Token::Quoted(text) => text.as_str(),
@@ -163,7 +163,7 @@ fn written(tokens: &[Token]) -> String {
     texts.collect::<Vec<_>>().join(" ")
 }
 
-/// The beginning of a text, in quotes.
+/// Truncates and quotes a text, for errors.
 fn shown(text: &str) -> String {
     format!("\"{}\"", text.escape_debug().take(SHOWN).collect::<String>())
 }

@@ -1,7 +1,7 @@
-//! What is wrong with a declaration that is taken all the same.
+//! Warnings about a declaration that is accepted nonetheless.
 //!
-//! What the first release took is never refused by a node: it would lose a check that people rely on. `check config`
-//! refuses it, and everybody who looks at the resource is told.
+//! A node never rejects what the first release accepted, because users would lose a check that they rely on.
+//! `check config` rejects it, and the warnings are displayed with the resource.
 
 use super::ResourceSpec;
 use crate::{
@@ -11,7 +11,7 @@ use crate::{
 };
 
 impl ResourceSpec {
-    /// All of it, each with its place below the declaration.
+    /// Returns all warnings, with pointers relative to the declaration.
     #[must_use]
     pub fn concerns(&self, kinds: Kinds) -> Vec<Problem> {
         let mut found = kinds.concerns(&self.check);
@@ -19,7 +19,7 @@ impl ResourceSpec {
         found
     }
 
-    /// Thresholds on metrics that the check does not have never fire.
+    /// Warns about thresholds on metrics that the check does not have, which never fire.
     fn limits_on_nothing(&self, kinds: Kinds) -> impl Iterator<Item = Problem> {
         let known = kinds.metrics(&self.check);
         let never = move |limit: &&String| known.is_some_and(|known| !can_have(known, limit));

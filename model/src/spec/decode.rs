@@ -1,4 +1,4 @@
-//! Reads declarations from a document's tree.
+//! Decodes resource declarations.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -18,29 +18,29 @@ use crate::{
     threshold::{Direction, Threshold},
 };
 
-/// The shortest interval and timeout.
+/// Minimum of intervals and windows.
 const MIN_SPAN: Millis = Millis(100);
-/// The longest interval, timeout and window.
+/// Maximum of intervals, timeouts and windows.
 const MAX_SPAN: Millis = Millis::from_secs(86_400);
 
-/// What a declaration gets where it says nothing.
+/// Defaults for the keys that a declaration omits.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Defaults {
-    /// How often to check.
+    /// The time between checks.
     pub interval: Millis,
-    /// How long a check may take.
+    /// The timeout of a check.
     pub timeout: Millis,
-    /// Failed checks before the health falls.
+    /// Consecutive failures before a resource becomes unhealthy.
     pub failures: u32,
-    /// Passed checks before it recovers.
+    /// Consecutive passes before it recovers.
     pub successes: u32,
-    /// When changes are flapping; never where absent.
+    /// Flap detection; disabled if absent.
     pub flapping: Option<Flapping>,
-    /// Labels, of which a declaration may name others or other values.
+    /// Labels, which a declaration can extend or override.
     pub labels: Labels,
     /// The namespace.
     pub namespace: Option<String>,
-    /// Limits, each for those checks that have the metric.
+    /// Thresholds, each applied to the checks that have its metric.
     pub thresholds: BTreeMap<String, Threshold>,
 }
 
@@ -60,7 +60,7 @@ impl Default for Defaults {
 }
 
 impl Defaults {
-    /// Reads the `defaults:` section of a configuration.
+    /// Decodes the `defaults:` section of a configuration.
     #[must_use]
     pub fn decode(mut fields: Fields<'_>, problems: &Problems) -> Self {
         let base = Self::default();
@@ -82,17 +82,18 @@ impl Defaults {
         }
     }
 
-    /// The labels of a declaration that writes these itself.
+    /// Merges the default labels with a declaration's own.
     fn labels(&self, own: Labels) -> Labels {
         if self.labels.is_empty() {
             return own;
         }
-        // Of a key that is there twice, the last value counts.
+        // For a duplicate key, the last value wins.
         let all = self.labels.iter().chain(own.iter());
         all.map(|(key, value)| (key, value.clone())).collect()
     }
 
-    /// The limits that a check can meet. What is pushed can be anything.
+    /// Returns the default thresholds that can match the check's metrics; all of them if those are not known in
+    /// advance.
     fn thresholds(&self, kinds: Kinds, check: Option<&CheckSpec>) -> BTreeMap<String, Threshold> {
         let known = check.and_then(|check| kinds.metrics(check));
         let meets = |limit: &String| known.is_none_or(|known| can_have(known, limit));
@@ -101,35 +102,35 @@ impl Defaults {
     }
 }
 
-/// Where a declaration comes from, which decides what it may name.
+/// The origin of a declaration, which determines what it may refer to.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Origin {
-    /// The configuration file: may point at files of the node.
+    /// The configuration file, which may refer to files on the node.
     Config,
-    /// A client of the API: may name entries of the `secrets:` map only (SEMANTICS 28).
+    /// An API client, which may refer only to entries of the `secrets:` map (SEMANTICS 28).
     Api,
 }
 
-/// Reads declarations, all by the same defaults.
+/// Decodes declarations with shared defaults.
 #[derive(Debug, Clone)]
 pub struct SpecDecoder<'a> {
-    /// The kinds of check that there are.
+    /// The available check kinds.
     pub kinds: Kinds,
-    /// What a declaration gets where it says nothing.
+    /// Defaults for omitted keys.
     pub defaults: &'a Defaults,
-    /// Where the declarations come from.
+    /// The origin of the declarations.
     pub origin: Origin,
-    /// The name of the node that declares.
+    /// The name of the declaring node.
     pub node: &'a str,
-    /// The region of the node that declares.
+    /// The region of the declaring node.
     pub region: Option<&'a str>,
     /// The names in the node's `secrets:` map.
     pub secrets: &'a BTreeSet<String>,
 }
 
 impl SpecDecoder<'_> {
-    /// Reads one declaration. `id` is the one in the path of a request, which then wins over
-    /// the default and must equal one in the body.
+    /// Decodes one declaration. `id` comes from the request path; it overrides the default id and must equal any id in
+    /// the body.
     pub fn decode(
         &self,
         value: &Value,
@@ -166,7 +167,7 @@ impl SpecDecoder<'_> {
         }
         fields.later(&["alerts", "runbook"]);
         if self.origin == Origin::Config {
-            // A file may be shorter than a declaration: by now these have done their work.
+            // Shorthand keys in a configuration file have already been expanded.
             let targets = self.kinds.targets().into_iter().map(|(target, _)| target);
             for short in targets.chain(["use"]) {
                 fields.raw(short);
@@ -206,7 +207,7 @@ impl SpecDecoder<'_> {
         Some(spec)
     }
 
-    /// What a source finds belongs to it by its id, which so has one form.
+    /// Returns an error if a source does not have the canonical id, by which its resources refer to it.
     fn misnamed(&self, spec: &ResourceSpec) -> Option<String> {
         let id = ResourceId::of_source(&spec.name);
         let is_source = self.kinds.of(&spec.check).is_some_and(|kind| kind.is_source);
@@ -217,11 +218,11 @@ impl SpecDecoder<'_> {
         })
     }
 
-    /// Refuses what a node of another region would not do for this one: it takes what the API takes, and runs nothing
-    /// of its own.
+    /// Rejects a check that a node in another region would not run. That node applies the API's restrictions and uses
+    /// none of its own configuration.
     fn travel(&self, check: &CheckSpec, fields: &Fields<'_>, problems: &Problems) {
         if !self.kinds.can_travel(check) {
-            let detail = format!("`{}` checks are not made from another region", check.kind());
+            let detail = format!("`{}` checks cannot run from another region", check.kind());
             return fields.problem("probe_region", detail);
         }
         if self.origin == Origin::Config {
@@ -263,8 +264,8 @@ impl SpecDecoder<'_> {
         check: Option<&CheckSpec>,
         problems: &Problems,
     ) -> Policy {
-        // Reports are due once in a `ttl`, whatever the interval says. The result of a probe may come as late as its
-        // time-out allows.
+        // Reports are due once per `ttl`, regardless of the interval. A probe result may arrive as late as the timeout
+        // allows.
         let (name, shortest, silence) = match check.and_then(CheckSpec::ttl) {
             Some(ttl) => ("ttl", ttl, ttl),
             None => {
@@ -296,8 +297,8 @@ struct Timing {
 }
 
 impl Timing {
-    /// Whoever reports has judged already: what others need to be sure of a probe would hide a failed backup until
-    /// the next one fails. Where the declaration itself says how many reports it takes, that holds.
+    /// Defaults `failures` and `successes` to 1 for pushed results. A report is already a verdict: requiring two would
+    /// hide a failed backup until the next one fails. Explicit values still apply.
     fn take_reports_at_their_word(&mut self, declaration: &Value) {
         if declaration["failures"].is_null() {
             self.failures = 1;
@@ -313,7 +314,7 @@ impl Timing {
         let failures = fields.optional("failures", integer(1, 1_000));
         let successes = fields.optional("successes", integer(1, 1_000));
         let chosen = interval.unwrap_or(defaults.interval);
-        // A default time-out gives way to a short interval; one that was written down is an error.
+        // The default timeout is shortened to fit the interval; an explicit one that is too long is an error.
         let fitted = timeout.unwrap_or(defaults.timeout.min(chosen));
         if fitted > chosen {
             let detail = format!("timeout {fitted} is longer than interval {chosen}");
@@ -333,7 +334,7 @@ fn resource_type(value: &Value) -> Result<ResourceType, String> {
     let name = value.as_str().ok_or("expected a resource type such as ENDPOINT")?;
     let found = name.parse().map_err(|e: crate::resource::UnknownResourceType| e.to_string())?;
     if ResourceType::declared().all(|known| known != found) {
-        return Err(format!("{found} is for what sources find; declare a SERVICE or a CONTAINER"));
+        return Err(format!("{found} is reserved for discovered resources; declare a SERVICE or a CONTAINER"));
     }
     Ok(found)
 }
@@ -353,7 +354,7 @@ fn labels(fields: &mut Fields<'_>, problems: &Problems) -> Labels {
             problems.report(
                 &pointer,
                 format!(
-                    "a label's value is a text of at most {MAX_VALUE} characters; quote numbers"
+                    "a label's value is a string of at most {MAX_VALUE} characters; quote numbers"
                 ),
             );
         }
@@ -373,7 +374,7 @@ fn parents(fields: &mut Fields<'_>, problems: &Problems) -> Vec<ResourceId> {
     parents
 }
 
-/// `METRIC: false` switches an inherited limit off.
+/// Decodes thresholds. `METRIC: false` disables an inherited one.
 fn thresholds(
     fields: &mut Fields<'_>,
     inherited: &BTreeMap<String, Threshold>,
@@ -399,7 +400,7 @@ fn thresholds(
     thresholds
 }
 
-/// Reads a document that holds `thresholds:` alone, as a declaration holds them.
+/// Decodes a document that contains only `thresholds:`, in the same format as a declaration.
 #[must_use]
 pub fn candidate_thresholds(value: &Value, problems: &Problems) -> BTreeMap<String, Threshold> {
     let Some(mut fields) = Fields::new(value, "", problems) else { return BTreeMap::new() };
@@ -412,7 +413,7 @@ pub fn candidate_thresholds(value: &Value, problems: &Problems) -> BTreeMap<Stri
     found
 }
 
-/// The name of a metric, or of a family such as `disk_usage_percent:*`.
+/// Returns true for a valid name of a metric, or of a family such as `disk_usage_percent:*`.
 fn is_metric_name(name: &str) -> bool {
     let allowed = |c: char| c.is_ascii_alphanumeric() || matches!(c, '_' | '.' | ':' | '-');
     let plain = name.strip_suffix(":*").unwrap_or(name);
@@ -453,7 +454,7 @@ fn direction(value: &Value) -> Result<Direction, String> {
     }
 }
 
-/// `flapping: false` switches an inherited default off.
+/// Decodes flap detection. `flapping: false` disables an inherited default.
 fn flapping(fields: &mut Fields<'_>, inherited: Option<Flapping>) -> Option<Flapping> {
     match fields.raw("flapping") {
         None => inherited,

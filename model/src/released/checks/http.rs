@@ -1,4 +1,4 @@
-//! `http` checks, field by field.
+//! The field-by-field storage format of `http` checks.
 
 use std::collections::BTreeMap;
 
@@ -18,7 +18,7 @@ pub(crate) struct HttpCheck {
     pub(in crate::released) body_contains: Option<String>,
     pub(in crate::released) body_regex: Option<String>,
     pub(in crate::released) json_path: Option<String>,
-    /// As JSON.
+    /// JSON text.
     pub(in crate::released) equals: Option<String>,
     pub(in crate::released) follow_redirects: u8,
     pub(in crate::released) verify: bool,

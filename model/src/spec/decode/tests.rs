@@ -170,7 +170,7 @@ fn a_report_is_a_verdict_unless_its_declaration_says_otherwise() {
     assert_eq!(decode(&probe, Origin::Api).unwrap().policy.failures, 2);
 }
 
-/// A kind that finds resources of its own.
+/// A kind that discovers resources.
 #[derive(serde::Deserialize)]
 struct Cloud {}
 
@@ -204,8 +204,8 @@ fn what_only_sources_find_is_declared_by_nobody_else() {
     assert_eq!(
         problems,
         [
-            "/type: WORKLOAD is for what sources find; declare a SERVICE or a CONTAINER",
-            "/check/source: is what a source has found: nobody else declares it",
+            "/type: WORKLOAD is reserved for discovered resources; declare a SERVICE or a CONTAINER",
+            "/check/source: is reserved for resources that a source discovers, and cannot be declared",
         ]
     );
 }
