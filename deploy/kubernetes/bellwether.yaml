@@ -1,6 +1,6 @@
-# Made from deploy/helm/bellwether by `make fix`. Apply rbac.yaml first.
+# Generated from deploy/helm/bellwether by `make fix`. Apply rbac.yaml first.
 ---
-# One over all regions: with one for each, a pod of every region could be evicted at once.
+# One budget covers all regions. With one per region, a pod in every region could be evicted at the same time.
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
@@ -17,7 +17,7 @@ spec:
       app.kubernetes.io/name: bellwether
       app.kubernetes.io/instance: bellwether
 ---
-# The same for all nodes. What is a node's own stands in its environment.
+# Shared by all nodes. Per-node settings are in environment variables.
 apiVersion: v1
 kind: ConfigMap
 metadata:
@@ -65,7 +65,7 @@ data:
     - kubernetes:
         name: here
 ---
-# For clients: pods that are ready.
+# For API clients. Routes only to ready pods.
 apiVersion: v1
 kind: Service
 metadata:
@@ -85,7 +85,7 @@ spec:
     - { name: http, port: 7420, targetPort: http }
     - { name: grpc, port: 7421, targetPort: grpc }
 ---
-# For the nodes themselves, which need each other's names before any of them is ready.
+# For traffic between nodes, which must resolve each other's names before any of them is ready.
 apiVersion: v1
 kind: Service
 metadata:
@@ -117,7 +117,7 @@ metadata:
 spec:
   replicas: 3
   serviceName: bellwether-peers
-  # After an outage the first pod waits for a majority, which has to start beside it.
+  # After an outage, no pod is ready until a quorum is running, so pods must start in parallel.
   podManagementPolicy: Parallel
   updateStrategy:
     type: RollingUpdate
@@ -133,7 +133,7 @@ spec:
         app.kubernetes.io/name: bellwether
         app.kubernetes.io/instance: bellwether
       annotations:
-        # A node takes over a changed file only when it starts.
+        # Restarts the pods when the configuration changes, because nodes do not watch the file.
         checksum/config: bcebc14c7315ba720444a8dd4587395cdc1d6597e5c03aa2732c612b66c79a28
     spec:
       automountServiceAccountToken: true
@@ -267,25 +267,25 @@ spec:
         accessModes: [ReadWriteOnce]
         resources: { requests: { storage: 10Gi } }
 ---
-# Declares to the whole cluster what it watches. Jobs are immutable, so another content makes another Job.
+# Applies the declarations to the cluster. Jobs are immutable, so the name includes a hash of the content.
 apiVersion: batch/v1
 kind: Job
 metadata:
-  name: bellwether-declare-acf4e9cd
+  name: bellwether-declare-6a9e0d46
   namespace: bellwether
   labels:
     app.kubernetes.io/name: bellwether
     app.kubernetes.io/instance: bellwether
     app.kubernetes.io/version: "0.3.0"
 spec:
-  # The nodes may have to wait for their certificates.
+  # Retry for a long time, because the nodes may be waiting for their certificates.
   backoffLimit: 100000
-  # A finished pod would keep the first pod's claim from being deleted.
+  # A finished pod would block deletion of the first pod's claim.
   ttlSecondsAfterFinished: 30
   template:
     metadata:
       labels:
-        # Not those of the nodes, which the Services and the disruption budget select.
+        # These must differ from the nodes' labels, which the Services and the disruption budget select.
         app.kubernetes.io/name: bellwether-declarations
         app.kubernetes.io/instance: bellwether
     spec:

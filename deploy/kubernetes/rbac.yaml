@@ -1,4 +1,4 @@
-# Made from deploy/helm/bellwether by `make fix`.
+# Generated from deploy/helm/bellwether by `make fix`.
 apiVersion: v1
 kind: Namespace
 metadata:
@@ -16,8 +16,8 @@ metadata:
     app.kubernetes.io/instance: bellwether
     app.kubernetes.io/version: "0.3.0"
 ---
-# What Bellwether may see of a Kubernetes cluster: it changes nothing, and reads no Secrets, ConfigMaps or logs.
-# Without one of these rights everything else goes on, and `bellwether sources` names it.
+# Read-only access, without Secrets, ConfigMaps or logs. If a permission is missing, `bellwether sources` reports it and
+# the remaining resources are still monitored.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
@@ -44,12 +44,12 @@ rules:
   - apiGroups: [storage.k8s.io]
     resources: [storageclasses]
     verbs: [list, watch]
-  # How full volumes are, from their kubelets. If their certificates are not from the cluster's authority, only the API
-  # server can ask them, with nodes/proxy instead. Whoever has that right can run programs in pods, too.
+  # Volume usage, read from the kubelets. If their certificates are not signed by the cluster's CA, requests must go
+  # through the API server, which requires nodes/proxy instead. That permission also allows running commands in pods.
   - apiGroups: [""]
     resources: [nodes/stats]
     verbs: [get]
-  # What nodes and pods use, if metrics-server runs.
+  # Resource usage of nodes and pods, if metrics-server is installed.
   - apiGroups: [metrics.k8s.io]
     resources: [nodes, pods]
     verbs: [list]
@@ -67,7 +67,7 @@ subjects:
     name: bellwether
     namespace: bellwether
 ---
-# Whether the controllers and the scheduler still work.
+# Leader election leases, which show whether the controller manager and the scheduler are running.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
