@@ -46,12 +46,12 @@ pub async fn ask_to_join(
     };
     let mut client = client::open(credentials, address).await?.client;
     let reply = within(address, client.join(request)).await?;
-    use proto::join_reply::Outcome as Told;
+    use proto::join_reply::Outcome as Reply;
     match reply.outcome {
-        Some(Told::Joined(joined)) => Ok(Outcome::Joined(understood(address, joined)?)),
-        Some(Told::Waiting(_)) => Ok(Outcome::Waiting),
-        Some(Told::Later(why)) => Ok(Outcome::Later(tidy(&why, REASON))),
-        Some(Told::Refused(why)) => Ok(Outcome::Refused(tidy(&why, REASON))),
+        Some(Reply::Joined(joined)) => Ok(Outcome::Joined(understood(address, joined)?)),
+        Some(Reply::Waiting(_)) => Ok(Outcome::Waiting),
+        Some(Reply::Later(why)) => Ok(Outcome::Later(tidy(&why, REASON))),
+        Some(Reply::Refused(why)) => Ok(Outcome::Refused(tidy(&why, REASON))),
         None => Err(strange(address)),
     }
 }
@@ -69,20 +69,20 @@ pub async fn ask_standing(
 }
 
 /// A node's name, membership status and certificate identity.
-pub(crate) struct Told {
+pub(crate) struct QueriedNode {
     pub(crate) name: String,
     pub(crate) standing: Standing,
     pub(crate) shown: Shown,
 }
 
 /// Like [`ask_standing`], but also returns the certificate identity, which is verified to include the name.
-pub(crate) async fn who_is_at(credentials: &Credentials, address: &str) -> Result<Told, DialError> {
+pub(crate) async fn who_is_at(credentials: &Credentials, address: &str) -> Result<QueriedNode, DialError> {
     let Opened { mut client, caller } = client::open(credentials, address).await?;
     let reply = within(address, client.standing(proto::StandingRequest {})).await?;
-    use proto::standing_reply::Standing as Said;
+    use proto::standing_reply::Standing as Reported;
     let standing = match reply.standing {
-        Some(Said::Member(joined)) => Standing::Member(understood(address, joined)?),
-        Some(Said::Waiting(waiting)) => Standing::Waiting { founding: waiting.founding },
+        Some(Reported::Member(joined)) => Standing::Member(understood(address, joined)?),
+        Some(Reported::Waiting(waiting)) => Standing::Waiting { founding: waiting.founding },
         None => return Err(strange(address)),
     };
     let (name, shown) = (tidy(&reply.name, NAME), caller.certificate.shown.clone());
@@ -91,7 +91,7 @@ pub(crate) async fn who_is_at(credentials: &Credentials, address: &str) -> Resul
             format!("a certificate for {} was presented by node {name}", shown.names.join(", "));
         return Err(DialError::Refused { address: address.to_owned(), detail });
     }
-    Ok(Told { name, standing, shown })
+    Ok(QueriedNode { name, standing, shown })
 }
 
 async fn within<T>(

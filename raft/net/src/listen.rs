@@ -25,7 +25,7 @@ use crate::{
 const SECURED: usize = 64;
 /// Time limit for the peer's first byte. The side that dials sends first.
 const SILENT: Duration = Duration::from_secs(2);
-/// Backoff after a failed accept, typically for lack of file descriptors.
+/// Backoff after a failed accept, typically because file descriptors ran out.
 const EXHAUSTED: Duration = Duration::from_millis(100);
 
 /// An error binding the peer address.

@@ -104,10 +104,10 @@ impl peer_server::Peer for Service {
         if let Some(why) = (host.bar)(&caller.certificate.shown) {
             return Err(self.refuse(&caller, &Refused::NotAdmitted(why)));
         }
-        use proto::standing_reply::Standing as Told;
+        use proto::standing_reply::Standing as Reply;
         let standing = match (host.standing)() {
-            Standing::Member(joined) => Told::Member(joined.into()),
-            Standing::Waiting { founding } => Told::Waiting(proto::Waiting { founding }),
+            Standing::Member(joined) => Reply::Member(joined.into()),
+            Standing::Waiting { founding } => Reply::Waiting(proto::Waiting { founding }),
         };
         let standing = Some(standing);
         Ok(Response::new(proto::StandingReply { name: host.name, standing }))
@@ -159,12 +159,12 @@ fn too_long(asked: &proto::JoinRequest) -> Option<&'static str> {
 }
 
 fn reply(outcome: Outcome) -> proto::JoinReply {
-    use proto::join_reply::Outcome as Told;
+    use proto::join_reply::Outcome as Reply;
     let outcome = match outcome {
-        Outcome::Joined(joined) => Told::Joined(joined.into()),
-        Outcome::Waiting => Told::Waiting(proto::Waiting { founding: false }),
-        Outcome::Later(why) => Told::Later(why),
-        Outcome::Refused(why) => Told::Refused(why),
+        Outcome::Joined(joined) => Reply::Joined(joined.into()),
+        Outcome::Waiting => Reply::Waiting(proto::Waiting { founding: false }),
+        Outcome::Later(why) => Reply::Later(why),
+        Outcome::Refused(why) => Reply::Refused(why),
     };
     proto::JoinReply { outcome: Some(outcome) }
 }

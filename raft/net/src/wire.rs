@@ -1,22 +1,22 @@
-//! What is generated from `proto/peer.proto`, and the bounds of the wire.
+//! The code generated from `proto/peer.proto`, and the protocol's limits and timeouts.
 
 use std::time::Duration;
 
-/// What a frame may take beside the largest call.
+/// Allowance in a frame for everything other than the largest call.
 const ROOM: usize = 1 << 20;
-/// The most bytes of a frame.
+/// Maximum size of a frame, in bytes.
 pub(crate) const MOST_FRAME: usize = raft::MOST_BYTES + ROOM;
-/// Small messages share a frame up to so many bytes.
+/// Small messages are batched into a frame up to this many bytes.
 pub(crate) const SHARED_FRAME: usize = 256 << 10;
-/// A call beyond this is sent while nothing smaller waits, and one at a time.
+/// Calls larger than this are sent one at a time, and only when no smaller message is waiting.
 pub(crate) const LARGE: usize = 64 << 10;
-/// How long opening a connection may take, the handshake and the greeting included.
+/// Timeout for opening a connection, including the TLS handshake and the Hello.
 pub(crate) const OPENING: Duration = Duration::from_secs(3);
-/// A connection that carries nothing is tried this often, and given up after `SILENCE`.
+/// Interval of keep-alive pings on an idle connection. It is closed if a ping gets no response within `SILENCE`.
 pub(crate) const KEEP_ALIVE: Duration = Duration::from_secs(1);
 /// See [`KEEP_ALIVE`].
 pub(crate) const SILENCE: Duration = Duration::from_secs(3);
-/// How much of a stream the other side may send before it is read.
+/// HTTP/2 flow-control window of a stream, in bytes.
 pub(crate) const WINDOW: u32 = 1 << 20;
 
 #[allow(missing_docs, unreachable_pub, clippy::all)]

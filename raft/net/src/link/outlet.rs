@@ -53,7 +53,7 @@ impl Stream for Frames {
 enum Message {
     Call(proto::Call),
     Answer(proto::Answer),
-    Anew,
+    Reconnect,
 }
 
 struct Queued {
@@ -147,7 +147,7 @@ impl Outlet {
 
     /// Queues a reconnect request. A failure is ignored, because the peer reopens a stuck link anyway.
     pub(super) fn ask_for_another(&self) {
-        let _ = self.queue(Message::Anew, 0, Lane::Small);
+        let _ = self.queue(Message::Reconnect, 0, Lane::Small);
     }
 
     fn queue(&self, message: Message, size: usize, lane: Lane) -> Result<(), Full> {
@@ -207,7 +207,7 @@ fn put(frame: &mut proto::Frame, queued: Queued) -> usize {
     match queued.message {
         Message::Call(call) => frame.calls.push(call),
         Message::Answer(answer) => frame.answers.push(answer),
-        Message::Anew => frame.anew = true,
+        Message::Reconnect => frame.anew = true,
     }
     queued.size
 }
