@@ -177,7 +177,7 @@ func explain(key string, ops []porcupine.Operation, limit time.Duration) violati
 	for n, op := range longest {
 		id := op.Input.(operation).ID
 		ordered[id] = true
-		if n >= len(longest)-shown {
+		if n >= len(longest)-maxReported {
 			found.Last = append(found.Last, id)
 		}
 	}
