@@ -1,7 +1,7 @@
 //! Strict decoding of documents. Reports all problems at once, each with its location.
 //!
 //! YAML files and JSON bodies are both parsed to a `serde_json::Value` first. The caller maps a problem's JSON pointer
-//! back to a line, or returns it to the client unchanged.
+//! back to a line, or returns it to the client.
 
 use std::{cell::RefCell, sync::LazyLock};
 
@@ -276,7 +276,7 @@ pub fn nearest(found: &str, known: &[&str]) -> String {
     }
 }
 
-/// Returns the JSON pointer of `key` below `pointer` (RFC 6901). A key that is longer than any valid one is truncated.
+/// Returns the JSON pointer of `key` below `pointer` (RFC 6901). An overlong key is truncated.
 #[must_use]
 pub fn child(pointer: &str, key: &str) -> String {
     let end = key.char_indices().nth(POINTER_KEY).map_or(key.len(), |(end, _)| end);
@@ -331,7 +331,6 @@ pub fn body(max: usize) -> impl Fn(&Value) -> Result<String, String> {
 /// Decodes a string, or an unquoted number or boolean as its text.
 ///
 /// # Errors
-///
 /// The value is not a scalar.
 pub fn word(value: &Value) -> Result<String, String> {
     match value {
@@ -344,7 +343,6 @@ pub fn word(value: &Value) -> Result<String, String> {
 /// Decodes a list of [`word`]s.
 ///
 /// # Errors
-///
 /// The value is not a list of scalars.
 pub fn texts(value: &Value) -> Result<Vec<String>, String> {
     match value {
@@ -409,7 +407,6 @@ pub fn whole(value: &Value) -> Option<u64> {
 /// Decodes a finite number.
 ///
 /// # Errors
-///
 /// Describes the value found instead.
 pub fn number(value: &Value) -> Result<f64, String> {
     value.as_f64().filter(|n| n.is_finite()).ok_or_else(|| expected("a finite number", value))
@@ -418,7 +415,6 @@ pub fn number(value: &Value) -> Result<f64, String> {
 /// Decodes `true` or `false`.
 ///
 /// # Errors
-///
 /// Describes the value found instead.
 pub fn boolean(value: &Value) -> Result<bool, String> {
     value.as_bool().ok_or_else(|| expected("true or false", value))
@@ -427,7 +423,6 @@ pub fn boolean(value: &Value) -> Result<bool, String> {
 /// Decodes a resource id.
 ///
 /// # Errors
-///
 /// Names the rule that the id violates.
 pub fn resource_id(value: &Value) -> Result<ResourceId, String> {
     let text = value.as_str().ok_or_else(|| expected("a resource id", value))?;

@@ -110,7 +110,7 @@ async fn what_a_source_has_found_is_read_and_changed_by_nobody_else() {
     assert_eq!((&read["managed_by"], &read["problems"]), (&json!("source:prod"), &json!([])));
     let refused = app.json("PUT", &path, &[], &read).await;
     refused.problem(400);
-    assert!(refused.text().contains("nobody else declares it"), "{}", refused.text());
+    assert!(refused.text().contains("cannot be declared"), "{}", refused.text());
     app.json("PUT", &path, &[], &push_fed("shop", json!({}))).await.problem(409);
     app.call("DELETE", &path).await.problem(409);
 }

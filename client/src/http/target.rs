@@ -22,7 +22,7 @@ use crate::{
 
 /// Applies where the builder has no `connect_timeout`.
 const RESOLVE_TIMEOUT: Duration = Duration::from_secs(10);
-/// reqwest needs all addresses at once, and some name servers never answer for one of the two families.
+/// reqwest needs all addresses at once, and some name servers never respond for one of the two families.
 const OTHER_FAMILY_TIMEOUT: Duration = Duration::from_millis(250);
 
 /// Sends requests to one origin. Names go through the node's resolver, and every address through the address policy.

@@ -86,14 +86,14 @@ fn what_is_wrong_with_a_source_is_told_where_it_was_written() {
             "b.yaml:5: sources[1].flock.name: expected 1 to 63 characters of A-Z a-z 0-9 . _ -, starting and \
              ending with a letter or digit; quote numbers",
             "b.yaml:5: sources[1].flock.naem: unknown key `naem`, did you mean `name`?",
-            "b.yaml:5: sources[1].flock.meadow: expected a text, found a list",
+            "b.yaml:5: sources[1].flock.meadow: expected a string, found a list",
             &format!(
                 "b.yaml:6: sources[2].flock.gate_file: cannot read {}/no/such/gate: No such file or directory (os error 2)",
                 home.display()
             ),
             "b.yaml:7: sources[3]: a source named `x` is already declared in b.yaml:6; set a unique `name`",
             "b.yaml:8: sources[4]: expected one kind of source, `flock`, found 0",
-            "b.yaml:9: sources[5].labels.a: a label's value is a text of at most 1024 characters; quote numbers",
+            "b.yaml:9: sources[5].labels.a: a label's value is a string of at most 1024 characters; quote numbers",
         ]
     );
     assert_eq!(specs.len(), 1);

@@ -92,7 +92,7 @@ async fn over_tls_a_token_that_is_renewed_is_shown_again_when_it_expires() -> Re
     ensure!(refused.contains("certificate"), "{refused}");
     settings.target.tls.ca_file = Some(gate.ca_file());
     let refused = error_with(&shards, settings.clone()).await?;
-    ensure!(refused.contains("token that is valid"), "{refused}");
+    ensure!(refused.contains("valid token"), "{refused}");
 
     // A token that is not renewed ends the session when the broker re-authenticates it.
     show(Duration::from_secs(15))?;

@@ -73,10 +73,10 @@ fn what_is_wrong_with_the_way_to_pulsar_is_said_where_it_stands() {
     ]);
     let problems = files.problems().join("\n");
     for expected in [
-        "sinks[0].pulsar.tls: nothing goes over TLS; write `url` as pulsar+ssl://HOST:PORT",
+        "sinks[0].pulsar.tls: no connection uses TLS; write `url` as pulsar+ssl://HOST:PORT",
         "sinks[1].pulsar.tls.ca: unknown key `ca`",
         "sinks[1].pulsar.tls.cert_file: set `key_file`, too",
-        "sinks[1].pulsar.tls: a certificate says who the node is, and so does a token",
+        "sinks[1].pulsar.tls: a certificate and a token both authenticate the node",
         "sinks[1].pulsar.oauth2.issuer_url: http://issuer",
         "sinks[1].pulsar.oauth2.key_file: cannot read gone",
         "sinks[1].pulsar.compression: unknown compression; allowed are none, zstd",

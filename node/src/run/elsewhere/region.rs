@@ -177,9 +177,9 @@ mod tests {
             ("eu-1", http(&json!({})), "another region"),
             ("us-1", http(&json!({"bearer_token_secret": "other"})), "other"),
             ("us-1", http(&json!({"ca_file": "/etc/passwd"})), "ca_file"),
-            ("us-1", json!({"exec": {"command": "rm"}}), "`exec` checks are not made"),
-            ("us-1", json!({"host": {"node": "n1"}}), "`host` checks are not made"),
-            ("us-1", json!({"push": {"ttl": "1m"}}), "`push` checks are not made"),
+            ("us-1", json!({"exec": {"command": "rm"}}), "`exec` checks cannot run from another region"),
+            ("us-1", json!({"host": {"node": "n1"}}), "`host` checks cannot run from another region"),
+            ("us-1", json!({"push": {"ttl": "1m"}}), "`push` checks cannot run from another region"),
         ] {
             let refused = wanted(region, &check).unwrap_err();
             assert!(refused.contains(why), "{refused}");
