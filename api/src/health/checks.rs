@@ -111,8 +111,8 @@ mod tests {
             failures(&[level(&behind)], false)
         };
         assert_eq!(told(&[]), "");
-        assert_eq!(told(&[0]), format!("[-] catch-up: {LACKS}: meta"));
-        assert_eq!(told(&[1, 2, 3]), format!("[-] catch-up: {LACKS}: shard 0 and 2 more"));
+        assert_eq!(told(&[0]), format!("[-] level: {LACKS}: meta"));
+        assert_eq!(told(&[1, 2, 3]), format!("[-] level: {LACKS}: shard 0 and 2 more"));
     }
 
     #[test]
