@@ -1,6 +1,6 @@
 //! Prints each event of a Bellwether cluster once and in order, from its topic in Apache Pulsar.
 //!
-//! Shows how to drop what is sent again: the offsets that were handled are kept for each shard.
+//! Shows how to skip redelivered events, by recording the handled offsets of each shard.
 //! It runs in a package of its own, which needs `protoc` to be built:
 //!
 //! ```console
@@ -28,7 +28,7 @@ use pulsar::{
 use rangemap::RangeInclusiveSet;
 use serde_json::Value;
 
-/// Which offsets of each shard were handled. Keep them where the effect of handling is kept, so that both last.
+/// The handled offsets of each shard. Store them in the same transaction as the effect of handling an event.
 type Handled = BTreeMap<String, RangeInclusiveSet<u64>>;
 
 const PROGRESS: &str = "events-progress.json";
@@ -84,7 +84,7 @@ async fn main() -> Result<(), Box<dyn Error>> {
         let properties = &message.metadata().properties;
         let event: BTreeMap<&str, &str> =
             properties.iter().map(|p| (p.key.as_str(), p.value.as_str())).collect();
-        // Whoever may write to the topic can have sent something else.
+        // Any producer with write access to the topic may have sent something else.
         if !event.get("type").is_some_and(|kind| kind.starts_with("io.bellwether.infrastructure."))
         {
             consumer.ack(&message).await?;
