@@ -25,7 +25,8 @@ function Nodes({ members: { nodes, node_id: own, meta, shards, moves } }: { memb
       <li key={name} className={health}>
         <HealthName health={health} name={name} />
         <span className="muted">{leader === null ? "no leader" : `leader: ${node(leader)?.name ?? leader}`}</span>
-        <span className="muted">{`${reachable} of ${count(voters.length, "voter")} up${more}`}</span>
+        <span className="muted">{`${reachable} of ${count(voters.length, "voter")} up`}</span>
+        {more && <span className="muted">{more}</span>}
       </li>
     );
   };
@@ -65,7 +66,7 @@ function Nodes({ members: { nodes, node_id: own, meta, shards, moves } }: { memb
       <Card title="Shards">
         <ul className="node-grid">
           {group("meta", meta)}
-          {shards.map((one) => group(`shard ${one.shard}`, one, `, ${count(one.resources, "resource")}`))}
+          {shards.map((one) => group(`shard ${one.shard}`, one, count(one.resources, "resource")))}
         </ul>
         {moves.length > 0 && <Hint>Shard placement: {moves.join("; ")}</Hint>}
       </Card>
